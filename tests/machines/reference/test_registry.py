@@ -14,7 +14,8 @@ from coreto.machines.reference.registry import EXTERNAL_MAX, SERVERS_MAX, Regist
 from coreto.machines.settings import DEFAULTS, Settings
 from coreto.texts import Catalogue
 from coreto.wire.codec import encode
-from coreto.wire.envelope import read_reply
+from coreto.wire.envelope import read_reply, write_request
+from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 from tests.support.machines import ROUTE, request
 
 NOW = 20.0
@@ -192,6 +193,11 @@ def test_unchanged_heartbeat_writes_nothing_to_disk(reference):
     reference.effects.clear()
     reference.ask("heartbeat", user="a", address="x")
     assert reference.effects == ["ReplyTo"]
+
+
+def test_program_without_the_key_cannot_use_up_the_lamport_clock(reference):
+    answer = reference.ask_raw(write_request("rank", {"user": "evil", "replica": "r"}, CLOCK_MAX, 0.0), NOW, EXTERNAL)
+    assert answer[1]["clock"] < CLOCK_AHEAD_MAX
 
 
 def test_clock_request_returns_the_time(reference):

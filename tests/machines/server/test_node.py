@@ -9,6 +9,7 @@ from coreto.machines.effects import AskReference, Persist, SendBroker, SendPeer
 from coreto.machines.settings import DEFAULTS
 from coreto.wire.backend import Answers, OtherCluster, Ready, WorkItem
 from coreto.wire.envelope import read
+from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 from coreto.wire.log import POSITION_ZERO, BrokerKey, Noop, Position, make_batch
 from coreto.wire.peer import Ack, Append, Join, Prepare, Promise
 from coreto.wire.services import Heartbeat, RankRequest
@@ -238,6 +239,22 @@ def test_server_stops_if_a_different_cluster_is_served(teller):
         server.node.on_reference(answer | {"code": "bad_request", "rule": "other_cluster"}, server.time.now)
     server.turn()
     assert "different cluster" in server.halted
+
+
+def test_server_with_a_rank_goes_on_if_the_reference_serves_a_different_cluster():
+    """Any user of the machine can be the first to send a heartbeat to a reference that has restarted."""
+    server = Server("b", VOTERS)
+    server.node.on_reference({"status": "OK", "rank": 2}, server.time.now)
+    server.node.on_reference({"status": "erro", "code": "bad_request", "rule": "other_cluster"}, server.time.now)
+    server.turn()
+    assert not server.halted
+
+
+def test_reference_cannot_use_up_the_lamport_clock_of_a_server():
+    """The reference may be another group's, and repeat whatever number one of its clients has sent."""
+    server = Server("b", VOTERS)
+    server.node.on_reference({"status": "OK", "rank": 2, "clock": CLOCK_MAX}, server.time.now)
+    assert server.node.lamport.value < CLOCK_AHEAD_MAX
 
 
 def test_server_of_our_own_cluster_is_not_reported_as_belonging_to_another():

@@ -111,7 +111,7 @@ class Registry:
         """
         incoming = read(raw)
         is_ours = isinstance(incoming.request, RankRequest | Heartbeat) and bool(incoming.request.replica)
-        (self._lamport.receive if is_ours else self._lamport.receive_external)(incoming.clock)
+        (self._lamport.receive if is_ours and not external else self._lamport.receive_external)(incoming.clock)
         if machine and isinstance(incoming.request, RankRequest | Heartbeat) and not is_ours:
             address = _seen_from_here(incoming.request.address, machine)
             incoming.request = msgspec.structs.replace(incoming.request, address=address)

@@ -61,13 +61,14 @@ class Contact:
         self._next_ready = float("-inf")
         self._next_reference = float("-inf")
         self._next_list = float("-inf")
-        self._reference_knows = False
+        self.is_registered = False
+        """Whether the reference has given us a rank since we started."""
         self.was_served = False
         """Whether a broker has sent us a request."""
         self._reported_role: tuple[Role, Epoch] | None = None
 
     def on_rank(self, rank: int) -> None:
-        self._reference_knows = True
+        self.is_registered = True
         if rank != self.rank:
             self.rank = rank
             self._outbox.remember("rank", (rank,))
@@ -182,7 +183,7 @@ class Contact:
 
     def _ask_reference(self) -> None:
         name, replica, cluster = self._identity.name, self._identity.replica, self._identity.cluster
-        if not self._reference_knows:
+        if not self.is_registered:
             self._outbox.ask_reference(RankRequest(name, self._address, replica, self.rank, cluster=cluster))
         else:
             leads = self._replica.role is Role.COORDINATOR

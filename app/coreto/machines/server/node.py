@@ -231,8 +231,10 @@ class Node:
         self._take(DirectOrigin(route, trusted), incoming, None, DIRECT_BUDGET, 0, now)
 
     def on_reference(self, data: dict[str, Any], now: float) -> None:
-        self.lamport.receive(as_clock(data.get("clock")))
-        if data.get("rule") == "other_cluster" and data.get("code") == "bad_request":
+        """Handle a reply of the reference. It may be another group's program, and anybody can send it requests. So it
+        can stop this server only before it has given it a rank (M7)."""
+        self.lamport.receive_external(as_clock(data.get("clock")))
+        if data.get("rule") == "other_cluster" and not self._contact.is_registered:
             self._halt("other_cluster", name=self.identity.name)
         elif isinstance(data.get("rank"), int):
             self.on_rank(data["rank"], now)
