@@ -66,6 +66,30 @@ def test_retry_of_a_stored_message_succeeds_whatever_was_decided_since(lesson, d
     assert lesson.texts() == ["oi"]
 
 
+@pytest.mark.parametrize(
+    ("service", "data", "rule"),
+    [("publish", {"user": "ana", **OI}, "class_closed"), ("moderate", {"action": "open"}, "teacher_only")],
+)
+def test_forbidden_write_with_the_id_of_an_uncommitted_login_is_refused(lesson, service, data, rule):
+    lesson.decide("close")
+    lesson.slow_disk = True
+    assert not lesson.ask(request("login", user="ana", id="same"), source=ANAS), "no answer before the commit"
+    assert lesson.ask(request(service, id="same", **data), source=ANAS).get("rule") == rule
+
+
+def test_retry_of_an_uncommitted_message_succeeds_although_the_class_was_closed_since(lesson):
+    lesson.slow_disk = True
+    lesson.decide("close")
+    lesson.write("ana", ANAS, id="mine")
+    lesson.sync(1)
+    lesson.replies.clear()
+    assert lesson.write("ana", ANAS, id="other") == "class_closed"
+    assert not lesson.write("ana", ANAS, id="mine")
+    lesson.slow_disk = False
+    lesson.sync()
+    assert lesson.texts() == ["oi"]
+
+
 def test_muted_user_cannot_come_back_under_another_name(lesson):
     assert not lesson.write("ana", ANAS)
     assert lesson.decide("mute", user="ana")["machine"] == ANAS
@@ -121,6 +145,12 @@ def test_repeated_request_does_not_count_as_a_second_message_in_slow_mode(lesson
     for _attempt in range(2):
         assert not lesson.write("ana", ANAS, id="a1")
     assert lesson.texts() == ["oi"]
+
+
+def test_another_text_with_the_same_id_counts_as_a_second_message_in_slow_mode(lesson):
+    lesson.decide("slow", number=10)
+    assert not lesson.write("ana", ANAS, id="a1")
+    assert lesson.write("ana", ANAS, id="a1", message="more") == "slow_mode"
 
 
 def test_text_of_a_hidden_message_is_replaced_in_every_answer(lesson):

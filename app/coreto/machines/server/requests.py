@@ -254,8 +254,7 @@ class Requests:
 
     def _admit(self, item: Open, now: float) -> None:
         try:
-            identity = item.incoming.id or (item.key[:2] if item.key else item.number)
-            self._moderation.judge(item.incoming, identity, now)
+            self._moderation.judge(item.incoming, _identify(item), now)
         except RefusalError as refusal:
             if not self._is_retry(item):
                 # For the broker it is like a malformed request: not in the log, and no copy of it will be.
@@ -270,8 +269,7 @@ class Requests:
         """Whether an earlier attempt of this write is in the log. Then the log returns its outcome."""
         if self._chat.has_succeeded(_command(item, item.key or BrokerKey(0, 0, 0), self._moderation)):
             return True
-        proposed = (other.incoming for other in self._proposed.values())
-        return bool(item.incoming.id) and any(item.incoming.id == incoming.id for incoming in proposed)
+        return _identify(item) in map(_identify, self._proposed.values())
 
     def _hold(self, item: Open, now: float) -> None:
         if item.doubtful and item.key is None:
@@ -453,6 +451,14 @@ class Requests:
         self._held.pop(item.number, None)
         self._reading.pop(item.number, None)
         self._forwarded.pop(item.attempt, None)
+
+
+def _identify(item: Open) -> object:
+    """Return a value that is equal for all attempts of one write. An id alone is not enough: a client can send any
+    request with it."""
+    if item.incoming.id:
+        return item.incoming.id, item.incoming.request
+    return item.key[:2] if item.key else item.number
 
 
 def _command(item: Open, key: BrokerKey, moderation: Moderation) -> Command:
