@@ -1,9 +1,10 @@
 """Reads: local, session and linearizable (replication.md §8; ReadIndex, Raft thesis §6.4)."""
 
+import msgspec
 import pytest
 
 from coreto.machines.settings import DEFAULTS
-from coreto.wire.log import POSITION_ZERO, BrokerKey, Noop, make_batch
+from coreto.wire.log import POSITION_ZERO, BrokerKey, ChannelCommand, Command, Noop, make_batch
 from coreto.wire.peer import Ack, Append, Forward, Refuse, Result
 from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, login, request
 
@@ -63,6 +64,24 @@ def test_session_read_waits_until_the_server_has_applied_the_required_entries(fo
 def test_read_with_a_minimum_log_index_waits_until_that_entry_is_applied(follower):
     follower.work(-1, ask(min_index=5), min_index=2)
     assert follower.answers() == []
+
+
+def test_follower_forwards_a_read_after_a_message_that_it_has_not_applied():
+    """The client has heard the publication of message 2. It must not get message 1 again."""
+    commands = [
+        login(1, start=1),
+        ChannelCommand("channel", BrokerKey(1, 2, 1), "", target="geral"),
+        Command("publish", BrokerKey(1, 3, 1), "", "ana", "geral", "oi"),
+    ]
+    bodies = [Command("open", BrokerKey(0, 0, 0), ""), *commands]
+    batch = make_batch(1, epoch(1, "c"), [entry(body) for body in bodies], 0)
+    server = Server("b", VOTERS)
+    server.hear(msgspec.structs.replace(append(1, len(bodies)), batches=(batch,)))
+    server.work(-1, request("history", channel="geral", after=0))
+    assert [len(answer.data["messages"]) for answer in server.answers()] == [1]
+    server.work(-2, request("history", channel="geral", after=2))
+    assert server.answers() == []
+    assert [to for to, _message in server.said(Forward)] == ["c"]
 
 
 def test_lagging_follower_forwards_a_read_to_the_coordinator(follower):

@@ -7,8 +7,6 @@ from collections.abc import Iterable
 from itertools import accumulate, takewhile
 from typing import Any, NamedTuple
 
-import msgspec
-
 from coreto.machines.chat.answers import message_id
 from coreto.machines.chat.chat import Chat
 from coreto.machines.chat.moderation import is_hidden
@@ -68,18 +66,17 @@ def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, st
     return answer
 
 
-def history(
-    request: History, chat: Chat, log: MachineLog, hidden: str, *, may_be_behind: bool = False
-) -> dict[str, Any]:
-    """Return one page of stored messages, and whether there are `more`.
+def is_past_the_end(request: object, chat: Chat) -> bool:
+    """Whether the request asks for the messages after one that its channel does not have."""
+    if not isinstance(request, History) or not request.after or not request.channel:
+        return False
+    topic = chat.tables.get("topics", ("channel", request.channel))
+    return topic is not None and request.after > int(topic[0])
 
-    `hidden`: the text to return in place of a message that the teacher has hidden. `may_be_behind`: whether the client
-    may already have seen newer messages than this server.
-    """
-    topic = chat.tables.get("topics", ("channel", request.channel)) if request.channel else None
-    if topic and not may_be_behind and request.after is not None and request.after > int(topic[0]):
-        # The client has seen a message that is not in the channel: the channel was deleted and created again.
-        request = msgspec.structs.replace(request, after=0)
+
+def history(request: History, chat: Chat, log: MachineLog, hidden: str) -> dict[str, Any]:
+    """Return one page of stored messages, and whether there are `more`. `hidden`: the text to return in place of a
+    message that the teacher has hidden."""
     if request.peer:
         found = _page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
         places = [(int(value[0]), int(key[2])) for key, value in found]
@@ -93,6 +90,7 @@ def history(
     messages = _messages(places, chat, log, hidden)
     kept = _fit(messages, from_end=wanted_last)
     answer = {"status": "OK", "messages": kept, "more": more or len(kept) < len(messages)}
+    topic = chat.tables.get("topics", ("channel", request.channel))
     return answer | ({"created": int(topic[1])} if topic else {})
 
 

@@ -21,7 +21,7 @@ import msgspec
 from coreto.machines.chat.answers import error_data, outcome_data, refusal_data
 from coreto.machines.chat.chat import Chat, Executed
 from coreto.machines.chat.moderation import Moderation
-from coreto.machines.chat.reads import history, list_names, places
+from coreto.machines.chat.reads import history, is_past_the_end, list_names, places
 from coreto.machines.consensus.context import Context
 from coreto.machines.consensus.outbox import Origin, PeerOrigin
 from coreto.machines.deadlines import Deadlines
@@ -356,6 +356,9 @@ class Requests:
     def _read(self, item: Open, now: float) -> None:
         item.state = State.READING
         self._reading[item.number] = item
+        if item.incoming.level == "session" and is_past_the_end(item.incoming.request, self._chat):
+            # Either we are behind, or the channel was created again. Only the coordinator knows which.
+            item.incoming = msgspec.structs.replace(item.incoming, level="linear")
         if item.incoming.level == "linear" and not self._start_linear(item, now):
             return
         self._try_read(item)
@@ -393,8 +396,10 @@ class Requests:
                 return error_data("refused", f"{kind}_unknown", self._catalogue, name=name)
         if isinstance(request, Places):
             return places(request, self._chat, self._log)
-        hidden, is_local = self._catalogue.sentence("message_hidden"), incoming.level == "local"
-        return history(request, self._chat, self._log, hidden, may_be_behind=is_local)
+        if incoming.level == "linear" and is_past_the_end(request, self._chat):
+            # The client has seen more messages than the channel has, so the channel was deleted and created again.
+            request = msgspec.structs.replace(request, after=0)
+        return history(request, self._chat, self._log, self._catalogue.sentence("message_hidden"))
 
     def _forward_read(self, item: Open, now: float) -> None:
         self._reading.pop(item.number, None)
