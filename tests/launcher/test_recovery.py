@@ -1,5 +1,6 @@
 """Servers may be wiped only while they are stopped and a majority is left; only damaged ones count as lost."""
 
+import shutil
 from contextlib import closing
 
 import pytest
@@ -34,6 +35,12 @@ def test_two_servers_may_be_wiped_when_three_of_five_voters_are_left(data):
 def test_three_servers_are_not_wiped_when_two_of_five_voters_are_left(data):
     with OfflineFolder(data) as offline, pytest.raises(FolderError, match="2"):
         refuse_too_few(offline, ["s1", "s2", "s3"])
+
+
+def test_server_whose_folder_is_lost_does_not_count_as_left(data):
+    shutil.rmtree(data / "servers" / "s3")
+    with OfflineFolder(data) as offline, pytest.raises(FolderError, match="only 2 of 5"):
+        refuse_too_few(offline, ["s1", "s2"])
 
 
 def test_folder_is_refused_while_one_of_its_servers_runs_as_its_own_program(data):

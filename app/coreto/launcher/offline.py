@@ -488,7 +488,8 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
             raise nothing_usable(offline.path, problems)
         return
     config = found[0].config
-    here = {folder.name for folder in offline.server_folders()}
+    # The first voters were created in this folder. If one of them has no folder now, its data is lost.
+    here = {folder.name for folder in offline.server_folders()} | {one.name for one in found[0].birth.genesis.voters}
     left = {each.birth.replica for each in found if each.folder.name not in wiped}
     left |= {voter.replica for voter in config.voters if voter.name not in here}  # on other machines, probably intact
     if wiped & {voter.name for voter in config.voters} and not majority(left, config):
