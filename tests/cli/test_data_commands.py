@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import sys
 from contextlib import closing, contextmanager
 
 import pytest
@@ -378,6 +379,20 @@ def test_folder_of_one_server_stands_for_that_server_of_the_cluster(data):
     assert "only 1 of 3" in refused("reset", "--yes", "--data", data / "servers" / "s2")
     told = json.loads(ok("recover", "--new-cluster", "--yes", "--json", "--data", data / "servers" / "s3").stdout)
     assert told["servers"] == ["s1", "s2", "s3"]
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="only administrators may create links")
+def test_server_whose_folder_is_a_link_to_another_disk_is_wiped_by_the_same_rules(data, tmp_path, up):
+    link = data / "servers" / "s1"
+    link.symlink_to(link.rename(tmp_path / "other-disk"))
+    running = DataFolder(data)
+    assert running.take()
+    assert "stop them first" in refused("reset", "--yes", "--data", link)
+    running.release()
+    ok("reset", "--yes", "--data", link)
+    assert link.is_symlink()
+    assert read_birth(link) is None
+    up(data, goes_on)
 
 
 def test_reference_that_runs_on_its_own_forgets_its_cluster_when_it_is_reset(tmp_path):

@@ -38,12 +38,10 @@ def run_data(options: argparse.Namespace) -> int:
     if options.data is None and len(names) == 1 and not DataFolder(data).server(names[0]).exists():
         alone = server_folder(names[0])  # a server that joined with `coreto server`
         data = alone if alone.exists() else data
-    cluster = cluster_around(data)
-    if cluster is not None:  # `--data D/servers/s1` means the server s1 of the cluster in D
-        name = data.resolve().name
+    if found := cluster_around(data):  # `--data D/servers/s1` means the server s1 of the cluster in D
+        data, name = found
         options.names = names or [name]
         options.survivor = getattr(options, "survivor", None) or name
-        data = cluster
     return doing[options.command](options, data)
 
 

@@ -19,6 +19,7 @@ empty folder or the old one.
 
 from __future__ import annotations
 
+import os
 import secrets
 import shutil
 import sys
@@ -29,9 +30,10 @@ from pathlib import Path
 from typing import IO
 
 from coreto.launcher.key_file import KEY_FILE
-from coreto.store.database import StoreError
+from coreto.store.database import StoreError, delete_database
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory
-from coreto.store.server import LONE_REMEDY, Birth, opened, read_birth
+from coreto.store.reference import FILE_NAME as REFERENCE_FILE
+from coreto.store.server import FILE_NAME, LONE_REMEDY, Birth, opened, read_birth
 from coreto.texts import ExplainedError, Sentence, _
 from coreto.wire.log import Config, Voter, majority
 
@@ -229,6 +231,9 @@ class DataFolder:
 
     def wipe_role(self, folder: Path) -> None:
         """Delete the data of one server or of the reference."""
+        if folder.is_symlink() or os.path.ismount(folder):  # it is on another disk, and must stay there
+            delete_database(folder / (REFERENCE_FILE if folder == self.reference else FILE_NAME))
+            return
         aside = self.aside()
         folder.mkdir(exist_ok=True)
         move(folder, aside)
@@ -260,13 +265,13 @@ class DataFolder:
         sync_directory(self.path)
 
 
-def cluster_around(folder: Path) -> Path | None:
-    """Return the data folder of the cluster if `folder` belongs to one of its servers or to its reference, else
-    None."""
-    role = folder.resolve()
-    for cluster in map(DataFolder, role.parents[:2]):
-        if role in (cluster.reference, cluster.server(role.name)) and (cluster.path / _LOCK).exists():
-            return cluster.path
+def cluster_around(folder: Path) -> tuple[Path, str] | None:
+    """If `folder` belongs to a server or to the reference of a cluster, return the data folder of the cluster and the
+    name of the role. Otherwise return None."""
+    for role in (folder.resolve(), folder.absolute()):  # the folder of a server may be a link to another disk
+        for cluster in map(DataFolder, role.parents[:2]):
+            if role in (cluster.reference, cluster.server(role.name)) and (cluster.path / _LOCK).exists():
+                return cluster.path, role.name
     return None
 
 

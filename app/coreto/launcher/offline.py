@@ -32,11 +32,10 @@ import msgspec
 
 from coreto.launcher.folder import SERVERS, DataFolder, FolderError, FolderLock, conceive
 from coreto.store.copies import Progress, Survey, copy_file, enter_new_cluster, epoch_above, has_wal, survey
-from coreto.store.database import DamagedFileError, StoreError
+from coreto.store.database import DamagedFileError, StoreError, delete_database
 from coreto.store.files import make_folder, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, Birth, read_birth
-from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import Sentence, _
 from coreto.wire.codec import MALFORMED
 from coreto.wire.log import Config, Epoch, Voter, majority
@@ -439,12 +438,7 @@ def reset(offline: OfflineFolder, names: Sequence[str]) -> list[str]:
     folders = chosen_folders(offline, names)
     try:
         if offline.is_single:
-            # Delete the database first: SQLite would apply a write-ahead log that is left behind to a new database,
-            # but ignores the log while there is none.
-            file = REFERENCE_FILE if offline.is_reference else FILE_NAME
-            for suffix in ("", WAL_SUFFIX, "-shm", "-journal"):
-                (offline.path / f"{file}{suffix}").unlink(missing_ok=True)
-                sync_directory(offline.path)
+            delete_database(offline.path / (REFERENCE_FILE if offline.is_reference else FILE_NAME))
         elif names:
             for folder in folders:
                 offline.cluster.wipe_role(folder)

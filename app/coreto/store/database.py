@@ -144,6 +144,15 @@ def unusable(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> 
     )
 
 
+def delete_database(path: Path) -> None:
+    """Delete a database that is not open, and the files that SQLite keeps beside it. Raise `OSError` if that fails."""
+    # Delete the database first: SQLite would apply a write-ahead log that is left behind to a new database, but ignores
+    # the log while there is none.
+    for suffix in ("", WAL_SUFFIX, "-shm", "-journal"):
+        path.with_name(path.name + suffix).unlink(missing_ok=True)
+        sync_directory(path.parent)
+
+
 def _refuse_damaged_wal(path: Path, remedy: Sentence) -> None:
     frame = find_wal_damage(path)
     if frame is not None:
