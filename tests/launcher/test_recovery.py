@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from coreto.launcher.folder import DataFolder, FolderError, FolderLock
-from coreto.launcher.offline import SERVER_LOCK, OfflineFolder, back_up, refuse_too_few
+from coreto.launcher.offline import REFERENCE_LOCK, SERVER_LOCK, OfflineFolder, back_up, refuse_too_few
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, ServerStore
 from coreto.wire.log import Config, Entry, Voter
@@ -69,3 +69,12 @@ def test_damaged_servers_are_called_lost(data, tmp_path):
         (data / "servers" / name / FILE_NAME).write_bytes(b"x" * 5000)
     with pytest.raises(FolderError, match=r"No server is left: .*coreto restore"):
         back_up(data, tmp_path / "backup", lambda share: None)
+
+
+def test_servers_are_found_although_a_reference_has_run_in_their_folder(data, tmp_path):
+    (data / REFERENCE_LOCK).touch()
+    manifest, _problems = back_up(data, tmp_path / "backup", lambda share: None)
+    assert len(manifest.servers) == 3
+    (data / "servers" / REFERENCE_LOCK).touch()
+    with pytest.raises(FolderError, match="has its own folder"), OfflineFolder(data / "servers"):
+        pass

@@ -53,8 +53,9 @@ class OfflineFolder:
     def __init__(self, path: Path) -> None:
         self.path = path
         has_server = (path / FILE_NAME).exists() or (path / SERVER_LOCK).exists()
-        self.is_reference = not has_server and (path / REFERENCE_LOCK).exists()
-        """Whether the folder belongs to a reference that was started with `coreto reference`."""
+        has_servers = has_server or (path / SERVERS).exists() or any(path.glob(f"*/{FILE_NAME}"))
+        self.is_reference = not has_servers and (path / REFERENCE_LOCK).exists()
+        """Whether the folder belongs only to a reference that was started with `coreto reference`."""
         self.is_single = has_server or self.is_reference
         """Whether the folder belongs to a single role that was started on its own."""
         self.cluster = DataFolder(path)
