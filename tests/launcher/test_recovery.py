@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from coreto.launcher.folder import DataFolder, FolderError, FolderLock
-from coreto.launcher.offline import REFERENCE_LOCK, SERVER_LOCK, OfflineFolder, back_up, refuse_too_few
+from coreto.launcher.offline import REFERENCE_LOCK, SERVER_LOCK, OfflineFolder, back_up, refuse_too_few, restore
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, ServerStore
 from coreto.wire.log import Config, Entry, Voter
@@ -78,3 +78,12 @@ def test_servers_are_found_although_a_reference_has_run_in_their_folder(data, tm
     (data / "servers" / REFERENCE_LOCK).touch()
     with pytest.raises(FolderError, match="has its own folder"), OfflineFolder(data / "servers"):
         pass
+
+
+@pytest.mark.parametrize("kept", [slice(9000), slice(100, None), None], ids=["truncated", "no header", "missing"])
+def test_unreadable_backup_is_not_blamed_on_a_full_disk(data, tmp_path, kept):
+    back_up(data, tmp_path / "backup", lambda share: None)
+    for file in (tmp_path / "backup").rglob(FILE_NAME):
+        file.write_bytes(file.read_bytes()[kept]) if kept else file.unlink()
+    with pytest.raises(FolderError, match="choose another backup"):
+        restore(tmp_path / "backup", tmp_path / "new", lambda share: None)

@@ -234,6 +234,8 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Birth], 
     """
     manifest = read_manifest(source)
     best = source / _SERVERS / manifest.best.folder / FILE_NAME
+    if not best.is_file():
+        raise FolderError(_("The file {file} is missing: choose another backup.", file=best))
     if manifest.single:
         with _Made(data) as aside:
             return populate(aside, best, progress, single=True)
@@ -287,8 +289,8 @@ def populate(aside: Path, source: Path, progress: Progress, *, single: bool) -> 
     """Create the servers of a new cluster in the folder `aside`, with the log from the file `source`. Return the
     servers and the length of the log."""
     first = aside if single else aside / "s1"
-    copy_file(source, first / FILE_NAME, lambda share: None)
     try:
+        copy_file(source, first / FILE_NAME, lambda share: None)
         held = survey(first)
     except DamagedFileError:
         raise FolderError(_("The file {file} is damaged: choose another backup.", file=source)) from None

@@ -26,7 +26,7 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.store.database import BUSY_SECONDS, DiskError, StoreError
+from coreto.store.database import BUSY_SECONDS, DamagedFileError, DiskError, StoreError, unusable
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, sync_directory
 from coreto.store.server import FILE_NAME, Birth, opened
 from coreto.store.wal import WAL_SUFFIX
@@ -68,7 +68,8 @@ def survey(folder: Path) -> Survey | None:
 
 
 def copy_file(source: Path, target: Path, progress: Progress) -> None:
-    """Copy the database of a stopped server to `target`. Raise `StoreError` if that fails."""
+    """Copy the database of a stopped server to `target`. Raise `StoreError` if that fails, or `DamagedFileError`
+    if the database is damaged."""
     # `immutable` lets SQLite read the file from a read-only medium, but without a write-ahead log.
     how = "mode=rw" if has_wal(source) else "mode=ro&immutable=1"
     try:
@@ -84,6 +85,8 @@ def copy_file(source: Path, target: Path, progress: Progress) -> None:
             old.backup(new, pages=PAGES_AT_ONCE, progress=lambda _code, left, all_: progress(1 - left / max(all_, 1)))
         sync_directory(target.parent)
     except (OSError, DiskError) as error:
+        if isinstance(problem := unusable(source, error), DamagedFileError):
+            raise problem from None
         raise StoreError(
             _(
                 "The file {source} cannot be copied to {target} ({error}): free some space there, or choose "
