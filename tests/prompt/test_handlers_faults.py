@@ -10,6 +10,7 @@ from coreto.prompt.completion import suggest
 from coreto.prompt.data import data_of
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.execute import execute
+from coreto.prompt.render import render
 from coreto.prompt.results import Done, Rows
 from coreto.prompt.session import ChatSession
 
@@ -51,6 +52,12 @@ def test_network_faults_between_two_roles_can_be_ended(session, control):
     assert control.asked == [Heal((("s1", "s2"), ("s2", "s1")))]
     with pytest.raises(UsageError, match="Give two names"):
         execute(session, "/heal s1")
+
+
+def test_help_for_heal_names_only_the_arguments_that_it_takes(session):
+    shown = "\n".join(render(execute(session, "/help heal"), 0))
+    assert "/heal [A B]" in shown
+    assert "KIND" not in shown
 
 
 @pytest.mark.parametrize("fault", [Drop, Duplicate, Reorder])

@@ -212,7 +212,7 @@ class Heal(Fault, Request, frozen=True, tag="heal"):
     help = N_("end all network faults, or those between two roles")
     example = "/heal"
     another = "/heal s1 s2"
-    label = N_("[A B]")
+    label = N_("A B")
     also = "repair curar reparar"
     done = N_("All programs can reach each other again: no network fault is active any more.")
 

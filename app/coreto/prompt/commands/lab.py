@@ -121,4 +121,4 @@ for _fault in ROLE_FAULTS:
     _add_of_role(_fault)
 for _link_fault in LINK_FAULTS:
     _add_of_links(_link_fault)
-_add(Heal, _heal, Argument("roles", "roles", Heal.label, optional=True, rest=True))
+_add(Heal, _heal, Argument("roles", "role", Heal.label, optional=True, rest=True))
