@@ -113,6 +113,7 @@ def fault(code, target, time, source=""):
         ([fault("kill", "broker", 2.0)], "nothing can be sent"),
         ([fault("pause", "broker", 2.0)], "nothing can be sent"),
         ([fault("cut", name, 2.0, source="broker") for name in ("s1", "s2", "s3")], "nothing can be sent"),
+        ([fault("cut", "broker", 2.0, source="clients")], "nothing can be sent"),
         ([fault("cut", "s3", 2.0, source="broker")], "messages are stored"),
         ([fault("pause", "s3", 2.0)], "messages wait for an election"),
         ([fault("cut", name, 2.0, source="s3") for name in ("s1", "s2")], "messages wait for an election"),

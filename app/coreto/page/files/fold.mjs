@@ -181,7 +181,8 @@ export function fate(state) {
   if (!enough) return "refused";
   const isVoter = (name) => state.voters?.includes(name) ?? true;
   const majority = groups(state).find((group) => group.filter(isVoter).length === together);
-  if (state.roles.broker.life !== "up" || majority.every((name) => isCut(state, "broker", name))) return "unsent";
+  const isCutOff = isCut(state, "clients", "broker") || majority.every((name) => isCut(state, "broker", name));
+  if (state.roles.broker.life !== "up" || isCutOff) return "unsent";
   return majority.includes(state.coordinator) ? "stored" : "waiting";
 }
 
