@@ -359,6 +359,10 @@ def test_reference_whose_damaged_file_was_deleted_gets_the_ranks_from_the_server
     up(data, goes_on)
 
 
+def test_warning_before_a_reset_of_the_reference_says_that_no_message_is_lost(data):
+    assert "It holds no messages" in run("reset", "reference", "--lang", "en", "--data", data).stderr
+
+
 def test_reference_that_was_reset_gets_the_ranks_from_the_servers(data, up):
     ok("reset", "reference", "--yes", "--data", data)
     up(data, goes_on)

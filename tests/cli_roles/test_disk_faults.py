@@ -11,7 +11,9 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests.support.cluster import Cluster
 from tests.support.plain import NoAnswerError, PlainClient
+from tests.support.program import run
 from tests.support.roles import Role
 from tests.support.waiting import wait_until
 
@@ -161,6 +163,20 @@ def test_server_stopped_by_a_full_disk_can_be_restarted_after_space_was_freed(sm
     assert_halted(first, "disk is full", "free some space")
     grow()
     assert live(folder / "s1").last_seq() >= acknowledged
+
+
+@pytest.mark.parametrize("mode", [(), ("--processes",)], ids=["threads", "processes"])
+def test_cluster_on_a_full_disk_does_not_wait_for_a_coordinator(small_disk, tmp_path, mode):
+    folder, _grow = small_disk
+    with Cluster(tmp_path, "--data", folder / "data", *mode) as cluster:
+        assert cluster.end() == 0
+    with pytest.raises(OSError, match="No space"):
+        (folder / "filler").write_bytes(bytes(2 * SMALL_BYTES))
+    place = ("--data", folder / "data", "--base-port", str(cluster.base_port))
+    ended = run("up", "--no-repl", "--lang", "en", *place, *mode)
+    assert ended.returncode == 1
+    assert "free some space" in ended.stderr
+    assert "3 of 3 servers have stopped" in ended.stderr or "2 of 3 servers have stopped" in ended.stderr
 
 
 def test_file_size_limit_stops_a_server(tmp_path, live):

@@ -215,6 +215,14 @@ def test_users_and_channels_and_servers_can_be_listed(run):
     assert run("/servers").splitlines()[3].split() == ["s3", "alive", "3", "tcp://127.0.0.1:5603", "yes"]
 
 
+def test_status_does_not_say_that_a_server_has_the_whole_log_while_it_lacks_entries(run, chat, monkeypatch):
+    reports = chat.survey()
+    reports[-1].status["copies"] = [["s1", 0, 0.1], ["s2", 11, 0.1]]
+    monkeypatch.setattr(chat, "survey", lambda: reports)
+    first = run("/status").splitlines()[0]
+    assert first == "3 of 3 servers are working; the newest log entries are still being copied to s2."
+
+
 def test_status_shows_the_cluster_and_updates_the_status_line(run, session, chat, monkeypatch):
     assert run("/election") == "The coordinator is s3."
     assert session.cluster.coordinator == "s3"

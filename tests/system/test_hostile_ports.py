@@ -13,6 +13,7 @@ import msgpack
 import pytest
 import zmq
 
+from coreto.net.security import OwnerSecret
 from coreto.wire.log import Epoch
 from coreto.wire.peer import JoinRefused, Refuse, write_peer
 from tests.support import attacks
@@ -159,6 +160,27 @@ def test_forged_peer_message_does_not_halt_any_server(victim, context):
             assert forger.poll(ANSWER_MS), "the server still answers"
     assert_serves(victim, context)
     assert "halted" not in victim.errors()
+
+
+@pytest.mark.parametrize(
+    ("routing_id", "sentence"),
+    [(b"", "runs an older version"), (OwnerSecret(b"another user").name_connection(""), "another user of this")],
+    ids=["older version", "another user"],
+)
+def test_window_says_why_a_server_on_loopback_was_refused(new_cluster, context, tmp_path, routing_id, sentence):
+    """Servers of the first version did not name their connections."""
+    cluster = new_cluster("--data", tmp_path / "data", "--lang", "en")
+    cluster.begin()
+    cluster.wait_ready()
+    with context.socket(zmq.DEALER) as other:
+        if routing_id:
+            other.routing_id = routing_id
+        other.connect(cluster.servers[0].address)
+        other.send(write_peer(JoinRefused(cluster="c", sender="r", incarnation=1, rule="name_taken")))
+        wait_until(lambda: "refused a server" in cluster.errors(), "the refusal")
+    (notice,) = [line for line in cluster.errors().splitlines() if "refused a server" in line]
+    assert sentence in notice
+    assert ("version" in notice) != ("user" in notice), "one reason"
 
 
 @pytest.mark.full

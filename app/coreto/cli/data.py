@@ -14,6 +14,7 @@ from coreto.cli.statuses import DONE, CommandError
 from coreto.launcher.folder import DataFolder, cluster_around
 from coreto.launcher.moving import move_to_disk, move_to_stream
 from coreto.launcher.offline import (
+    REFERENCE,
     OfflineFolder,
     back_up,
     chosen_folders,
@@ -106,7 +107,13 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
     with OfflineFolder(data) as offline:
         names = [folder.name for folder in chosen_folders(offline, options.names)]
         refuse_too_few(offline, options.names)
-        if options.names and not offline.is_single:
+        if offline.is_reference or names == [REFERENCE]:
+            warning = _(
+                "This wipes the data of the reference in {folder}. It holds no messages, and the servers will send it "
+                "their ranks again.",
+                folder=data,
+            )
+        elif options.names and not offline.is_single:
             warning = _(
                 "This wipes the data of {names} in {folder}: messages that are stored nowhere else will be LOST, and "
                 "everything must be copied again from the other servers.",
@@ -115,7 +122,7 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
             )
         else:
             warning = _("This wipes all data in {folder}: it will be LOST.", folder=data)
-            if offline.is_single and not offline.is_reference:
+            if offline.is_single:
                 copied = _(
                     "The server will copy everything again from the others, if most of them are intact: wipe only "
                     "one server at a time."

@@ -91,12 +91,13 @@ class Heard(Event, frozen=True, kw_only=True, tag="heard"):
 class ClusterRefused(Event, frozen=True, kw_only=True, tag="cluster_refused"):
     """Reports that a server or the broker refused a server from another cluster (`other`).
 
-    `other` is empty if the sender was started by another user of the computer, or by an older version.
+    `other` is empty if the sender was started by another user of the computer, or runs an `older` version.
     """
 
     name: str
     sender: str
     other: str
+    older: bool = False
 
 
 class FilesScarce(Event, frozen=True, kw_only=True, tag="files_scarce"):

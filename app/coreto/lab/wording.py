@@ -87,6 +87,7 @@ SENTENCES: dict[Variant, str] = {
     (ev.Heard, ""): N_("{who} receives message {span} of the topic {topic}"),
     (ev.Heard, "more"): N_("{who} receives messages {span} of the topic {topic}"),
     (ev.ClusterRefused, ""): N_("{who} refuses a server that another user of this machine started"),
+    (ev.ClusterRefused, "older"): N_("{who} refuses a server that runs an older version"),
     (ev.ClusterRefused, "more"): N_("{who} refuses a server from another cluster ({other})"),
     (ev.Violated, ""): N_("a rule is broken: {why}"),
     (ev.JournalFull, ""): N_("the journal has reached its maximum size ({bytes} bytes)"),
@@ -140,6 +141,7 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.Heard, ""): ("{topic}", "{span}"),
     (ev.Heard, "more"): ("{topic}", "{span}"),
     (ev.ClusterRefused, ""): (N_("refuses a server from another cluster"), ""),
+    (ev.ClusterRefused, "older"): (N_("refuses an older version"), ""),
     (ev.ClusterRefused, "more"): (N_("refuses a server from another cluster"), "{other}"),
     (ev.Violated, ""): (N_("rule broken"), "{rule}"),
     (ev.AddressChanged, ""): (N_("address changed"), N_("none")),
@@ -216,6 +218,8 @@ def _variant(event: Event) -> Variant:
             code = "in_vain" if higher else "runs"
         case ev.CallEnded(outcome=code) | ev.HandoverChanged(step=code) | ev.Suspected(reason=code):
             pass
+        case ev.ClusterRefused(older=True):
+            code = "older"
         case (
             ev.RoleEnded(detail=detail)
             | ev.ClusterRefused(other=detail)

@@ -52,11 +52,13 @@ from coreto.net.reach import EVERY_INTERFACE, LOOPBACK
 from coreto.net.security import ClusterKey, Gatekeeper, OwnerSecret
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.store.server import Birth
-from coreto.texts import ExplainedError, _
+from coreto.texts import N_, ExplainedError, _
 from coreto.wire.dialect import PLAIN, Dialect, Format, Publications
 
 READY_SECONDS = 90.0
 """Maximum seconds until users can log in."""
+HALT_CHECK_SECONDS = 0.2
+"""Seconds between two checks for halted servers, while the cluster starts."""
 RESTARTS_MAX = 5
 """Maximum restarts of a crashing role within `RESTARTS_SECONDS`. After one more crash, the role stays down."""
 RESTARTS_SECONDS = 600.0
@@ -194,15 +196,27 @@ class BaseCluster(ABC):
             self._journal.start()
         self._start_roles()
         self._all_started = True
-        if not self._opened.wait(READY_SECONDS):
-            raise StartError(
-                _(
-                    "No coordinator was elected in {seconds} s: start Coreto again, and if that does not help, run "
-                    "`coreto doctor`.",
-                    seconds=int(READY_SECONDS),
-                )
-            )
+        self._wait_opened()
         self._control.announce()
+
+    def _wait_opened(self) -> None:
+        """Wait until the broker accepts writes. Raise `StartError` if that takes too long, or if most servers halt."""
+        deadline = time.monotonic() + READY_SECONDS
+        while not self._opened.wait(HALT_CHECK_SECONDS):
+            halted = [birth.name for birth in self._births if self._why_not_restarted(birth.name)]
+            for name in halted:
+                self._leave_down(name)
+            if 2 * len(halted) > len(self._births):
+                sentence = N_("The cluster cannot start: {count} of {total} servers have stopped, as explained above.")
+                raise StartError(_(sentence, count=len(halted), total=len(self._births)))
+            if time.monotonic() >= deadline:
+                raise StartError(
+                    _(
+                        "No coordinator was elected in {seconds} s: start Coreto again, and if that does not help, run "
+                        "`coreto doctor`.",
+                        seconds=int(READY_SECONDS),
+                    )
+                )
 
     def stop(self) -> None:
         """Stop every role and release the data folder."""

@@ -31,24 +31,8 @@ def notice(event: Event) -> str:
             )
         case LogMended(name=name):
             return _("The log of {name} is complete again.", name=name)
-        case ClusterRefused(name=name, other=""):
-            return _(
-                "{name} refused a server that was started by another user of this machine, or by an older version: to "
-                "let other people add servers, start the cluster with --listen, and give them its join code.",
-                name=name,
-            )
-        case ClusterRefused(role="broker", sender=sender):
-            return _(
-                "The server {name} belongs to another cluster and was refused: its own window says what to do.",
-                name=sender,
-            )
-        case ClusterRefused(name=name, other=other):
-            return _(
-                "A server from another cluster ({other}) tried to connect to {name} and was refused: "
-                "check which reference and addresses that server was started with.",
-                name=name,
-                other=other,
-            )
+        case ClusterRefused():
+            return _refused_server(event)
         case VoterMissing(voter=voter, answering=answering, voters=voters):
             return _(
                 "{name} has not answered for a minute: {count} of {total} voters are left. Start it again. If its "
@@ -94,6 +78,32 @@ _ROOM = {
     ),
     "fine": N_("The disk that holds {folder} has free space again ({room} MB)."),
 }
+
+
+def _refused_server(event: ClusterRefused) -> str:
+    if event.older:
+        return _(
+            "{name} refused a server that runs an older version of Coreto: start all servers with the same version "
+            "(coreto --version).",
+            name=event.name,
+        )
+    if not event.other:
+        return _(
+            "{name} refused a server that was started by another user of this machine: to let other people add "
+            "servers, start the cluster with --listen, and give them its join code.",
+            name=event.name,
+        )
+    if event.role == "broker":
+        return _(
+            "The server {name} belongs to another cluster and was refused: its own window says what to do.",
+            name=event.sender,
+        )
+    return _(
+        "A server from another cluster ({other}) tried to connect to {name} and was refused: "
+        "check which reference and addresses that server was started with.",
+        name=event.name,
+        other=event.other,
+    )
 
 
 def _address(event: AddressChanged) -> str:

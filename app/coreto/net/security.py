@@ -158,9 +158,7 @@ class OwnerSecret(msgspec.Struct, frozen=True):
     def is_named(self, name: bytes, addresses: Iterable[str]) -> bool:
         """Whether a program that knows the owner's secret has created this routing id for one of these addresses."""
         nonce, proof = name[len(_NAMED) :][:_NAME_BYTES], name[len(_NAMED) + _NAME_BYTES :]
-        return name.startswith(_NAMED) and any(
-            hmac.compare_digest(proof, self._proof(nonce, address)) for address in addresses
-        )
+        return has_proof(name) and any(hmac.compare_digest(proof, self._proof(nonce, address)) for address in addresses)
 
     def new_routing_id(self, machine: str = "") -> bytes:
         """Return a routing id which proves that a program belongs to the owner of the cluster.
@@ -183,6 +181,12 @@ class OwnerSecret(msgspec.Struct, frozen=True):
         # Both ends know the port. On another port, a stolen proof is worthless.
         place = address.rpartition(":")[2] if address.startswith("tcp:") else address
         return hashlib.blake2b(nonce + place.encode(), key=self.secret, digest_size=_NAME_BYTES).digest()
+
+
+def has_proof(name: bytes) -> bool:
+    """Whether a routing id comes from `OwnerSecret.name_connection`, with the secret of any user. Those of the first
+    version of Coreto do not."""
+    return name.startswith(_NAMED)
 
 
 class Gatekeeper:

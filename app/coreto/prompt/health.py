@@ -11,7 +11,7 @@ from coreto.journal.words import write_span
 from coreto.prompt.cluster_view import PARTS, STANDINGS, ClusterView, Standing
 from coreto.prompt.results import Column, Rows
 from coreto.prompt.session import ChatSession
-from coreto.texts import _
+from coreto.texts import N_, _
 
 COPY_TIMEOUT = 5.0
 """A server that has not answered the coordinator for this many seconds counts as not copying the log."""
@@ -70,6 +70,11 @@ def verdict(health: Health) -> str:
     if health.problems:
         return " ".join(sentence if sentence.endswith(".") else f"{sentence}." for sentence in health.problems)
     total = len(health.servers)
+    if behind := [server.name for server in health.servers if server.behind]:
+        sentence = N_(
+            "{count} of {total} servers are working; the newest log entries are still being copied to {names}."
+        )
+        return _(sentence, count=total, total=total, names=", ".join(behind))
     return _("{count} of {total} servers have the whole log.", count=total, total=total)
 
 

@@ -77,7 +77,7 @@ class ServerRole(Role):
         self._lines: ServerLines | None = None
         self._phase: Phase | None = None
         self._stream: StreamLink | None = None
-        self._was_forged = False
+        self._has_refused = False
         self.status: dict[str, Any] = {}
         """The state of the server at most `STATUS_SECONDS` ago, for the program that runs this role."""
         self._next_status = 0.0
@@ -91,7 +91,7 @@ class ServerRole(Role):
         )
         self._store = ServerStore(self._folder)
         self._lines = ServerLines(self, self._context, self._addresses, self._shared.settings.dialect)
-        self._lines.on_forged = self._report_forged
+        self._lines.on_unproven = self._report_unproven
         self.address = self._lines.address
         try:
             self._phase = self._first_phase(self._store, self._lines)
@@ -165,11 +165,12 @@ class ServerRole(Role):
             if isinstance(self._phase, Serving):
                 self._phase.node.change_address(self.address)
 
-    def _report_forged(self, sender: str) -> None:
-        """Report the first forged message from another user of this computer, but no later ones."""
-        if not self._was_forged:
-            self._was_forged = True
-            self._recorder.note(ClusterRefused(role="server", name=self.name, sender=printable(sender), other=""))
+    def _report_unproven(self, sender: str, is_older: bool) -> None:
+        """Report the first message from another user of this computer or from an older version, but no later ones."""
+        if not self._has_refused:
+            self._has_refused = True
+            sender = printable(sender)
+            self._recorder.note(ClusterRefused(role="server", name=self.name, sender=sender, other="", older=is_older))
 
     # Phases.
 

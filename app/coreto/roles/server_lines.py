@@ -14,7 +14,7 @@ from coreto.net.entrances import NO_PEER_PORT, bind_entrances
 from coreto.net.frames import DELIMITER, UnframedError, split
 from coreto.net.links import Link
 from coreto.net.reach import host_of, with_host
-from coreto.net.security import BROKER, PEER_PORT_STEP, ClusterKey, OwnerSecret, inner_address
+from coreto.net.security import BROKER, PEER_PORT_STEP, ClusterKey, OwnerSecret, has_proof, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, bind_soon, connected_socket, inner_socket, send
 from coreto.net.worker import Worker
 from coreto.roles.peers import Peers
@@ -104,8 +104,9 @@ class ServerLines:
         self._proof = self._owner.name_connection(BROKER) if self._owner else b""
         """Proves to the broker that this server belongs to the same user."""
         self._proven: set[bytes] = set()
-        self.on_forged: Callable[[str], None] = lambda sender: None
-        """Called with the replica id in a forged message."""
+        self.on_unproven: Callable[[str, bool], None] = lambda sender, is_older: None
+        """Called for a peer message without our owner's proof: with its replica id, and whether it comes from an older
+        version."""
         self.peers = Peers(worker, context, addresses.key, self._owner)
         self.strangers = Strangers(worker, context)
         self.members = Strangers(worker, context, addresses.key)
@@ -118,7 +119,7 @@ class ServerLines:
         for frames in self._worker.receive(self._router, DRAIN_MAX):
             message = read_peer(frames[1]) if len(frames) == 2 else None
             if message is not None and not self._is_proven(frames[0]):
-                self.on_forged(message.sender)
+                self.on_unproven(message.sender, not has_proof(frames[0]))
                 message = None
             yield message if message is not None else self._asked(frames)
 
