@@ -7,6 +7,9 @@ import pytest
 from coreto.journal.events import AddressChanged, ClockJumped, DiskRoom
 from coreto.launcher.notices import notice
 from coreto.launcher.surroundings import ROOM_FULL, ROOM_LOW, Surroundings
+from tests.support.plain import PlainClient
+from tests.support.running import plan, running
+from tests.support.waiting import wait_until
 
 HOME, CAFE = "10.0.0.5", "192.168.7.9"
 
@@ -98,3 +101,17 @@ def test_warning_about_a_full_disk_names_the_folder_and_the_remedy(machine, tmp_
     (event,) = machine.look()
     almost_full = f"The disk that holds {tmp_path} is almost full (80 MB free)"
     assert notice(event) == f"{almost_full}: free some space now, or the servers will stop."
+
+
+def test_running_cluster_adopts_the_current_time_after_the_machine_slept(monkeypatch):
+    awake = time.time
+    with running(plan("inproc")) as cluster, PlainClient(cluster.context, cluster.broker) as client:
+        client.write("login", user="ana")
+        monkeypatch.setattr("time.time", lambda: awake() + 8 * 3600)
+
+        def is_stored_with_the_current_time():
+            client.write("message", src="ana", dst="ana", message="bom dia")
+            stored = client.ask("history", user="ana")["messages"][-1]
+            return abs(stored["timestamp"] - time.time()) < 60
+
+        wait_until(is_stored_with_the_current_time, "a new message has the current time")

@@ -8,6 +8,7 @@ from coreto.net.sockets import has_message, receive_all
 from coreto.net.worker import Worker
 from coreto.roles.peers import FIRST_MAX, PEERS_MAX, Peers
 from coreto.roles.role import DRAIN_MAX
+from tests.support.sockets import free_address
 
 NOWHERE = "inproc://nobody-{}"
 WAIT_MS = 10_000
@@ -69,6 +70,15 @@ def test_first_message_on_a_new_connection_arrives(peers, far):
     peers.meet("new", "s3", address)
     peers.send("new", b"join elsewhere")
     assert heard(peers, socket, 1) == [b"join elsewhere"]
+
+
+def test_first_message_arrives_if_the_peer_accepts_the_connection_late(peers, context):
+    address = free_address()
+    peers.meet("new", "s3", address)
+    peers.send("new", b"join elsewhere")
+    with context.socket(zmq.ROUTER) as late:
+        late.bind(address)
+        assert heard(peers, late, 1) == [b"join elsewhere"]
 
 
 def test_peer_with_the_same_address_keeps_its_connection(peers, far):

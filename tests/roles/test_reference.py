@@ -152,6 +152,13 @@ def test_bad_input_gets_one_clear_reply_and_the_next_request_succeeds(raw, frame
     assert msgpack.unpackb(raw.exchange(b"", packed("list"))[-1])["data"]["list"] == []
 
 
+@pytest.mark.parametrize("service", ["rank", "heartbeat"])
+def test_address_that_is_not_utf8_does_not_stop_the_reference(raw, service):
+    request = packed(service, user="evil1", address="a?").replace(b"a?", b"a\x80")
+    assert raw.exchange(b"", request)
+    assert "list" in msgpack.unpackb(raw.exchange(b"", packed("list"))[-1])["data"]
+
+
 def test_reference_binds_several_addresses(start, connect):
     outside = (free_address(), free_address())
     start(INSIDE, *outside)

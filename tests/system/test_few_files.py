@@ -1,0 +1,60 @@
+"""A cluster on a system that lets a program open only a few files."""
+
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+
+import pytest
+
+from tests.support import attacks
+from tests.support.plain import PlainClient
+from tests.support.program import COMMAND
+from tests.support.waiting import wait_until
+
+KEYED_PORTS = {"backend": 6, "reference": 1005, "server": 1046}
+"""Offsets from the base port of the ports that ask for the key."""
+HANDSHAKES = 100
+"""More than one machine may open at one port if the program has 1,024 files."""
+
+
+@pytest.fixture
+def limit_files(monkeypatch) -> Callable[[int], None]:
+    """Sets the limit for open files of the clusters that start afterwards; they cannot raise it."""
+    return lambda most: monkeypatch.setattr(
+        "tests.support.cluster.COMMAND", ("sh", "-c", f'ulimit -n {most} && exec "$@"', "sh", *COMMAND)
+    )
+
+
+def test_cluster_with_few_files_refuses_new_connections_and_serves_the_existing_ones(limit_files, new_cluster, context):
+    limit_files(256)
+    with new_cluster() as cluster, PlainClient(context, cluster.broker) as client, ExitStack() as crowd:
+        client.write("login", user="ana")
+        for _ in range(256):
+            with suppress(OSError):
+                crowd.enter_context(attacks.greet(cluster.base_port, b"DEALER"))
+            if "refuses new connections" in cluster.errors():
+                break
+            assert attacks.use_of(cluster.pid).files < 256, "connections have taken the last file"
+        wait_until(lambda: "ulimit -n" in cluster.errors(), "the cluster prints the remedy")
+        client.write("channel", channel="aula")
+        assert cluster.end() == 0
+    assert "Traceback" not in cluster.errors()
+
+
+def test_seven_servers_start_with_256_files(limit_files, new_cluster, context, tmp_path):
+    limit_files(256)
+    with new_cluster("--data", tmp_path / "data", "--servers", "7") as cluster:
+        with PlainClient(context, cluster.broker) as client:
+            client.write("login", user="ana")
+        assert cluster.end() == 0
+
+
+@pytest.mark.parametrize("port", KEYED_PORTS)
+def test_half_open_handshakes_above_the_limit_are_closed_at_a_port_with_a_key(limit_files, new_cluster, tmp_path, port):
+    limit_files(1024)
+    arguments = ("--data", tmp_path / "data", "--listen", "0.0.0.0", "--advertise", "127.0.0.1")
+    with new_cluster(*arguments) as cluster, ExitStack() as stack:
+        made = [
+            stack.enter_context(one) for one in attacks.half_open(cluster.base_port + KEYED_PORTS[port], HANDSHAKES)
+        ]
+        wait_until(lambda: attacks.is_ended(made[-1]), "the last connection is closed")
+        assert not attacks.is_ended(made[0]), "the last connection stayed open until its handshake timed out"
