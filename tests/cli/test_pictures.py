@@ -2,6 +2,7 @@
 
 import json
 import re
+from pathlib import Path
 from xml.etree import ElementTree
 
 import msgspec
@@ -149,3 +150,24 @@ def test_journals_of_several_machines_are_merged_into_one_diagram(run, tmp_path)
     status, out, _err = run("diagram", *map(str, files), "--json")
     assert status == 0
     assert json.loads(out)["lanes"] == json.loads(run("diagram", KILL, "--json")[1])["lanes"]
+
+
+def test_diagram_names_the_rule_of_its_lamport_clocks(run):
+    assert "receiving takes the greater" in run("diagram", KILL, "--svg", "-")[1]
+    assert "as in textbooks" in run("diagram", KILL, "--by-the-book", "--svg", "-")[1]
+
+
+def test_diagram_by_the_book_has_other_lamport_values(run):
+    course, book = (json.loads(run("diagram", KILL, "--json", *flags)[1]) for flags in ((), ("--by-the-book",)))
+    assert len(book["dots"]) == len(course["dots"])
+    assert book["dots"] != course["dots"]
+
+
+def test_export_for_shiviz_writes_no_escape_characters_to_a_terminal(run, tmp_path, monkeypatch):
+    hostile = tmp_path / "hostile.jsonl"
+    hostile.write_text(Path(KILL).read_text("utf-8").replace('"s3"', '"s3\\u001b[2J"'), "utf-8")
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    status, out, _err = run("export", "shiviz", str(hostile))
+    assert status == 0
+    assert "\x1b" not in out
+    assert "s3␛[2J" in out

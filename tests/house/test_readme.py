@@ -101,3 +101,9 @@ def test_list_of_pages_contains_every_page():
     pages = {path.relative_to(ROOT / "docs").as_posix() for path in (ROOT / "docs").rglob("*.md")}
     missing = {page for page in pages if f"]({page})" not in listed and not page.startswith(("guide/", "lessons/"))}
     assert missing == {"README.md"}, "docs/README.md lists every page but itself"
+
+
+def test_protocol_page_advises_a_time_limit_for_replies():
+    """Without one, a REQ socket waits for ever if the broker is killed."""
+    for page in ("docs/protocol/README.md", "docs/protocol/README.pt.md"):
+        assert "`RCVTIMEO`" in text_of(page)

@@ -14,6 +14,7 @@ from coreto.journal.events import (
     Event,
     FaultChanged,
     FirstAcknowledged,
+    HandoverChanged,
     Promised,
     Received,
     RoleChanged,
@@ -279,3 +280,10 @@ def test_explanation_of_an_entry_in_a_nats_stream_says_that_only_nats_knows_wher
     words = [words for _event, words in why_order([sent, read], 7)[1]]
     assert "only NATS knows" in words[0]
     assert words[1] == "s1 reads the entry in the stream: NATS has stored it"
+
+
+@pytest.mark.parametrize("step", ["waits", "waits_longer"])
+def test_why_command_for_the_coordinator_explains_why_a_server_of_higher_rank_waits(step):
+    waits = happened(2, HandoverChanged(role="server", name="s4", asker="s4", epoch=1, step=step, seconds=20.0))
+    assert why_coordinator([ELECTED, waits])[1] == [ELECTED, waits]
+    assert "s4 has a higher rank" in say(waits)

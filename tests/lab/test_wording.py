@@ -12,6 +12,7 @@ from coreto.journal.events import (
     ClockReading,
     ClockRound,
     FaultChanged,
+    Halted,
     HandoverChanged,
     Violated,
 )
@@ -96,3 +97,8 @@ def test_description_of_a_violation_names_the_message_and_the_server(rule):
     )
     assert "m17" in words
     assert "s1" in words
+
+
+def test_reason_for_a_halt_is_given_in_the_language_of_the_reader(language):
+    reason = {"en": "The other servers run", "pt": "Os outros servidores"}[language]
+    assert reason in say(Halted(role="server", name="s1", reason="other_version"))

@@ -8,10 +8,11 @@ import pytest
 from coreto.client.errors import UnreachableError
 from coreto.client.survey import Look
 from coreto.faults.in_force import FaultsInForce, RoleState
-from coreto.journal.events import DiskRoom
+from coreto.journal.events import AddressChanged, DiskRoom
 from coreto.prompt.cluster_view import ClusterView, view_of
 from coreto.prompt.execute import execute
 from coreto.prompt.notices import Notices
+from coreto.prompt.render import render
 from coreto.prompt.status_line import status_line
 from coreto.prompt.visible import width
 
@@ -280,3 +281,10 @@ def test_server_killed_during_a_problem_is_reported_when_the_problem_ends():
         "s2 is the coordinator now, in epoch 2.",
         "s3 was killed: 2 of 3 servers are alive now.",
     ]
+
+
+def test_servers_command_shows_that_the_machine_lost_its_address(session, control):
+    lost = AddressChanged(role="cluster", former="10.0.0.5", host="", followed=True)
+    control.telling = FaultsInForce((), (), (lost,))
+    session.refresh()
+    assert "lost its address 10.0.0.5" in " ".join(render(execute(session, "/servers")))

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from coreto.cli import main
+from coreto.prompt.execute import execute
 from tests.support.program import Finished, run
 from tests.support.waiting import wait_until
 
@@ -149,3 +150,24 @@ def test_exit_status_shows_whether_a_cluster_is_healthy(cluster):
 
 def test_status_command_exits_with_4_if_there_is_no_cluster(tmp_path):
     assert run("status", "--data", tmp_path).returncode == 4
+
+
+def test_watch_command_keeps_the_previous_result_until_it_has_the_next_one(call, cluster, capsys, monkeypatch):
+    """The heading clears the screen, and a command may take seconds right after a kill."""
+    printed_before = []
+
+    def note_and_execute(session, line):
+        printed_before.append(capsys.readouterr().out)
+        return execute(session, line)
+
+    monkeypatch.setattr("coreto.cli.control.execute", note_and_execute)
+    assert call("watch", "--count", "1", "--data", cluster.ready[FOLDER], "election").returncode == 0
+    assert printed_before == [""]
+
+
+def test_killed_server_is_immediately_listed_as_killed_and_without_an_address(call, new_cluster):
+    """Otherwise `/top` would wait seconds for an answer from that address."""
+    with new_cluster() as cluster:
+        call("exec", "--data", cluster.ready[FOLDER], "kill s1")
+        rows = json.loads(call("exec", "--data", cluster.ready[FOLDER], "--json", "servers").stdout)["rows"]
+    assert [(row["state"], row["address"]) for row in rows if row["name"] == "s1"] == [("killed", None)]
