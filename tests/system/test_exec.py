@@ -138,9 +138,14 @@ def test_cluster_inside_one_process_cannot_be_reached_by_other_programs(call, ne
 
 def test_exit_status_shows_whether_a_cluster_is_healthy(cluster):
     folder = cluster.ready[FOLDER]
+
+    def is_copied():
+        servers = json.loads(run("status", "--json", "--data", folder).stdout)["servers"]
+        return not any(server["behind"] for server in servers)
+
+    wait_until(is_copied, "every server has the writes of the earlier tests")
     well = run("status", "--lang", "en", "--data", folder)
-    assert well.returncode == 0
-    assert well.stdout.startswith("3 of 3 servers ")
+    assert (well.returncode, well.stdout.splitlines()[0]) == (0, "3 of 3 servers have the whole log.")
     assert json.loads(run("status", "--json", "--data", folder).stdout)["problems"] == []
     run("exec", "--data", folder, "pause s1")
     paused = run("status", "--lang", "en", "--data", folder)
