@@ -1,0 +1,189 @@
+"""Editions of the assignment: its parts, its demands and its numbers.
+
+Only a demand of the chosen edition can make a program wrong. An edition is a TOML file. A teacher's own file can be
+based on one that Coreto carries, and then contains only the differences.
+"""
+
+from __future__ import annotations
+
+import re
+from importlib import resources
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+import msgspec
+
+from coreto.texts import LANGUAGES, _, language
+from coreto.texts.written import UnreadableError, read_file, read_toml
+from coreto.wire.names import printable
+
+BUILT_IN = ("2025", "2026")
+BYTES_MAX = 100_000
+PARTS_MAX = 20
+
+Text = str | dict[str, str]
+"""One text for all languages, or a text for each language."""
+Format = Literal["binary", "msgpack", "protobuf", "json"]
+Count = Annotated[int, msgspec.Meta(ge=1, le=1000)]
+Port = Annotated[int, msgspec.Meta(ge=1, le=65535)]
+
+_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+
+
+class EditionError(Exception):
+    """Raised if an edition does not exist or cannot be used."""
+
+
+class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The numbers in an edition's demands. None means that the edition does not give this number."""
+
+    servers: Count | None = None
+    bots: Count | None = None
+    channels: Count | None = None
+    """A bot creates a channel if there are fewer than this."""
+    subscriptions: Count | None = None
+    burst: Count | None = None
+    """Messages that a bot sends to a channel before it picks one again."""
+    pause_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] | None = None
+    heartbeat_messages: Count | None = None
+    sync_messages: Count | None = None
+    xsub_port: Port | None = None
+    xpub_port: Port | None = None
+
+
+class Demand(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One thing that the assignment asks for."""
+
+    part: Annotated[int, msgspec.Meta(ge=1, le=PARTS_MAX)]
+    text: Text
+
+
+class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The demands of one edition of the assignment, by name."""
+
+    name: str
+    parts: dict[int, Text]
+    demands: dict[str, Demand]
+    formats: tuple[Format, ...] = ("binary",)
+    """The formats that the demand `format` allows."""
+    numbers: Numbers = Numbers()
+
+    def up_to(self, part: int | None) -> Edition:
+        """Return the edition without the demands that are due after this part. None means the last part."""
+        if part is None:
+            return self
+        if part not in self.parts:
+            parts = ", ".join(map(str, sorted(self.parts)))
+            raise EditionError(
+                _("Edition {name} has no part {part}. Its parts are {parts}.", name=self.name, part=part, parts=parts)
+            )
+        return msgspec.structs.replace(
+            self,
+            parts={number: title for number, title in self.parts.items() if number <= part},
+            demands={name: demand for name, demand in self.demands.items() if demand.part <= part},
+        )
+
+    def title(self, part: int) -> str:
+        """Return the heading of a part, in the reader's language."""
+        return _("part {part}: {title}", part=part, title=_in_language(self.parts[part]))
+
+    def sentence(self, demand: str) -> str:
+        """Return a demand in the reader's language, with the edition's numbers in it."""
+        numbers = msgspec.structs.asdict(self.numbers)
+
+        def fill(found: re.Match[str]) -> str:
+            return found[0] if numbers.get(found[1]) is None else f"{numbers[found[1]]:g}"
+
+        return _PLACEHOLDER.sub(fill, _in_language(self.demands[demand].text))
+
+    def cite(self, demand: str) -> str:
+        """Return a demand with its edition and its part, as a report names it."""
+        part = self.demands[demand].part
+        return _("Assignment {name}, part {part}: {demand}", name=self.name, part=part, demand=self.sentence(demand))
+
+
+def read_edition(name: str, part: int | None = None) -> Edition:
+    """Return a built-in edition, or the one in the file `name`, up to a part. Raise `EditionError` if that fails."""
+    if name in BUILT_IN:
+        return msgspec.convert(_built_in(name), Edition, str_keys=True).up_to(part)
+    path = Path(name).expanduser()
+    try:
+        if not path.is_file():
+            known = ", ".join(BUILT_IN)
+            raise EditionError(
+                _("There is no edition {name}. Choose {known}, or give the path of a file.", name=name, known=known)
+            )
+        edition = _checked(_merged(read_toml(read_file(path, BYTES_MAX)), path.stem))
+    except (OSError, UnreadableError, msgspec.ValidationError, _ContentError) as error:
+        raise EditionError(_("{file} cannot be used: {reason}", file=path, reason=error)) from None
+    return edition.up_to(part)
+
+
+def built_in_text(name: str) -> str:
+    """Return the file of a built-in edition."""
+    return resources.files(__name__).joinpath(f"{name}.toml").read_text("utf-8")
+
+
+class _ContentError(Exception):
+    """Raised if a teacher's file is valid TOML but cannot be meant."""
+
+
+class _Base(msgspec.Struct):
+    based_on: str | int | None = None
+    without: tuple[str, ...] = ()
+
+
+def _built_in(name: str) -> dict[str, Any]:
+    return read_toml(built_in_text(name))
+
+
+def _merged(own: dict[str, Any], name: str) -> dict[str, Any]:
+    """Return a teacher's file on top of the edition that it is based on."""
+    base = msgspec.convert(own, _Base)
+    if base.based_on is not None and str(base.based_on) not in BUILT_IN:
+        raise _ContentError(_("based_on must be one of: {known}", known=", ".join(BUILT_IN)))
+    merged = {} if base.based_on is None else _built_in(str(base.based_on))
+    _known(base.without)
+    for demand in base.without:
+        merged.get("demands", {}).pop(demand, None)
+    changes = {key: value for key, value in own.items() if key not in _Base.__struct_fields__}
+    if not changes and base.based_on is None:
+        raise _ContentError(_("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))
+    return _overlaid(merged, changes | {"name": str(changes.get("name", name))})
+
+
+def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
+    both = {key for key in changes if isinstance(changes[key], dict) and isinstance(base.get(key), dict)}
+    return base | changes | {key: _overlaid(base[key], changes[key]) for key in both}
+
+
+def _known(demands: tuple[str, ...]) -> None:
+    known = sorted({demand for name in BUILT_IN for demand in _built_in(name)["demands"]})
+    for demand in demands:
+        if demand not in known:
+            raise _ContentError(
+                _("Coreto cannot check a demand named {name}. It knows: {known}", name=printable(demand),
+                  known=", ".join(known))
+            )  # fmt: skip
+
+
+def _checked(data: dict[str, Any]) -> Edition:
+    edition = msgspec.convert(data, Edition, str_keys=True)
+    _known(tuple(edition.demands))
+    if not edition.demands:
+        raise _ContentError(_("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))
+    if not edition.formats:
+        raise _ContentError(_("formats is empty"))
+    texts = [*edition.parts.values(), *(demand.text for demand in edition.demands.values())]
+    if any(isinstance(text, dict) and (not text or set(text) - set(LANGUAGES)) for text in texts):
+        raise _ContentError(_("a text must be a string, or a table with the keys en and pt"))
+    for name, demand in edition.demands.items():
+        if demand.part not in edition.parts:
+            raise _ContentError(
+                _("the demand {name} is in part {part}, which [parts] lacks", name=name, part=demand.part)
+            )
+    return edition
+
+
+def _in_language(text: Text) -> str:
+    return text if isinstance(text, str) else text.get(language()) or next(iter(text.values()))
