@@ -7,7 +7,7 @@ import pytest
 from coreto.journal.event import Event, life_of
 from coreto.journal.events import Announced, Applied, FaultChanged, FirstAcknowledged, Received, RoleEnded, Sent
 from coreto.journal.file import read_journal
-from coreto.lab.monitor import Monitor
+from coreto.views.monitor import Monitor
 from tests.support.ports import free_base_port
 from tests.support.program import run
 from tests.support.roles import Role

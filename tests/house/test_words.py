@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2] / "app/coreto"
-ROOMS = ("cli", "prompt", "client", "launcher")
+ROOMS = ("cli", "prompt", "output", "client", "launcher")
 SPEAKERS = {
     "say",
     "fail",

@@ -10,10 +10,10 @@ import zmq
 
 from coreto.journal.events import Violated
 from coreto.journal.file import fan_out
-from coreto.lab.monitor import Monitor
 from coreto.launcher.cluster import Cluster
 from coreto.launcher.control_client import ControlClient
 from coreto.machines.settings import DEFAULTS, Settings
+from coreto.views.monitor import Monitor
 from tests.support.plain import PlainClient
 from tests.support.running import plan, running
 

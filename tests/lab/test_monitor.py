@@ -8,7 +8,6 @@ import pytest
 
 from coreto.faults.links import Inject, Partition
 from coreto.faults.roles import Kill, Restart, Skew
-from coreto.lab.monitor import SENTENCES, describe_violation
 from coreto.machines.chat.chat import Chat
 from coreto.machines.clock import ApplicationClock
 from coreto.machines.consensus import replica
@@ -16,6 +15,7 @@ from coreto.machines.consensus.replica import Replica
 from coreto.machines.consensus.tenure import Tenure
 from coreto.machines.lamport import Lamport
 from coreto.machines.settings import DEFAULTS
+from coreto.views.monitor import SENTENCES, describe_violation
 from coreto.wire.log import Command, Epoch
 from tests.lab.conftest import Watched, watched
 from tests.support.waiting import wait_until

@@ -5,7 +5,7 @@ import pytest
 from coreto.journal.event import Event
 from coreto.journal.events import BrokerOpened, RoleChanged, Violated
 from coreto.journal.file import VERSION, Header, read_journal
-from coreto.lab.monitor import DUMPS_MAX, Watch
+from coreto.lab.watch import DUMPS_MAX, Watch
 from coreto.launcher.cluster import Cluster
 from tests.support.running import plan
 

@@ -24,9 +24,9 @@ from coreto.journal.events import (
     Suspected,
 )
 from coreto.journal.traffic import STREAM
-from coreto.lab.why import why_clock, why_coordinator, why_down, why_order
-from coreto.lab.wording import say
 from coreto.texts import activate
+from coreto.views.why import why_clock, why_coordinator, why_down, why_order
+from coreto.views.wording import say
 from tests.lab.conftest import Watched, watched
 from tests.support.waiting import wait_until
 

@@ -11,10 +11,10 @@ from coreto.client.errors import ClientError, RefusedError
 from coreto.faults.links import Heal, Inject, Partition
 from coreto.faults.roles import Kill, Pause, Restart, Resume, Skew
 from coreto.journal.events import CallStarted, ClockSet, FaultChanged, Received, RoleChanged, RoleEnded, RoleStarted
-from coreto.lab.why import why_coordinator
 from coreto.launcher import addresses as ports
 from coreto.launcher.control_client import ControlClient, FarJournal
 from coreto.launcher.key_file import own_key
+from coreto.views.why import why_coordinator
 from tests.support.cluster import Cluster
 from tests.support.roles import Role
 from tests.support.waiting import wait_until

@@ -5,9 +5,9 @@ import pytest
 
 from coreto.client.errors import RefusedError
 from coreto.launcher.key_file import own_key
+from coreto.output.render import render
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.execute import execute
-from coreto.prompt.render import render
 from coreto.prompt.status_line import status_line
 
 

@@ -4,10 +4,10 @@ import pytest
 
 from coreto.client.errors import RefusedError
 from coreto.journal.events import ClockReading, ClockRound
+from coreto.output.moments import time_of_day
+from coreto.output.render import render
 from coreto.prompt.errors import ChatError
-from coreto.prompt.moments import time_of_day
 from coreto.prompt.parse import parse
-from coreto.prompt.render import render
 from tests.prompt.conftest import NOON
 
 

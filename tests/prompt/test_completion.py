@@ -2,10 +2,10 @@
 
 import pytest
 
+from coreto.output.results import Leave
 from coreto.prompt.command import Argument, Command
 from coreto.prompt.commands import BY_NAME
 from coreto.prompt.completion import is_offered, suggest
-from coreto.prompt.results import Leave
 from coreto.prompt.session import Known
 
 KNOWN = Known(

@@ -7,15 +7,15 @@ import pytest
 from babel.messages.pofile import read_po
 
 from coreto.client.errors import UnreachableError
+from coreto.output.data import as_json, data_of, error_data
+from coreto.output.render import render
+from coreto.output.results import Facts, Leave
 from coreto.prompt.command import GROUPS
 from coreto.prompt.commands import BY_NAME, COMMANDS, PLAIN_TEXT
 from coreto.prompt.completion import suggest
-from coreto.prompt.data import as_json, data_of, error_data
 from coreto.prompt.errors import FAILURES, UsageError
 from coreto.prompt.execute import execute
 from coreto.prompt.parse import lane_of, parse
-from coreto.prompt.render import render
-from coreto.prompt.results import Facts, Leave
 from coreto.texts import LANGUAGES, activate
 from tests.support.command_pages import PAGES, page
 

@@ -8,9 +8,9 @@ import pytest
 
 from coreto.client.errors import RefusedError, TimedOutError, UnreachableError
 from coreto.client.survey import Report
+from coreto.output.render import render
 from coreto.prompt.errors import ChatError
 from coreto.prompt.execute import execute
-from coreto.prompt.render import render
 from tests.prompt.conftest import NOON
 
 

@@ -6,12 +6,12 @@ from coreto.faults.in_force import FaultsInForce, RoleState
 from coreto.faults.links import Drop, Duplicate, Heal, Inject, Partition, Reorder
 from coreto.faults.roles import Drift, FillDisk, Kill, Pause, Restart, Resume, Skew, SlowDisk
 from coreto.launcher.requests import ShowPage
+from coreto.output.data import data_of
+from coreto.output.render import render
+from coreto.output.results import Done, Rows
 from coreto.prompt.completion import suggest
-from coreto.prompt.data import data_of
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.execute import execute
-from coreto.prompt.render import render
-from coreto.prompt.results import Done, Rows
 from coreto.prompt.session import ChatSession
 
 

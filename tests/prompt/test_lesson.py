@@ -2,9 +2,9 @@
 
 import pytest
 
+from coreto.output.render import render
 from coreto.prompt.errors import ChatError
 from coreto.prompt.execute import execute
-from coreto.prompt.render import render
 from tests.support.journals import real
 
 

@@ -12,9 +12,9 @@ import pytest
 
 from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
 from coreto.faults.links import Heal
+from coreto.output.visible import write_lines
 from coreto.prompt.memory import FileMemory
 from coreto.prompt.run import run_prompt
-from coreto.prompt.visible import write_lines
 from tests.support.waiting import wait_until
 
 ACCEPTANCE = "/login ana\n/channel geral\n/join geral\n/publish geral oi\n/history geral\n/servers\n/election\n"

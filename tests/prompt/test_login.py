@@ -6,10 +6,10 @@ import json
 import pytest
 
 from coreto.client.errors import RefusedError
+from coreto.output.render import render
 from coreto.prompt.errors import ChatError
 from coreto.prompt.execute import execute
 from coreto.prompt.memory import FileMemory
-from coreto.prompt.render import render
 from coreto.prompt.run import run_prompt
 from coreto.prompt.session import ChatSession
 

@@ -6,9 +6,9 @@ from coreto.client.errors import RefusedError
 from coreto.client.listed import Listed
 from coreto.client.membership import Members
 from coreto.client.survey import Look, Report
+from coreto.output.data import data_of
 from coreto.prompt.cluster_tables import member_rows, removed, risk_of, server_rows, status_facts
 from coreto.prompt.cluster_view import view_of
-from coreto.prompt.data import data_of
 from coreto.prompt.execute import execute
 
 

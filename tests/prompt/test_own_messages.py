@@ -2,9 +2,9 @@
 
 import pytest
 
+from coreto.output.results import Spoken
 from coreto.prompt import own
 from coreto.prompt.own import REMEMBERED_MAX, OwnMessages
-from coreto.prompt.results import Spoken
 
 OI = Spoken("geral", "ana", "oi", 0.0, own=True)
 

@@ -4,11 +4,11 @@ import pytest
 
 from coreto.journal.traffic import Applied, Traffic
 from coreto.launcher.requests import EVENTS_TOLD_MAX, Events
-from coreto.prompt.data import data_of
+from coreto.output.data import data_of
+from coreto.output.render import render
+from coreto.output.results import Done, Drawing, Spoken
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.execute import execute
-from coreto.prompt.render import render
-from coreto.prompt.results import Done, Drawing, Spoken
 from tests.support.journals import real
 
 

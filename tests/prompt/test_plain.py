@@ -6,12 +6,12 @@ import threading
 import pytest
 
 from coreto.client.errors import UnreachableError
+from coreto.output.results import Facts, Leave, Rows
+from coreto.output.tables import spoken_lines
 from coreto.prompt import GO_ON, screen_reader
 from coreto.prompt.execute import execute
-from coreto.prompt.results import Facts, Leave, Rows
 from coreto.prompt.run import run_prompt
 from coreto.prompt.screen_reader import prefers_plain
-from coreto.prompt.tables import spoken_lines
 
 
 @pytest.mark.parametrize(

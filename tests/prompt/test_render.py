@@ -8,9 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.prompt.errors import ChatError
-from coreto.prompt.folding import CONTINUATION, fold_line
-from coreto.prompt.render import (
+from coreto.output.folding import CONTINUATION, fold_line
+from coreto.output.render import (
     STORED,
     Days,
     View,
@@ -21,10 +20,11 @@ from coreto.prompt.render import (
     render_error,
     render_spoken,
 )
-from coreto.prompt.results import Column, Done, Fact, Facts, Messages, Rows, Sent, Spoken
-from coreto.prompt.styles import NICK_COLORS, nick_style
-from coreto.prompt.tables import clock_time
-from coreto.prompt.visible import visible, width
+from coreto.output.results import Column, Done, Fact, Facts, Messages, Rows, Sent, Spoken
+from coreto.output.styles import NICK_COLORS, nick_style
+from coreto.output.tables import clock_time
+from coreto.output.visible import visible, width
+from coreto.prompt.errors import ChatError
 
 NOON = 1_700_000_000.0
 HOSTILE = {

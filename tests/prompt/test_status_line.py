@@ -9,12 +9,12 @@ from coreto.client.errors import UnreachableError
 from coreto.client.survey import Look
 from coreto.faults.in_force import FaultsInForce, RoleState
 from coreto.journal.events import AddressChanged, DiskRoom
+from coreto.output.render import render
+from coreto.output.visible import width
 from coreto.prompt.cluster_view import ClusterView, view_of
 from coreto.prompt.execute import execute
 from coreto.prompt.notices import Notices
-from coreto.prompt.render import render
 from coreto.prompt.status_line import status_line
-from coreto.prompt.visible import width
 
 VOTERS = ["s1", "s2", "s3"]
 

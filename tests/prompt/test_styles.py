@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from coreto.prompt.styles import STYLES
+from coreto.output.styles import STYLES
 
 CONTRAST_MIN = 4.0
 """Between letters and ground; WCAG 2.2 asks 4.5 of small text and 3 of large text, and no colour has more than 4.58

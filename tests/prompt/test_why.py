@@ -4,11 +4,11 @@ import pytest
 
 from coreto.journal.events import Announced, CallEnded, RoleChanged, RoleEnded, Sent
 from coreto.launcher.requests import Events
+from coreto.output.data import data_of
+from coreto.output.results import Rows
 from coreto.prompt.commands.cluster import CAUSES_TOLD, OUTCOMES_TOLD, TRACE_DEFAULT
-from coreto.prompt.data import data_of
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.execute import execute
-from coreto.prompt.results import Rows
 
 ANNOUNCED = Announced(role="server", lane="s3", name="s3", rank=3, epoch=2, time=1_700_000_000.25, clock=9)
 

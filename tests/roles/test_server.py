@@ -9,7 +9,6 @@ import pytest
 import zmq
 
 from coreto.journal.events import Halted
-from coreto.lab.wording import say
 from coreto.machines.consensus.birth import PATIENCE
 from coreto.net.sockets import bound_socket
 from coreto.roles.reference import ReferenceRole
@@ -18,6 +17,7 @@ from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.database import StoreError
 from coreto.store.server import ServerStore
 from coreto.texts import Catalogue
+from coreto.views.wording import say
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch
 from coreto.wire.peer import Prepare, write_peer

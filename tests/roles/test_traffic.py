@@ -4,7 +4,7 @@ import pytest
 
 from coreto.journal.recorder import Recorder
 from coreto.journal.traffic import Received, Sent
-from coreto.roles.traffic import ServerTraffic
+from coreto.recording.traffic import ServerTraffic
 from coreto.wire.log import EPOCH_ZERO
 from coreto.wire.peer import Fetch, Hello, Join
 from coreto.wire.services import Heartbeat, ListServers

@@ -20,9 +20,9 @@ from coreto.journal.event import Event
 from coreto.journal.events import FirstAcknowledged
 from coreto.journal.file import read_journal
 from coreto.journal.traffic import Message, Traffic
-from coreto.lab.picture.choice import Wish, around, whole
-from coreto.lab.picture.draw import draw_svg, plot_svg
 from coreto.texts import activate
+from coreto.views.picture.choice import Wish, around, whole
+from coreto.views.picture.draw import draw_svg, plot_svg
 from tests.support.cluster import Cluster
 from tests.support.program import COMMAND, environment
 

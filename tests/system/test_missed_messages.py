@@ -8,10 +8,10 @@ import pytest
 from coreto import Client
 from coreto.client.chat import NetworkChat
 from coreto.launcher.control_client import ControlClient
+from coreto.output.render import render
 from coreto.page.people import People
 from coreto.prompt.execute import execute
 from coreto.prompt.memory import FileMemory
-from coreto.prompt.render import render
 from coreto.prompt.session import ChatSession
 from tests.support.waiting import wait_until
 

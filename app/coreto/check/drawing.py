@@ -11,8 +11,8 @@ from coreto.check.rule import Verdict
 from coreto.journal.event import Event
 from coreto.journal.events import RoleEnded
 from coreto.journal.traffic import Received, Sent
-from coreto.lab.picture.choice import Window, Wish
-from coreto.lab.picture.draw import draw_svg
+from coreto.views.picture.choice import Window, Wish
+from coreto.views.picture.draw import draw_svg
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
 

@@ -20,8 +20,8 @@ from coreto.client.listed import Listed, ServerAnswer, ask_each, ask_list, find
 from coreto.launcher import addresses as ports
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, end_context, make_context
+from coreto.output.results import Column, Done, Facts, Rows
 from coreto.prompt.cluster_tables import clock_table, clock_was_set, status_facts
-from coreto.prompt.results import Column, Done, Facts, Rows
 from coreto.texts import N_, _
 from coreto.wire.publication import write_announcement
 from coreto.wire.stamps import TimestampKind

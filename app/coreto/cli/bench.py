@@ -32,9 +32,9 @@ from coreto.lab.bench.course import (
 from coreto.lab.bench.load import Job, run_job
 from coreto.launcher import addresses as ports
 from coreto.net.reach import LOOPBACK
-from coreto.prompt.render import render
-from coreto.prompt.results import Column, Rows
-from coreto.prompt.visible import visible, write_lines
+from coreto.output.render import render
+from coreto.output.results import Column, Rows
+from coreto.output.visible import visible, write_lines
 from coreto.texts import _, choose_language
 
 BAR_CHARACTERS = 24

@@ -23,8 +23,8 @@ from coreto.cli.journals import header
 from coreto.cli.printing import fail, say
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
 from coreto.journal.file import JournalFile
-from coreto.prompt.data import as_json
-from coreto.prompt.visible import visible, write_lines
+from coreto.output.data import as_json
+from coreto.output.visible import visible, write_lines
 from coreto.texts import _, choose_language
 
 

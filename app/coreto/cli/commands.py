@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any, NamedTuple, get_args
 
 from coreto.cli import kinds
-from coreto.lab.picture.panels import PANELS, STORIES
 from coreto.texts import LANGUAGES, N_
+from coreto.views.picture.panels import PANELS, STORIES
 from coreto.wire.stamps import TimestampKind
 
 ROLES = frozenset({"up", "reference", "broker", "proxy", "view", "server", "chat", "bot"})

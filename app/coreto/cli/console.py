@@ -10,7 +10,7 @@ import os
 import sys
 from typing import TextIO
 
-from coreto.prompt.visible import DUMB_TERMINALS, write_lines
+from coreto.output.visible import DUMB_TERMINALS, write_lines
 from coreto.texts import _
 
 PROCESSES_MAX = 16

@@ -24,13 +24,13 @@ from coreto.launcher import addresses as ports
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import DataFolder
 from coreto.net.sockets import end_context, make_context
-from coreto.prompt.data import data_of
+from coreto.output.data import data_of
+from coreto.output.results import Done, Result
+from coreto.output.visible import visible, write_lines
 from coreto.prompt.errors import ChatError, NobodyError
 from coreto.prompt.execute import execute
 from coreto.prompt.health import check_health, health_table
-from coreto.prompt.results import Done, Result
 from coreto.prompt.session import ChatSession
-from coreto.prompt.visible import visible, write_lines
 from coreto.texts import ExplainedError, _
 from coreto.texts.written import bare
 

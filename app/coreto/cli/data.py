@@ -24,7 +24,7 @@ from coreto.launcher.offline import (
     restore,
     survivor,
 )
-from coreto.prompt.visible import write_lines
+from coreto.output.visible import write_lines
 from coreto.store.server import Birth
 from coreto.texts import _
 

@@ -35,8 +35,8 @@ from coreto.launcher.folder import DataFolder
 from coreto.net.reach import COURSE_NAMES, LOOPBACK, is_loopback
 from coreto.net.security import PEER_PORT_STEP
 from coreto.net.sockets import end_context, make_context
-from coreto.prompt.results import Column, Rows
-from coreto.prompt.visible import DUMB_TERMINALS
+from coreto.output.results import Column, Rows
+from coreto.output.visible import DUMB_TERMINALS
 from coreto.texts import N_, _
 
 Level = Literal["ok", "warn", "fail"]

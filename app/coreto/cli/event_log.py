@@ -22,8 +22,8 @@ from coreto.journal.events import (
 )
 from coreto.journal.sink import Sink, nowhere
 from coreto.journal.traffic import Traffic
-from coreto.lab.wording import say as sentence_for
-from coreto.prompt.visible import write_lines
+from coreto.output.visible import write_lines
+from coreto.views.wording import say as sentence_for
 
 TOLD = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
 

@@ -10,10 +10,10 @@ from pathlib import Path
 from coreto.cli.printing import columns, fail, show, show_data
 from coreto.cli.statuses import DONE, FAILED, USAGE
 from coreto.lab.guide import Chapter, chapters, documents, named, questions
-from coreto.prompt.data import data_of
-from coreto.prompt.markdown import COLUMNS_MAX, hanging, readable, underlined
-from coreto.prompt.results import Column, Done, Rows
-from coreto.prompt.visible import write_lines
+from coreto.output.data import data_of
+from coreto.output.markdown import COLUMNS_MAX, hanging, readable, underlined
+from coreto.output.results import Column, Done, Rows
+from coreto.output.visible import write_lines
 from coreto.texts import LANGUAGES, _, choose_language, speaking
 
 ANSWER_LINES = 4

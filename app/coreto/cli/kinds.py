@@ -166,7 +166,7 @@ def topic(text: str) -> str:
 
 def moment(text: str) -> float:
     """Convert a time to Unix seconds. For the formats, see `read_moment`."""
-    from coreto.prompt.moments import MomentError, read_moment  # importing the prompt would slow down --help
+    from coreto.output.moments import MomentError, read_moment  # importing the prompt would slow down --help
 
     try:
         return read_moment(text)

@@ -16,8 +16,8 @@ from coreto.client.listed import ask_list
 from coreto.client.membership import Members, Membership
 from coreto.launcher import addresses as ports
 from coreto.net.sockets import Context, end_context, make_context
+from coreto.output.results import Result
 from coreto.prompt.cluster_tables import member_rows, members_table, promoted, removed
-from coreto.prompt.results import Result
 
 
 def run_members(options: argparse.Namespace) -> int:

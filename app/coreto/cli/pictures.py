@@ -16,7 +16,18 @@ from coreto.journal.event import Event
 from coreto.journal.file import Header, JournalError, read_journal
 from coreto.journal.merge import merge
 from coreto.journal.new_file import picture_path, write_new
-from coreto.lab.picture.choice import (
+from coreto.launcher.folder import DataFolder
+from coreto.net.reach import LOOPBACK
+from coreto.output.moments import MomentError, read_moment
+from coreto.output.results import Drawing
+from coreto.output.visible import write_lines
+from coreto.page.browser import open_browser
+from coreto.page.process import serve_live
+from coreto.page.recording import serve_recording, write_page
+from coreto.texts import _
+from coreto.texts.quantities import UnreadableError, read_jump
+from coreto.texts.written import open_as_utf8
+from coreto.views.picture.choice import (
     EVENTS_MAX,
     SORTS,
     NothingToShowError,
@@ -28,27 +39,16 @@ from coreto.lab.picture.choice import (
     usual,
     whole,
 )
-from coreto.lab.picture.draw import plot_svg, write_shiviz
-from coreto.lab.picture.draw import write_lines as write_journal
-from coreto.lab.picture.layout import lay_out
-from coreto.lab.picture.model import Picture
-from coreto.lab.picture.panels import PANELS, PANELS_USUAL
-from coreto.lab.picture.place import place
-from coreto.lab.picture.plot import COLUMNS_USUAL, write_sparks
-from coreto.lab.picture.series import series_of
-from coreto.lab.picture.svg import write_svg
-from coreto.lab.picture.text import write_text
-from coreto.launcher.folder import DataFolder
-from coreto.net.reach import LOOPBACK
-from coreto.page.browser import open_browser
-from coreto.page.process import serve_live
-from coreto.page.recording import serve_recording, write_page
-from coreto.prompt.moments import MomentError, read_moment
-from coreto.prompt.results import Drawing
-from coreto.prompt.visible import write_lines
-from coreto.texts import _
-from coreto.texts.quantities import UnreadableError, read_jump
-from coreto.texts.written import open_as_utf8
+from coreto.views.picture.draw import plot_svg, write_shiviz
+from coreto.views.picture.draw import write_lines as write_journal
+from coreto.views.picture.layout import lay_out
+from coreto.views.picture.model import Picture
+from coreto.views.picture.panels import PANELS, PANELS_USUAL
+from coreto.views.picture.place import place
+from coreto.views.picture.plot import COLUMNS_USUAL, write_sparks
+from coreto.views.picture.series import series_of
+from coreto.views.picture.svg import write_svg
+from coreto.views.picture.text import write_text
 
 
 def run_pictures(options: argparse.Namespace) -> int:

@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterable, Iterator
 from coreto.cli.console import obeys_escapes
 from coreto.cli.printing import fail, show
 from coreto.cli.statuses import DONE, USAGE
+from coreto.output.data import data_of
+from coreto.output.results import Column, Rows
+from coreto.output.visible import write_lines
 from coreto.page.lessons import serve
-from coreto.prompt.data import data_of
-from coreto.prompt.results import Column, Rows
-from coreto.prompt.visible import write_lines
 from coreto.simulator.lessons import Game, Lesson, PlayError, ServerView, Step, read_lessons
 from coreto.simulator.script_commands import UsageError, number_in
 from coreto.texts import N_, _, choose_language

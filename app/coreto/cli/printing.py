@@ -13,11 +13,11 @@ from typing import TextIO
 from coreto.cli.commands import ROLES
 from coreto.cli.console import obeys_escapes
 from coreto.cli.statuses import FAILED
-from coreto.prompt.data import as_json as one_line
-from coreto.prompt.data import error_data
-from coreto.prompt.render import render, render_error
-from coreto.prompt.results import Result
-from coreto.prompt.visible import visible, width, write_lines
+from coreto.output.data import as_json as one_line
+from coreto.output.data import error_data
+from coreto.output.render import render, render_error
+from coreto.output.results import Result
+from coreto.output.visible import visible, width, write_lines
 from coreto.texts import ExplainedError
 
 RED, PLAIN = "\x1b[31m", "\x1b[0m"

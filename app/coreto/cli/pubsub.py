@@ -12,10 +12,10 @@ from coreto.cli.printing import say
 from coreto.client.direct import publish_direct, subscribed_socket
 from coreto.launcher import addresses as ports
 from coreto.net.sockets import end_context, make_context
-from coreto.prompt.render import render_spoken
-from coreto.prompt.results import Spoken
-from coreto.prompt.tables import clock_time
-from coreto.prompt.visible import visible, write_lines
+from coreto.output.render import render_spoken
+from coreto.output.results import Spoken
+from coreto.output.tables import clock_time
+from coreto.output.visible import visible, write_lines
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError, decode
 from coreto.wire.publication import (

@@ -27,7 +27,6 @@ from coreto.journal.file import JournalError, read_journal
 from coreto.journal.new_file import check_picture, picture_path, write_new
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink
-from coreto.lab.picture.choice import NothingToShowError
 from coreto.lab.scenarios.evidence import Finding, Judged, Report
 from coreto.lab.scenarios.model import Scenario
 from coreto.lab.scenarios.reading import ScenarioError, names, read
@@ -36,14 +35,15 @@ from coreto.lab.scenarios.run import RunOptions, draw, run_scenario
 from coreto.launcher.child import Steering
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.signals import request_stop
-from coreto.prompt.data import data_of
+from coreto.output.data import data_of
+from coreto.output.results import Column, Rows
+from coreto.output.visible import visible, write_lines
 from coreto.prompt.errors import ChatError
 from coreto.prompt.execute import execute
 from coreto.prompt.parse import parse
-from coreto.prompt.results import Column, Rows
 from coreto.prompt.session import ChatSession
-from coreto.prompt.visible import visible, write_lines
 from coreto.texts import N_, _, choose_language
+from coreto.views.picture.choice import NothingToShowError
 
 COLUMNS = 78
 """Maximum columns of an explanation."""

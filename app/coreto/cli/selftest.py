@@ -19,7 +19,7 @@ from coreto.lab.scenarios.run import RunOptions, run_scenario
 from coreto.net.reach import LOOPBACK
 from coreto.net.security import Gatekeeper, make_key
 from coreto.net.sockets import connected_socket, end_context, inner_socket, make_context
-from coreto.prompt.visible import visible, write_lines
+from coreto.output.visible import visible, write_lines
 from coreto.texts import SENTENCES, Catalogue, _, choose_language
 
 SCENARIO = "coordinator-killed"

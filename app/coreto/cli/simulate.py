@@ -11,8 +11,8 @@ from typing import Any
 
 from coreto.cli.printing import CountingLine, say
 from coreto.cli.statuses import DONE, FAILED, USAGE
-from coreto.prompt.data import as_json
-from coreto.prompt.visible import write_lines
+from coreto.output.data import as_json
+from coreto.output.visible import write_lines
 from coreto.simulator.campaign import Campaign, keep, run_seeds, summarise
 from coreto.simulator.run import Report
 from coreto.simulator.shrink import replay

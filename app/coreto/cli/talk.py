@@ -22,9 +22,9 @@ from coreto.client.client import Client
 from coreto.client.errors import ClientError
 from coreto.launcher import addresses as ports
 from coreto.launcher.control_client import FarJournal
-from coreto.prompt.data import as_json, error_data
+from coreto.output.data import as_json, error_data
+from coreto.output.visible import write_lines
 from coreto.prompt.memory import FileMemory
-from coreto.prompt.visible import write_lines
 from coreto.store.files import make_folder
 from coreto.texts import _
 from coreto.texts.written import UnreadableError, read_file

@@ -15,7 +15,7 @@ from coreto.cli.statuses import CommandError
 from coreto.journal.sink import Sink, nowhere
 from coreto.lab.scenarios.evidence import Report
 from coreto.lab.tour.course import JournalNarrator, Narrator, Request, give_tour
-from coreto.prompt.visible import visible, write_lines
+from coreto.output.visible import visible, write_lines
 from coreto.texts import _, choose_language
 
 FOLDER = "coreto-tour"

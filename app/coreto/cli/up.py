@@ -25,7 +25,7 @@ from coreto.client.client import Client
 from coreto.client.errors import ClientError, UnreachableError
 from coreto.journal.file import fan_out
 from coreto.journal.sink import Sink
-from coreto.lab.monitor import Watch
+from coreto.lab.watch import Watch
 from coreto.launcher import addresses as ports
 from coreto.launcher.addresses import Addresses, Transport, next_base_port
 from coreto.launcher.base import BaseCluster, Plan

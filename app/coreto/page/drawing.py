@@ -15,8 +15,8 @@ KINDS: tuple[Kind, ...] = ("lanes", "plots")
 def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: str) -> str:
     """Draw the events between two times (Unix seconds), and return an SVG document with its texts in `lang`."""
     # Import the code that draws only when it is needed.
-    from coreto.lab.picture.choice import Window, Wish
-    from coreto.lab.picture.draw import draw_svg, plot_svg
+    from coreto.views.picture.choice import Window, Wish
+    from coreto.views.picture.draw import draw_svg, plot_svg
 
     window = Window(since, until)
     with speaking(lang):
@@ -28,7 +28,7 @@ def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: 
 def draw_usual(events: Sequence[Event], kind: Kind, lang: str) -> str:
     """Return the default picture of a journal. If it is a plot, it covers the whole journal. If it is a diagram, it
     shows the latest election, or the latest events if there was no election."""
-    from coreto.lab.picture.choice import usual, whole
+    from coreto.views.picture.choice import usual, whole
 
     window = whole(events) if kind == "plots" else usual(events)
     return draw(events, kind, window.since, window.until, lang)

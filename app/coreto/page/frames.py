@@ -20,8 +20,8 @@ from coreto.faults.in_force import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.traffic import STREAM
-from coreto.lab.wording import say
 from coreto.texts import LANGUAGES, speaking
+from coreto.views.wording import say
 
 Anything = TypeVar("Anything")
 

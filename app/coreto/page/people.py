@@ -17,16 +17,16 @@ import msgspec
 
 from coreto.client.errors import ClientError
 from coreto.launcher.control_client import ControlClient
+from coreto.output.data import data_of, error_data, message_data
+from coreto.output.results import Drawing, Facts, Rows
+from coreto.output.tables import spoken_lines
 from coreto.page.keys import Right, allows
-from coreto.prompt.data import data_of, error_data, message_data
 from coreto.prompt.errors import FAILURES
 from coreto.prompt.execute import execute
 from coreto.prompt.lanes import Lanes
 from coreto.prompt.parse import parse
 from coreto.prompt.ports import Chat
-from coreto.prompt.results import Drawing, Facts, Rows
 from coreto.prompt.session import ChatSession
-from coreto.prompt.tables import spoken_lines
 from coreto.texts import _, speaking
 
 PEOPLE_MAX = 200

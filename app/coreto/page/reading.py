@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coreto.lab.guide import chapters, documents, named
-from coreto.prompt.markdown import COLUMNS_MAX, readable
+from coreto.output.markdown import COLUMNS_MAX, readable
 from coreto.texts import speaking
 
 

@@ -11,7 +11,6 @@ from collections.abc import Sequence
 import msgspec
 
 from coreto.journal.event import Event
-from coreto.lab.picture.choice import NothingToShowError
 from coreto.page.drawing import KINDS, draw_usual
 from coreto.page.feed import RecordedFeed
 from coreto.page.frames import recorded
@@ -19,6 +18,7 @@ from coreto.page.keys import Keys
 from coreto.page.link import listen
 from coreto.page.server import FILES, PageServer
 from coreto.texts import LANGUAGES
+from coreto.views.picture.choice import NothingToShowError
 
 _IMPORT = re.compile(r'(from|import) "\./([\w-]+\.mjs)"')
 _OUTSIDE = "coreto/"

@@ -8,9 +8,9 @@ from typing import Any
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import conflict_of
 from coreto.client.survey import Report
+from coreto.output.moments import time_of_day, write_offset
+from coreto.output.results import Column, Done, Fact, Rows
 from coreto.prompt.cluster_view import ABSENT, PARTS, STANDINGS, ClusterView, Standing
-from coreto.prompt.moments import time_of_day, write_offset
-from coreto.prompt.results import Column, Done, Fact, Rows
 from coreto.texts import N_, _
 from coreto.texts.quantities import write_shift
 

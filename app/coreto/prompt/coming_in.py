@@ -6,10 +6,10 @@ import msgspec
 
 from coreto.client.errors import RefusedError
 from coreto.client.places import PlacesState
+from coreto.output.results import Done, Messages
 from coreto.prompt.entering import HOME, join
 from coreto.prompt.places import Unread
 from coreto.prompt.ports import Remembered
-from coreto.prompt.results import Done, Messages
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 from coreto.wire.limits import UNREAD_MAX

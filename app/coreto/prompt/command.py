@@ -18,7 +18,7 @@ from typing import Literal, TypeVar, get_args, get_type_hints
 
 import msgspec
 
-from coreto.prompt.results import Result
+from coreto.output.results import Result
 from coreto.texts import N_, _
 from coreto.wire.names import comparable
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from coreto.journal.event import Event
 from coreto.journal.events import RoleChanged
-from coreto.lab.picture.choice import AFTER, NothingToShowError, Window, around, latest
 from coreto.launcher.control_client import JournalClient
 from coreto.launcher.requests import EVENTS_TOLD_MAX
 from coreto.prompt.errors import ChatError
 from coreto.texts import _
+from coreto.views.picture.choice import AFTER, NothingToShowError, Window, around, latest
 
 MESSAGE_SECONDS = 1.0
 """The events of a message are read from this many seconds before its log entry."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from coreto.client.errors import RefusedError
+from coreto.output.results import Done, Messages, Spoken
 from coreto.prompt.messages import as_spoken
 from coreto.prompt.near import nearest
-from coreto.prompt.results import Done, Messages, Spoken
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 

@@ -6,10 +6,10 @@ from contextlib import suppress
 
 from coreto.client.errors import ClientError, RefusedError
 from coreto.client.refusals import explained
+from coreto.output.results import Messages, Result
 from coreto.prompt.errors import ChatError
 from coreto.prompt.near import nearest
 from coreto.prompt.parse import Parsed, is_command, parse
-from coreto.prompt.results import Messages, Result
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 from coreto.wire.names import comparable

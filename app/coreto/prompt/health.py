@@ -8,8 +8,8 @@ import msgspec
 
 from coreto.client.survey import Report
 from coreto.journal.words import write_span
+from coreto.output.results import Column, Rows
 from coreto.prompt.cluster_view import PARTS, STANDINGS, ClusterView, Standing
-from coreto.prompt.results import Column, Rows
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 

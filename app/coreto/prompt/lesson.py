@@ -10,19 +10,19 @@ from pathlib import Path
 import msgspec
 
 from coreto.journal.traffic import Traffic
-from coreto.lab.picture.choice import LAST_EVENTS, Wish
-from coreto.lab.picture.draw import draw_svg
-from coreto.lab.report import Report, write_report
 from coreto.lab.scenarios.hand import named, names_of
 from coreto.lab.scenarios.model import Scenario
 from coreto.lab.scenarios.reading import names, read
-from coreto.lab.wording import say
 from coreto.launcher.control_client import ControlClient
 from coreto.prompt.cluster_view import ClusterView
 from coreto.prompt.drawn import events_around, last_events
 from coreto.prompt.errors import ChatError
 from coreto.prompt.files import write_file
 from coreto.texts import _, language
+from coreto.views.picture.choice import LAST_EVENTS, Wish
+from coreto.views.picture.draw import draw_svg
+from coreto.views.report import Report, write_report
+from coreto.views.wording import say
 
 HAPPENED_MAX = 60
 """Maximum events listed on the web page about a lesson."""

@@ -18,16 +18,16 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any, TextIO
 
-from coreto.prompt.data import as_json, data_of, error_data, message_data
+from coreto.output.data import as_json, data_of, error_data, message_data
+from coreto.output.render import Days, paint, paint_burst, plain, render_error
+from coreto.output.results import Drawing, Facts, Leave, Result, Rows
+from coreto.output.tables import spoken_lines
+from coreto.output.visible import visible, write_lines
 from coreto.prompt.errors import FAILURES
 from coreto.prompt.execute import execute, unsent
 from coreto.prompt.lanes import WAITING_SECONDS, Lanes
-from coreto.prompt.render import Days, paint, paint_burst, plain, render_error
-from coreto.prompt.results import Drawing, Facts, Leave, Result, Rows
 from coreto.prompt.session import ChatSession
 from coreto.prompt.sharing import SHARE_SECONDS
-from coreto.prompt.tables import spoken_lines
-from coreto.prompt.visible import visible, write_lines
 from coreto.texts.written import bare, encoding_of
 
 LIVE_SECONDS = 1.0

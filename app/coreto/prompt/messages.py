@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from coreto.output.results import Spoken
 from coreto.prompt.ports import HistoryRow
-from coreto.prompt.results import Spoken
 from coreto.prompt.session import ChatSession
 from coreto.wire.limits import HISTORY_ROWS_MAX
 

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.prompt.results import Spoken
+from coreto.output.results import Spoken
 
 PATIENCE_SECONDS = 1.0
 """Maximum wait for a stored message to arrive through the subscription."""

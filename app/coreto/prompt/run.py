@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, TextIO
 
 from coreto.client.errors import ClientError
 from coreto.launcher.control_client import ControlClient, FarJournal
+from coreto.output.visible import DUMB_TERMINALS, visible, write_lines
 from coreto.prompt import GO_ON
 from coreto.prompt.hangup import outliving
 from coreto.prompt.lines import LineMode
 from coreto.prompt.ports import Chat, Memory
 from coreto.prompt.screen_reader import prefers_plain
 from coreto.prompt.session import ChatSession
-from coreto.prompt.visible import DUMB_TERMINALS, visible, write_lines
 from coreto.texts import _
 
 if TYPE_CHECKING:

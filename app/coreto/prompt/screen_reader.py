@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TextIO
 
-from coreto.prompt.visible import write_lines
+from coreto.output.visible import write_lines
 from coreto.texts import _
 
 ANSWER_SECONDS = 1.0

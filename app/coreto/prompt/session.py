@@ -14,6 +14,8 @@ from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.client.survey import Look
 from coreto.faults.in_force import FaultsInForce
 from coreto.launcher.control_client import ControlClient, FarJournal, JournalClient
+from coreto.output.render import View
+from coreto.output.results import Spoken
 from coreto.prompt.cluster_view import ClusterView, cut_off_in, view_of
 from coreto.prompt.errors import ChatError, NobodyError
 from coreto.prompt.notices import Notices
@@ -21,8 +23,6 @@ from coreto.prompt.own import OwnMessages
 from coreto.prompt.people import People
 from coreto.prompt.places import Places
 from coreto.prompt.ports import Chat, HistoryRow, Memory, Received, Remembered
-from coreto.prompt.render import View
-from coreto.prompt.results import Spoken
 from coreto.prompt.sharing import Sharing
 from coreto.texts import _
 from coreto.wire.names import mentions

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from coreto.output.moments import write_offset
+from coreto.output.visible import visible, width
 from coreto.prompt.cluster_view import STANDINGS, ClusterView
-from coreto.prompt.moments import write_offset
 from coreto.prompt.places import Unread
 from coreto.prompt.session import ChatSession
-from coreto.prompt.visible import visible, width
 from coreto.texts import _
 
 SEPARATOR = " · "

@@ -32,22 +32,22 @@ from prompt_toolkit.output import ColorDepth, Output
 from prompt_toolkit.renderer import print_formatted_text
 from prompt_toolkit.styles import Style
 
+from coreto.output.folding import INDENT, Line, fold_line
+from coreto.output.render import Days, paint, paint_burst, paint_error, paint_sentence, paint_spoken
+from coreto.output.results import Leave, Result, Sent
+from coreto.output.styles import STYLES
+from coreto.output.tables import folded
+from coreto.output.visible import visible
 from coreto.prompt.completion import is_offered
 from coreto.prompt.errors import FAILURES
 from coreto.prompt.execute import execute, unsent
-from coreto.prompt.folding import INDENT, Line, fold_line
 from coreto.prompt.keys import EarlierCommands, NameCompleter, key_bindings, typed_history
 from coreto.prompt.lanes import Lanes
 from coreto.prompt.parse import is_command, separate
 from coreto.prompt.printed import Printed
-from coreto.prompt.render import Days, paint, paint_burst, paint_error, paint_sentence, paint_spoken
-from coreto.prompt.results import Leave, Result, Sent
 from coreto.prompt.session import ChatSession
 from coreto.prompt.sharing import SHARE_SECONDS
 from coreto.prompt.status_line import status_line
-from coreto.prompt.styles import STYLES
-from coreto.prompt.tables import folded
-from coreto.prompt.visible import visible
 from coreto.texts import _
 from coreto.texts.written import HIDDEN, bare
 

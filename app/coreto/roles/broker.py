@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 
 import zmq
 
+from coreto.journal.traffic import CLIENTS
 from coreto.machines.broker.dispatch import Dispatch
 from coreto.machines.broker.foreign import ForeignDispatch
 from coreto.machines.effects import Effect, Probe, ReplyTo, Report, SendServer
@@ -16,9 +17,9 @@ from coreto.net.machines import Machines
 from coreto.net.reach import has_address
 from coreto.net.security import BROKER, WINDOW, ClusterKey, OwnerSecret
 from coreto.net.sockets import Socket, bound_socket, inner_socket, send
+from coreto.recording.traffic import BrokerTraffic
 from coreto.roles.foreign_servers import ForeignServers
 from coreto.roles.role import DRAIN_MAX, MachineClock, Role, Shared
-from coreto.roles.traffic import CLIENTS, BrokerTraffic
 from coreto.wire.backend import PROBE, Answers, Opened, Ready, read_backend, write_backend
 from coreto.wire.limits import FRAMES_PER_MESSAGE
 from coreto.wire.services import TEACHER

@@ -36,9 +36,9 @@ from coreto.machines.effects import (
 from coreto.machines.lamport import Lamport
 from coreto.machines.server.node import Node
 from coreto.net.sockets import Socket
+from coreto.recording.traffic import ServerTraffic
 from coreto.roles.server_lines import CONNECTION, Asked, ServerLines
 from coreto.roles.storage_faults import StorageFaults
-from coreto.roles.traffic import ServerTraffic
 from coreto.store.database import StoreError
 from coreto.store.server import Birth, ServerStore
 from coreto.texts import Catalogue, Sentence, _

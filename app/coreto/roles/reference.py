@@ -13,7 +13,7 @@ from typing import NoReturn
 import zmq
 
 from coreto.journal.events import Halted
-from coreto.journal.traffic import Received, Sent
+from coreto.journal.traffic import CLIENTS, Received, Sent
 from coreto.machines.effects import Persist, ReplyTo, Report, Route
 from coreto.machines.reference.registry import Registry
 from coreto.net.entrances import bind_entrances
@@ -21,7 +21,6 @@ from coreto.net.frames import UnframedError, split
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Socket, bound_socket, send
 from coreto.roles.role import DRAIN_MAX, HaltError, MachineClock, Role, Shared
-from coreto.roles.traffic import CLIENTS
 from coreto.store.database import DiskError
 from coreto.store.reference import ReferenceStore
 from coreto.wire.envelope import read

@@ -32,6 +32,8 @@ class ExplainedError(Exception):
     """An error whose message says what happened, and what to do; `status` is the exit status of a command."""
 
     status = 1
+    code = ""
+    """The error code of the protocol, if a server refused a request."""
 
 
 def activate(lang: str) -> None:

@@ -5,9 +5,9 @@ import pytest
 
 from coreto.journal.events import FaultChanged, RoleChanged
 from coreto.journal.traffic import Applied, AppliedEntry, Received, Sent
-from coreto.lab.picture.choice import NothingToShowError
 from coreto.lab.scenarios.model import PicturePart
 from coreto.lab.scenarios.run import draw
+from coreto.views.picture.choice import NothingToShowError
 
 NAMES = {"first": "s2", "second": "s1"}
 

@@ -32,8 +32,6 @@ from coreto.client.client import Client
 from coreto.client.errors import ClientError, TimedOutError
 from coreto.faults.roles import Kill, Restart
 from coreto.lab.bench.load import MS, Job, Load, Sample, medians, publications, why_void
-from coreto.lab.picture.series import axis_for, write_number
-from coreto.lab.picture.svg import LARGE, SMALL, Area, Line, Shape, Sheet, Text, write_svg
 from coreto.launcher.addresses import free_base_port
 from coreto.launcher.base import StartError
 from coreto.launcher.child import program
@@ -42,6 +40,8 @@ from coreto.launcher.folder import DataFolder
 from coreto.net.reach import LOOPBACK
 from coreto.net.sockets import make_context
 from coreto.texts import _
+from coreto.views.picture.series import axis_for, write_number
+from coreto.views.picture.svg import LARGE, SMALL, Area, Line, Shape, Sheet, Text, write_svg
 
 Work = Literal["publish", "fanout", "history", "failover", "startup", "memory"]
 WORKS: tuple[Work, ...] = get_args(Work)

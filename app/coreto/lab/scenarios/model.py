@@ -6,7 +6,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from coreto.lab.picture.choice import AFTER, BEFORE, EVENTS_MAX
+from coreto.views.picture.choice import AFTER, BEFORE, EVENTS_MAX
 
 FORMAT = 1
 """Version of the file format."""

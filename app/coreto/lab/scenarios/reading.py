@@ -8,8 +8,6 @@ from typing import Any
 
 import msgspec
 
-from coreto.lab.picture.choice import AROUND, SORTS
-from coreto.lab.picture.panels import PANELS
 from coreto.lab.scenarios import model, patterns
 from coreto.lab.scenarios.hand import NAMES, Hand, named, names_of, unknown_names
 from coreto.lab.scenarios.model import FORMAT, Scenario
@@ -19,6 +17,8 @@ from coreto.lab.scenarios.workload import BARE
 from coreto.machines.settings import Settings
 from coreto.texts import _
 from coreto.texts.written import UnreadableError, read_file, read_toml
+from coreto.views.picture.choice import AROUND, SORTS
+from coreto.views.picture.panels import PANELS
 from coreto.wire.names import clean_channel
 from coreto.wire.refusal import RefusalError
 

@@ -12,8 +12,6 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.sink import Sink
-from coreto.lab.picture.choice import NothingToShowError, Window, Wish, around, usual, whole
-from coreto.lab.picture.draw import draw_svg, plot_svg
 from coreto.lab.scenarios.evidence import Evidence, Report
 from coreto.lab.scenarios.execution import ScenarioRun
 from coreto.lab.scenarios.hand import Hand, named
@@ -22,6 +20,8 @@ from coreto.lab.scenarios.patterns import fits, pattern_text
 from coreto.lab.scenarios.rules import figures_of, judged, verdict_of
 from coreto.lab.scenarios.stage import Stage, StallMeter
 from coreto.texts import ExplainedError, _
+from coreto.views.picture.choice import NothingToShowError, Window, Wish, around, usual, whole
+from coreto.views.picture.draw import draw_svg, plot_svg
 
 EXPLAINED = (ExplainedError, OSError)
 """Errors that prevent a verdict."""

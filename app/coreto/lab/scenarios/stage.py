@@ -22,7 +22,6 @@ from coreto.journal.event import Event
 from coreto.journal.events import Violated
 from coreto.journal.sink import Sink
 from coreto.journal.traffic import Traffic
-from coreto.lab.monitor import Monitor
 from coreto.lab.scenarios.evidence import Logged
 from coreto.lab.scenarios.model import ClusterPart
 from coreto.lab.scenarios.patterns import fits
@@ -35,6 +34,7 @@ from coreto.machines.settings import DEFAULTS, Settings
 from coreto.net.reach import LOOPBACK
 from coreto.net.sockets import AddressError, Context, make_context
 from coreto.store.server import ServerStore
+from coreto.views.monitor import Monitor
 from coreto.wire.log import Batch, Command
 from coreto.wire.publication import Publication, read_history_row
 

@@ -26,8 +26,6 @@ from coreto.journal.file import Header, JournalFile, fan_out, read_journal
 from coreto.journal.new_file import Tell, write_new
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
-from coreto.lab.picture.choice import NothingToShowError, Window, Wish, around, usual
-from coreto.lab.picture.draw import draw_svg, plot_svg
 from coreto.lab.scenarios.evidence import Evidence, Report
 from coreto.lab.scenarios.execution import LOOK_SECONDS, ScenarioRun
 from coreto.lab.scenarios.hand import Hand
@@ -35,8 +33,10 @@ from coreto.lab.scenarios.model import ClusterPart, Expect, Scenario, Step, Text
 from coreto.lab.scenarios.rules import apart, figures_of, judged, verdict_of
 from coreto.lab.scenarios.run import EXPLAINED
 from coreto.lab.scenarios.stage import Stage, StallMeter
-from coreto.lab.wording import say
 from coreto.texts import N_, _
+from coreto.views.picture.choice import NothingToShowError, Window, Wish, around, usual
+from coreto.views.picture.draw import draw_svg, plot_svg
+from coreto.views.wording import say
 
 CHANNEL = "coreto"
 TALK = (

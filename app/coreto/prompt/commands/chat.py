@@ -8,12 +8,12 @@ from operator import attrgetter
 from typing import Any
 
 from coreto.client.errors import ClientError
+from coreto.output.results import Column, Done, Messages, Rows, Sent, Spoken
 from coreto.prompt.coming_in import come_in
 from coreto.prompt.command import Command, arguments_of, command
 from coreto.prompt.entering import join
 from coreto.prompt.errors import ChatError
 from coreto.prompt.messages import as_spoken, page, pages_back
-from coreto.prompt.results import Column, Done, Messages, Rows, Sent, Spoken
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 from coreto.wire.names import comparable

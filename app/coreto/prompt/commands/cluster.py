@@ -15,12 +15,10 @@ from coreto.journal.event import Event
 from coreto.journal.events import ClockRound
 from coreto.journal.new_file import is_picture, picture_path
 from coreto.journal.words import LEFT_OUT_REASONS, in_words
-from coreto.lab.picture.choice import AROUND, LAST_EVENTS
-from coreto.lab.picture.text import write_text
-from coreto.lab.why import why_clock, why_coordinator, why_down, why_order
-from coreto.lab.wording import say
 from coreto.launcher.control_client import JournalClient
 from coreto.launcher.requests import EVENTS_TOLD_MAX
+from coreto.output.moments import MomentError, read_moment
+from coreto.output.results import Column, Done, Drawing, Facts, Rows
 from coreto.prompt.cluster_tables import (
     STATUS_LABELS,
     clock_table,
@@ -39,10 +37,12 @@ from coreto.prompt.drawn import events_around, events_of_entry, last_events
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.files import write_file
 from coreto.prompt.health import check_health, health_table
-from coreto.prompt.moments import MomentError, read_moment
-from coreto.prompt.results import Column, Done, Drawing, Facts, Rows
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
+from coreto.views.picture.choice import AROUND, LAST_EVENTS
+from coreto.views.picture.text import write_text
+from coreto.views.why import why_clock, why_coordinator, why_down, why_order
+from coreto.views.wording import say
 from coreto.wire.names import comparable
 from coreto.wire.services import read_address
 
@@ -315,8 +315,8 @@ def _journal(session: ChatSession) -> JournalClient:
 )
 def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | Done:
     # The code that draws is loaded only when it is needed, so that the prompt starts sooner.
-    from coreto.lab.picture.choice import EVENTS_MAX, Wish
-    from coreto.lab.picture.draw import draw_svg, picture_of
+    from coreto.views.picture.choice import EVENTS_MAX, Wish
+    from coreto.views.picture.draw import draw_svg, picture_of
 
     what, path = _picture_and_file(what, file)
     control = _journal(session)

@@ -11,9 +11,9 @@ from coreto.faults.links import LINK_FAULTS, AnyLinkFault, Heal, Inject
 from coreto.faults.roles import ROLE_FAULTS, AnyRoleFault
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.requests import ShowPage
+from coreto.output.results import Column, Done, Rows
 from coreto.prompt.command import Argument, Command, Handler, command, register
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.results import Column, Done, Rows
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError

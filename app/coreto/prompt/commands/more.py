@@ -6,17 +6,17 @@ import json
 from pathlib import Path
 
 from coreto.client.errors import RefusedError
+from coreto.output.data import message_data
+from coreto.output.moments import with_zone
+from coreto.output.results import Done, Messages, Sent, Spoken
+from coreto.output.visible import visible
 from coreto.prompt.command import command
 from coreto.prompt.commands.chat import act
-from coreto.prompt.data import message_data
 from coreto.prompt.entering import join
 from coreto.prompt.errors import ChatError
 from coreto.prompt.files import write_file
 from coreto.prompt.messages import as_spoken, pages_back
-from coreto.prompt.moments import with_zone
-from coreto.prompt.results import Done, Messages, Sent, Spoken
 from coreto.prompt.session import ChatSession
-from coreto.prompt.visible import visible
 from coreto.texts import N_, _
 
 EXPORT_PAGES_MAX = 4_000

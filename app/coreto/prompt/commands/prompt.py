@@ -7,10 +7,10 @@ from textwrap import shorten
 
 import msgspec
 
+from coreto.output.results import Column, Done, Fact, Facts, Leave, Rows
 from coreto.prompt.command import BY_NAME, COMMANDS, GROUPS, MEANINGS, command, command_named, placeholder
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.near import nearest
-from coreto.prompt.results import Column, Done, Fact, Facts, Leave, Rows
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 

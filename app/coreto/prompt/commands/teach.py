@@ -12,11 +12,11 @@ from coreto.launcher.key_file import read_key
 from coreto.launcher.requests import ShowPage
 from coreto.net.reach import host_of
 from coreto.net.security import is_open
+from coreto.output.results import Done, Fact, Facts
 from coreto.prompt.command import BY_NAME, QUOTES, command
 from coreto.prompt.commands.cluster import index_of
 from coreto.prompt.commands.lab import supervisor
 from coreto.prompt.errors import ChatError, UsageError, refused
-from coreto.prompt.results import Done, Fact, Facts
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 from coreto.wire.names import clean_name, comparable

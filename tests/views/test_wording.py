@@ -17,10 +17,10 @@ from coreto.journal.events import (
     Violated,
 )
 from coreto.journal.words import LEFT_OUT_REASONS
-from coreto.lab.monitor import SENTENCES, describe_violation
-from coreto.lab.wording import SENTENCES as VARIANTS
-from coreto.lab.wording import label_of, say
 from coreto.texts import activate
+from coreto.views.monitor import SENTENCES, describe_violation
+from coreto.views.wording import SENTENCES as VARIANTS
+from coreto.views.wording import label_of, say
 from tests.journal.test_events import EXAMPLES
 
 BEGUN = [code for code, fault in BY_CODE.items() if fault.begun]

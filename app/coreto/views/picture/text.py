@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coreto.lab.picture.model import Arrow, Dot, Picture
 from coreto.texts import _
+from coreto.views.picture.model import Arrow, Dot, Picture
 
 NARROW, WIDE = 5, 11
 """Minimum and maximum columns of a lane."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coreto.prompt.visible import width
+from coreto.output.visible import width
 
 Fragment = tuple[str, str]
 """Style and text."""

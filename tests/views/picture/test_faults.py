@@ -1,7 +1,7 @@
 """Faults as bands: simultaneous ones are combined, and each ends at its own time."""
 
 from coreto.journal.events import FaultChanged, RoleEnded, RoleStarted
-from coreto.lab.picture.faults import faults_of, words_of
+from coreto.views.picture.faults import faults_of, words_of
 
 
 def cut(source, target, at, *, on=True):

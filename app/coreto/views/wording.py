@@ -19,9 +19,9 @@ from coreto.journal.words import (
     in_words,
     write_span,
 )
-from coreto.lab.monitor import describe_violation
 from coreto.texts import N_, Sentence, _
 from coreto.texts.quantities import write_duration, write_shift
+from coreto.views.monitor import describe_violation
 
 Variant = tuple[type[Event], str]
 """The class of an event, and a code for its variant (see `_variant`)."""

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import msgspec
 
-from coreto.lab.picture.choice import SORTS
-from coreto.lab.picture.model import Arrow, Dot, Picture, RoleSpan
-from coreto.lab.picture.svg import (
+from coreto.texts import N_, _
+from coreto.views.picture.choice import SORTS
+from coreto.views.picture.model import Arrow, Dot, Picture, RoleSpan
+from coreto.views.picture.svg import (
     LARGE,
     NORMAL,
     SMALL,
@@ -23,7 +24,6 @@ from coreto.lab.picture.svg import (
     shortened,
     text_width,
 )
-from coreto.texts import N_, _
 
 ROW_HEIGHT = 30.0
 """Height of a row."""

@@ -16,7 +16,7 @@ from coreto.journal.events import (
     RoleStarted,
 )
 from coreto.journal.traffic import Sent
-from coreto.lab.monitor import AcknowledgedRule, OffsetRule
+from coreto.views.monitor import AcknowledgedRule, OffsetRule
 
 
 def compared(number, s1, s3=0.0, *, time):

@@ -6,7 +6,7 @@ from typing import Literal
 
 import msgspec
 
-from coreto.lab.picture.text import TextLine
+from coreto.views.picture.text import TextLine
 
 
 class Done(msgspec.Struct, frozen=True):

@@ -12,10 +12,10 @@ from coreto.journal.entries import requests_answered, story_of
 from coreto.journal.event import Event
 from coreto.journal.events import Halted, Heard, RoleEnded
 from coreto.journal.traffic import Applied, Message, Received, Sent, Traffic
-from coreto.lab.picture.history import History, counted_by_the_book, make_history, subset
-from coreto.lab.picture.panels import STORIES
-from coreto.lab.why import why_coordinator
 from coreto.texts import N_, ExplainedError, _
+from coreto.views.picture.history import History, counted_by_the_book, make_history, subset
+from coreto.views.picture.panels import STORIES
+from coreto.views.why import why_coordinator
 
 EVENTS_MAX = 100
 """Default maximum of events in a diagram."""

@@ -11,11 +11,11 @@ from hypothesis import strategies as st
 
 from coreto.journal.event import Event
 from coreto.journal.traffic import Sent
-from coreto.lab.picture.choice import Wish, choose, whole
-from coreto.lab.picture.draw import draw_svg, draw_text, picture_of
-from coreto.lab.picture.layout import lay_out
-from coreto.lab.picture.place import place
-from coreto.lab.picture.svg import Text, meet, write_svg
+from coreto.views.picture.choice import Wish, choose, whole
+from coreto.views.picture.draw import draw_svg, draw_text, picture_of
+from coreto.views.picture.layout import lay_out
+from coreto.views.picture.place import place
+from coreto.views.picture.svg import Text, meet, write_svg
 from tests.support.journals import PICTURES, journals, real, received, sent
 
 NAMES = ("s1", "s2", "s3", "broker")

@@ -12,9 +12,9 @@ import msgspec
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.traffic import Applied, Received, Sent
-from coreto.lab.picture.faults import Fault, faults_of
-from coreto.lab.picture.panels import PANELS, PANELS_USUAL
 from coreto.texts import N_, _
+from coreto.views.picture.faults import Fault, faults_of
+from coreto.views.picture.panels import PANELS, PANELS_USUAL
 
 SLICES = 120
 """Number of time slices into which latency and commits are grouped."""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from coreto.journal.recorder import Recorder
-from coreto.journal.traffic import STREAM, Item, Received, Sent
+from coreto.journal.traffic import CLIENTS, STREAM, Item, Received, Sent
 from coreto.machines.effects import AppendStream, Publish, Route
 from coreto.machines.server.node import Node
 from coreto.wire.backend import Answers, BackendMessage, Open, Ready, Work
@@ -34,8 +34,6 @@ from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announceme
 from coreto.wire.services import Request
 from coreto.wire.stamps import as_clock
 
-CLIENTS = "clients"
-"""The name that stands for all clients, in the journal and in faults between roles."""
 LINKS_MAX = 256
 """Maximum connections of the broker whose servers are remembered."""
 NAMES_MAX = 256

@@ -1,6 +1,6 @@
 """`Digests`, the state hashes that the monitor remembers."""
 
-from coreto.lab.monitor import DIGESTS_MAX, Digests
+from coreto.views.monitor import DIGESTS_MAX, Digests
 
 
 def test_first_reported_hash_of_an_entry_is_kept():

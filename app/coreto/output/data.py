@@ -18,8 +18,8 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from coreto.client.errors import ClientError
-from coreto.prompt.results import Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent, Spoken
+from coreto.output.results import Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent, Spoken
+from coreto.texts import ExplainedError
 
 
 def data_of(result: Result) -> dict[str, Any]:
@@ -53,7 +53,7 @@ def message_data(spoken: Spoken) -> dict[str, Any]:
 
 def error_data(error: Exception, status: int) -> dict[str, Any]:
     """Return an error and its exit status as data."""
-    code = error.code if isinstance(error, ClientError) else ""
+    code = error.code if isinstance(error, ExplainedError) else ""
     return {"error": str(error), "status": status, **({"code": code} if code else {})}
 
 

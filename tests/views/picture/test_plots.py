@@ -9,10 +9,10 @@ from hypothesis import strategies as st
 
 from coreto.journal.events import ClockCorrected, FaultChanged
 from coreto.journal.traffic import Applied, AppliedEntry, Item, Received, Sent
-from coreto.lab.picture.draw import plot_svg, plot_text
-from coreto.lab.picture.plot import place_plot, write_sparks
-from coreto.lab.picture.series import Axis, axis_for, series_of
-from coreto.lab.picture.svg import Area, Line, Text, meet
+from coreto.views.picture.draw import plot_svg, plot_text
+from coreto.views.picture.plot import place_plot, write_sparks
+from coreto.views.picture.series import Axis, axis_for, series_of
+from coreto.views.picture.svg import Area, Line, Text, meet
 from tests.support.journals import real
 
 JOURNALS = ("plot-kill.jsonl", "plot-clocks.jsonl")

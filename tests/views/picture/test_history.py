@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 
 from coreto.journal.events import Suspected
 from coreto.journal.traffic import Received, Sent
-from coreto.lab.picture.history import (
+from coreto.views.picture.history import (
     counted_by_the_book,
     make_history,
     subset,

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from coreto.journal import events as ev
-from coreto.lab.picture.choice import NothingToShowError, Wish, around, latest, whole
-from coreto.lab.picture.draw import draw_text, picture_of
 from coreto.texts import activate
+from coreto.views.picture.choice import NothingToShowError, Wish, around, latest, whole
+from coreto.views.picture.draw import draw_text, picture_of
 from tests.support.journals import real
 
 GOLDEN = Path(__file__).with_name("golden")

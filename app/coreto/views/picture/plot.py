@@ -6,9 +6,10 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
-from coreto.lab.picture.faults import Fault
-from coreto.lab.picture.series import Axis, Curve, Panel, Point, Series, axis_for, write_number
-from coreto.lab.picture.svg import (
+from coreto.texts import _
+from coreto.views.picture.faults import Fault
+from coreto.views.picture.series import Axis, Curve, Panel, Point, Series, axis_for, write_number
+from coreto.views.picture.svg import (
     CURVES,
     LARGE,
     NORMAL,
@@ -22,7 +23,6 @@ from coreto.lab.picture.svg import (
     shortened,
     text_width,
 )
-from coreto.texts import _
 
 WIDTH, LEFT, RIGHT = 920.0, 66.0, 108.0
 HEAD, PANEL, TITLE, BETWEEN, FOOT = 70.0, 150.0, 20.0, 26.0, 44.0

@@ -12,12 +12,12 @@ import msgspec
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.traffic import Message, Received, Sent
-from coreto.lab.picture.choice import Chosen, sort_of
-from coreto.lab.picture.faults import faults_of, grouped, words_of
-from coreto.lab.picture.history import History, without_decreasing_clocks
-from coreto.lab.picture.model import Arrow, Band, Dot, Fate, Notice, Picture, RoleSpan, Row, Standing
-from coreto.lab.wording import cargo_of, label_of, say
 from coreto.texts import N_, _
+from coreto.views.picture.choice import Chosen, sort_of
+from coreto.views.picture.faults import faults_of, grouped, words_of
+from coreto.views.picture.history import History, without_decreasing_clocks
+from coreto.views.picture.model import Arrow, Band, Dot, Fate, Notice, Picture, RoleSpan, Row, Standing
+from coreto.views.wording import cargo_of, label_of, say
 
 
 class Placed(msgspec.Struct, frozen=True):

@@ -1,0 +1,71 @@
+"""Runs the monitor beside a cluster, and saves the latest events after a violation."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coreto.journal.event import Event
+from coreto.journal.events import Violated
+from coreto.journal.sink import Ring, Sink
+from coreto.texts import _
+from coreto.views.monitor import Monitor, describe_violation
+
+if TYPE_CHECKING:
+    from coreto.journal.file import Header
+    from coreto.launcher.base import BaseCluster
+
+DUMPS_MAX = 10
+"""Maximum dumps of one run."""
+
+
+class Watch:
+    """A sink that passes every event on to another sink, and to the monitor."""
+
+    def __init__(self, sink: Sink, header: Header, alarm: Callable[[str], None]) -> None:
+        """`header` is the first line of each journal that is written after a violation. `alarm` receives descriptions
+        of violations."""
+        self._sink = sink
+        self._cluster: BaseCluster | None = None
+        self._header = header
+        self._alarm = alarm
+        self._monitor = Monitor(self._violated)
+        self._numbers = itertools.count(1)
+
+    def attach(self, cluster: BaseCluster) -> None:
+        """From now on, write the latest events of `cluster` to the cluster's folder after each violation."""
+        self._cluster = cluster
+
+    def record(self, event: Event) -> None:
+        """Pass an event on to the other sink, and check it; may be called from any thread."""
+        self._sink(event)
+        self._monitor.record(event)
+
+    def _violated(self, violation: Violated) -> None:
+        self._sink(violation)
+        number = next(self._numbers)
+        self._alarm(_("A rule is broken: {what}", what=describe_violation(violation)))
+        if self._cluster is not None:
+            self._cluster.ring.record(violation)
+            if number <= DUMPS_MAX:
+                self._dump(_free_name(self._cluster.folder.path), self._cluster.ring)
+
+    def _dump(self, path: Path, ring: Ring) -> None:
+        try:
+            from coreto.journal.file import JournalFile  # the prompt does not need it
+
+            file = JournalFile(path, self._header, self._alarm)
+        except OSError as error:
+            self._alarm(_("The journal {file} cannot be written any more: {reason}", file=path, reason=error.strerror))
+            return
+        for event in ring.events():
+            file.record(event)
+        file.close()
+        self._alarm(_("The events before the violation are in {file}.", file=path))
+
+
+def _free_name(folder: Path) -> Path:
+    names = (folder / f"violation-{number}.jsonl" for number in itertools.count(1))
+    return next(path for path in names if not path.exists())

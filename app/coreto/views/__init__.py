@@ -1,0 +1,1 @@
+"""Functions of a journal: sentences, explanations, checks and pictures. They show only what the journal holds."""

@@ -1,0 +1,1 @@
+"""Converts the events of a journal into space-time diagrams, plots, and files for other programs."""
