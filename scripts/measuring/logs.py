@@ -1,4 +1,4 @@
-"""Compares the log on the disks of the servers with the log in NATS JetStream, in one run (docs/jetstream.md).
+"""Compares the log on the disks of the servers with the log in NATS JetStream, in one run (docs/en/jetstream.md).
 
 Two clusters run at the same time and get short bursts of the same load in turn, so other work on the machine affects
 both equally. Then their coordinators are killed, and the server of NATS that leads the stream. Run by

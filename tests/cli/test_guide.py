@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from coreto.lab import guide
 from coreto.lab.guide import chapters, documents, questions
 from coreto.prompt.parse import parse
 from tests.support.program import run
@@ -43,7 +44,7 @@ def test_saved_guide_contains_every_page_and_the_question_sheets(tmp_path):
     folder = tmp_path / "course"
     assert json.loads(run("guide", "--save", folder, "--json").stdout) == {"file": str(folder / "README.md")}
     assert {path: (folder / path).read_bytes() for path in PAGES} == PAGES
-    assert "Nomes:" in (folder / "lessons/pt/first-chat.txt").read_text("utf-8")
+    assert "Nomes:" in (folder / "pt/lessons/first-chat.txt").read_text("utf-8")
 
 
 def test_guide_is_not_saved_into_a_folder_with_other_files(tmp_path):
@@ -79,3 +80,13 @@ def test_links_and_pictures_are_shown_without_markdown_in_the_terminal():
     page = run("guide", "coordinator-killed", "--lang", "en").stdout
     assert "(picture: The coordinator is killed)" in page
     assert "](" not in page
+
+
+def test_pages_checked_out_with_crlf_have_the_same_chapters(tmp_path, monkeypatch):
+    pages = guide.documents()
+    for name, content in pages.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(content.replace(b"\n", b"\r\n") if name.endswith(".md") else content)
+    monkeypatch.setattr(guide, "FOLDER", tmp_path)
+    assert guide.documents() == pages
+    assert {"ten-minutes", "first-chat"} <= {chapter.name for chapter in guide.chapters(guide.documents(), "en")}

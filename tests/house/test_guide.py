@@ -22,7 +22,7 @@ def test_page_matches_its_scenario(path):
 
 def test_every_scenario_has_a_page():
     for language in WORDS:
-        found = {path.stem for path in (FOLDER / language).glob("*.md")} - {"README"}
+        found = {path.stem for path in (FOLDER / language / "guide").glob("*.md")} - {"README"}
         assert found == set(names())
 
 

@@ -7,19 +7,9 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-LESSONS = sorted(path.relative_to(ROOT / "docs").as_posix() for path in ROOT.glob("docs/lessons/en/*.md"))
-TWINS = {
-    "README.md": "README.pt.md",
-    "docs/ten-minutes.md": "docs/dez-minutos.md",
-    "docs/report.md": "docs/relatorio.md",
-    "docs/running.md": "docs/rodando.md",
-    "docs/lab.md": "docs/laboratorio.md",
-    "docs/jetstream.md": "docs/jetstream.pt.md",
-    "docs/protocol/README.md": "docs/protocol/README.pt.md",
-    "docs/protocol/connect.md": "docs/protocol/conectar.md",
-    "docs/protocol/by-hand.md": "docs/protocol/na-mao.md",
-    **{f"docs/{path}": f"docs/{path.replace('/en/', '/pt/')}" for path in LESSONS},
-}
+SAME_COMMANDS = ("ten-minutes", "report", "running", "lab", "jetstream", "protocol", "connect", "by-hand", "lessons/*")
+PAGES = sorted(path.relative_to(ROOT).as_posix() for name in SAME_COMMANDS for path in ROOT.glob(f"docs/en/{name}.md"))
+TWINS = {"README.md": "README.pt.md", **{page: page.replace("/en/", "/pt/") for page in PAGES}}
 """The English page, and the Portuguese one."""
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 INLINE = re.compile(r"`([^`\n]+)`")
@@ -75,14 +65,14 @@ def test_the_readme_can_be_read_in_a_minute():
 
 def test_the_readme_shows_a_cluster_that_survives_a_kill():
     for page, language in (("README.md", "en"), ("README.pt.md", "pt")):
-        assert f"](docs/screens/chat-goes-on-{language}.svg)" in text_of(page)
+        assert f"](docs/pictures/chat-goes-on-{language}.svg)" in text_of(page)
 
 
 def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
     """The page promises that the chat goes on."""
     servers = {"s1", "s2", "s3"}
     running, groups = set(servers), [servers]
-    for line in typed(text_of("docs/ten-minutes.md")):
+    for line in typed(text_of("docs/en/ten-minutes.md")):
         match line.removeprefix(PROMPT).split():
             case ["/kill", name]:
                 running.remove(name)
@@ -99,11 +89,11 @@ def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
 def test_list_of_pages_contains_every_page():
     listed = text_of("docs/README.md")
     pages = {path.relative_to(ROOT / "docs").as_posix() for path in (ROOT / "docs").rglob("*.md")}
-    missing = {page for page in pages if f"]({page})" not in listed and not page.startswith(("guide/", "lessons/"))}
+    missing = {page for page in pages if f"]({page})" not in listed and not re.match(r"\w+/(guide|lessons)/", page)}
     assert missing == {"README.md"}, "docs/README.md lists every page but itself"
 
 
 def test_protocol_page_advises_a_time_limit_for_replies():
     """Without one, a REQ socket waits for ever if the broker is killed."""
-    for page in ("docs/protocol/README.md", "docs/protocol/README.pt.md"):
+    for page in ("docs/en/protocol.md", "docs/pt/protocol.md"):
         assert "`RCVTIMEO`" in text_of(page)

@@ -1,4 +1,4 @@
-"""The commands of docs/lab.md in any order: each prints a result, or the program reports its state."""
+"""The commands of docs/en/lab.md in any order: each prints a result, or the program reports its state."""
 
 import json
 import random

@@ -108,7 +108,7 @@ def test_package_contains_the_licences_of_all_dependencies(tmp_path):
     assert "pytest" not in text
 
 
-@pytest.mark.parametrize("page", ["README.md", "README.pt.md", "docs/ten-minutes.md", "docs/dez-minutos.md"])
+@pytest.mark.parametrize("page", ["README.md", "README.pt.md", "docs/en/ten-minutes.md", "docs/pt/ten-minutes.md"])
 def test_packaged_pages_link_only_to_packaged_pages(page, tmp_path):
     package.add_pages(tmp_path)
     text = (tmp_path / page).read_text("utf-8")

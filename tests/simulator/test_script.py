@@ -7,7 +7,7 @@ import pytest
 from coreto.simulator.script import ScriptError, run_script
 from coreto.simulator.script_commands import COMMANDS, ExpectationError
 
-PAGE = Path(__file__).parents[2] / "docs/scripts.md"
+PAGE = Path(__file__).parents[2] / "docs/design/scripts.md"
 
 
 def shown(text: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""Writes docs/commands.md and docs/comandos.md: `python -m tests.support.command_pages`.
+"""Writes docs/en/commands.md and docs/pt/commands.md: `python -m tests.support.command_pages`.
 
 They come from the commands of the prompt and from the parser of the command line.
 """
@@ -14,7 +14,7 @@ from coreto.texts import N_, _, activate
 from tests.support.shell_commands import EXAMPLES, commands
 
 FOLDER = Path(__file__).parents[2] / "docs"
-PAGES = {"en": FOLDER / "commands.md", "pt": FOLDER / "comandos.md"}
+PAGES = {"en": FOLDER / "en/commands.md", "pt": FOLDER / "pt/commands.md"}
 
 TITLES = {"en": "# Commands of the prompt", "pt": "# Comandos do prompt"}
 INTRODUCTIONS = {

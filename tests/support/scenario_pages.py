@@ -1,4 +1,4 @@
-"""Writes docs/guide, a page for each scenario in both languages, from the files of the scenarios.
+"""Writes docs/*/guide, a page for each scenario in both languages, from the files of the scenarios.
 
 `python -m tests.support.scenario_pages`; the pictures are made by `tests.support.scenario_pictures`.
 """
@@ -16,7 +16,7 @@ from coreto.lab.scenarios.reading import names, read
 from coreto.lab.scenarios.rules import MEANINGS
 from coreto.texts import _, activate
 
-FOLDER = Path(__file__).parents[2] / "docs/guide"
+FOLDER = Path(__file__).parents[2] / "docs"
 INDEX = "README.md"
 COLUMNS = 118
 
@@ -26,8 +26,8 @@ WORDS: Mapping[str, Mapping[str, str]] = {
         "introduction": "Made by `scripts/guide` from the scenarios that come with the program. Each page says what "
         "happens, what to watch, and asks. `coreto scenario list` names them, `coreto scenario run NAME` runs one on "
         "a separate cluster and judges it, `coreto tour` shows three of them in two minutes. How to write one: "
-        "[scenarios](../../scenarios.md).",
-        "other": "[Em português](../pt/{file})",
+        "[scenarios](../scenarios.md).",
+        "other": "[Em português](../../pt/guide/{file})",
         "back": "[All scenarios](README.md)",
         "run": "Run it, and keep its journal and its picture:",
         "drawn": "The picture is of one run; its times differ from run to run. "
@@ -63,8 +63,8 @@ WORDS: Mapping[str, Mapping[str, str]] = {
         "introduction": "Feito por `scripts/guide` a partir dos cenários que vêm com o programa. Cada página diz o que "
         "acontece, o que observar, e pergunta. `coreto scenario list` os nomeia, `coreto scenario run NOME` roda um "
         "deles num cluster próprio e o julga, `coreto tour` mostra três deles em dois minutos. Como escrever um: "
-        "[cenários](../../cenarios.md).",
-        "other": "[In English](../en/{file})",
+        "[cenários](../scenarios.md).",
+        "other": "[In English](../../en/guide/{file})",
         "back": "[Todos os cenários](README.md)",
         "run": "Rode-o, e guarde o diário e a figura:",
         "drawn": "A figura é de uma execução; os tempos mudam de uma para outra. "
@@ -105,9 +105,9 @@ def pages() -> dict[Path, str]:
         activate(language)
         try:
             scenarios = {name: read(name, PromptHand()) for name in names()}
-            found[FOLDER / language / INDEX] = _index(scenarios, language)
+            found[FOLDER / language / "guide" / INDEX] = _index(scenarios, language)
             for name, scenario in scenarios.items():
-                found[FOLDER / language / f"{name}.md"] = _page(name, scenario, language)
+                found[FOLDER / language / "guide" / f"{name}.md"] = _page(name, scenario, language)
         finally:
             activate("en")
     return found
@@ -143,7 +143,7 @@ def _page(name: str, scenario: Scenario, language: str) -> str:
 
 
 def _picture(name: str, title: str, language: str) -> str:
-    return f"![{title}](../pictures/{language}/{name}.svg)"
+    return f"![{title}](../../pictures/guide/{language}/{name}.svg)"
 
 
 def _cluster(scenario: Scenario, words: Mapping[str, str]) -> str:
@@ -202,7 +202,7 @@ def _numbered(texts: tuple[str, ...]) -> str:
 def write() -> None:
     """Write every page, and remove those of scenarios that are gone."""
     found = pages()
-    for path in FOLDER.glob("*/*.md"):
+    for path in FOLDER.glob("*/guide/*.md"):
         if path not in found:
             path.unlink()
     for path, text in found.items():

@@ -1,4 +1,4 @@
-"""Draws docs/guide/pictures, one for each scenario and language: `python -m tests.support.scenario_pictures [NAME…]`.
+"""Draws docs/pictures/guide, one for each scenario and language: `python -m tests.support.scenario_pictures [NAME…]`.
 
 Each scenario is run once, and its picture table says what is drawn of the run; all of them without a name.
 """
@@ -21,7 +21,7 @@ from coreto.lab.scenarios.run import RunOptions, draw, run_scenario
 from coreto.texts import activate
 from tests.support.scenario_pages import FOLDER, WORDS
 
-PICTURES = FOLDER / "pictures"
+PICTURES = FOLDER / "pictures/guide"
 BYTES_MAX = 80_000
 """Maximum size of a picture, so that a page loads quickly."""
 

@@ -1,6 +1,6 @@
 """Drives real terminals (tmux) through sessions and keeps what they show: `python -m tests.support.screens`.
 
-Written to docs/screens/*.txt, so that a change of the prompt shows as a change of these files.
+Written to tests/prompt/screens/*.txt, so that a change of the prompt shows as a change of these files.
 What differs in every run (times, Lamport values, ports, folders) is made the same.
 """
 
@@ -26,7 +26,8 @@ from tests.support.program import COMMAND, environment
 from tests.support.terminal_picture import Part, draw, middle_events
 from tests.support.waiting import wait_until
 
-FOLDER = Path(__file__).parents[2] / "docs" / "screens"
+FOLDER = Path(__file__).parents[1] / "prompt/screens"
+PICTURES = Path(__file__).parents[2] / "docs/pictures"
 SOCKET = f"coreto-screens-{os.getpid()}"
 DEADLINE = 40.0
 PAUSE = 0.1
@@ -316,7 +317,7 @@ def chat_goes_on(folder: Path) -> None:
             ]
             parts[-1] = msgspec.structs.replace(parts[-1], leave_out=middle_events)
             picture = draw(ana.shows(escapes=True), PICTURE_COLUMNS, parts, title)
-            (FOLDER / f"chat-goes-on-{lang}.svg").write_text(picture, "utf-8")
+            (PICTURES / f"chat-goes-on-{lang}.svg").write_text(picture, "utf-8")
             ana.types("/quit")
 
 
@@ -367,7 +368,7 @@ class Window:
         return tmux("capture-pane", "-p", *more, "-t", self.name)
 
     def keep(self, moment: str) -> None:
-        """Write the screen to docs/screens."""
+        """Write the screen to tests/prompt/screens."""
         text = made_alike(self.shows(escapes=self._escapes))
         (FOLDER / f"{self.name}-{moment}.txt").write_text(text, "utf-8")
 

@@ -1,4 +1,4 @@
-"""What students can do to others in a class, as docs/lab.md says it: each attempt is made on a running cluster.
+"""What students can do to others in a class, as docs/en/lab.md says it: each attempt is made on a running cluster.
 
 Every address of the loopback network stands for a machine.
 """

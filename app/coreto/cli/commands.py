@@ -417,7 +417,7 @@ LAB_COMMANDS = (
         Command("list", N_("list the scenarios that come with the program"), "scenario:run_list"),
         Command("run", N_("run a scenario; exit status: 0 valid, 1 invalid, 3 unknown"), "scenario:run_run", (
             value("scenario", "NAME|FILE", None, N_("name from `coreto scenario list`, or a file (format: "
-                                                    "docs/scenarios.md)")),
+                                                    "docs/en/scenarios.md)")),
             PROCESSES, LOG, JOURNAL,
             value("--svg", "FILE", None, N_("draw what happened, and save the picture in this file")),
             REPORTS,

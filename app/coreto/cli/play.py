@@ -41,7 +41,7 @@ HELP = (
     ("crash s1", N_("kill a server; to start it again, type `restart s1`")),
     ("quit", N_("leave")),
 )
-"""What the user can type; docs/scripts.md lists more commands."""
+"""What the user can type; docs/design/scripts.md lists more commands."""
 
 
 def run_play(options: argparse.Namespace) -> int:

@@ -1,4 +1,4 @@
-"""Writes and reads journal files: a header, then JSON Lines (docs/journal.md).
+"""Writes and reads journal files: a header, then JSON Lines (docs/design/journal.md).
 
 A write error never stops a role. It is reported once, and the journal ends there.
 """

@@ -14,7 +14,7 @@ from coreto.journal.event import Event
 CLIENTS = "clients"
 """The name that stands for all clients, in the journal and in faults between roles."""
 STREAM = "stream"
-"""The lane of the NATS stream, if the log is stored in one (docs/jetstream.md). The stream itself does not report
+"""The lane of the NATS stream, if the log is stored in one (docs/en/jetstream.md). The stream itself does not report
 events."""
 
 

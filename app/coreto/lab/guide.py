@@ -14,6 +14,20 @@ FOLDER = Path(__file__).parents[3] / "docs"
 COLUMNS = ("en", "pt")
 """The languages of the columns in the list of all pages."""
 
+PORTUGUESE_NAMES = {
+    "by-hand": "na-mao",
+    "check": "verificar",
+    "commands": "comandos",
+    "connect": "conectar",
+    "lab": "laboratorio",
+    "page": "pagina",
+    "report": "relatorio",
+    "running": "rodando",
+    "scenarios": "cenarios",
+    "ten-minutes": "dez-minutos",
+}
+"""What a Portuguese reader types after `coreto guide`; the files have English names in both languages."""
+
 _LISTED = re.compile(r"\| \[([^]]+)\]\((\S+)\) \| \[([^]]+)\]\((\S+)\) \|$", re.MULTILINE)
 """A row in the list of all pages: a page in both languages."""
 _ITEM = re.compile(r"^- \[([^]]+)\]\(([\w-]+)\.md\)", re.MULTILINE)
@@ -35,21 +49,26 @@ def documents() -> dict[str, bytes]:
     """Return the content of every file in docs/; the keys are the paths."""
     if ARCHIVE.exists():
         with zipfile.ZipFile(ARCHIVE) as archive:
-            return {name: archive.read(name) for name in archive.namelist()}
+            return {name: _with_line_feeds(name, archive.read(name)) for name in archive.namelist()}
     files = (path for path in sorted(FOLDER.rglob("*")) if path.is_file())
-    return {path.relative_to(FOLDER).as_posix(): path.read_bytes() for path in files}
+    return {path.relative_to(FOLDER).as_posix(): _with_line_feeds(path.name, path.read_bytes()) for path in files}
+
+
+def _with_line_feeds(name: str, content: bytes) -> bytes:
+    """Git on Windows checks text out with CRLF."""
+    return content.replace(b"\r\n", b"\n") if name.endswith(".md") else content
 
 
 def chapters(pages: Mapping[str, bytes], language: str) -> Iterator[Chapter]:
     """Yield the pages listed in docs/README.md, each followed by the chapters in its folder."""
     here = COLUMNS.index(language)
     for row in _LISTED.findall(pages.get("README.md", b"").decode()):
-        links = (row[:2], row[2:])
-        title, path = links[here]
-        yield Chapter(_name(path), title.replace("`", ""), path, _name(links[1 - here][1]))
-        folder, is_first, _end = path.partition(f"/{language}/README.md")
+        title, path = (row[:2], row[2:])[here]
+        names = (_name(path), PORTUGUESE_NAMES.get(_name(path), _name(path)))
+        yield Chapter(names[here], title.replace("`", ""), path, names[1 - here])
+        folder, is_first, _end = path.partition("/README.md")
         for title, name in _ITEM.findall(pages[path].decode()) if is_first else ():
-            yield Chapter(name, title, f"{folder}/{language}/{name}.md", name)
+            yield Chapter(name, title, f"{folder}/{name}.md", name)
 
 
 def named(name: str, among: Iterable[Chapter]) -> Chapter | None:

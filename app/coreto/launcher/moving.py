@@ -1,4 +1,4 @@
-"""Moves the log of a stopped cluster from the disks of its servers to a NATS stream, or back (docs/jetstream.md).
+"""Moves the log of a stopped cluster from the disks of its servers to a NATS stream, or back (docs/en/jetstream.md).
 
 Both directions create a new cluster with the whole log, as a restore does (see `launcher.offline`). The old files are
 kept.

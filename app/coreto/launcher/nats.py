@@ -1,4 +1,4 @@
-"""The NATS servers that store the log of a cluster in a stream (docs/jetstream.md).
+"""The NATS servers that store the log of a cluster in a stream (docs/en/jetstream.md).
 
 Three NATS servers run on this computer, unless the user names others. The addresses contain a password, so the roles
 read the addresses from a file.

@@ -1,4 +1,4 @@
-"""The page: shows a cluster in a browser, live or from a journal (docs/page.md).
+"""The page: shows a cluster in a browser, live or from a journal (docs/en/page.md).
 
 `frames` summarises the messages in the journal and passes on all other events unchanged, `feed` keeps the latest
 frames, and `server` sends them to browsers. The browser computes its whole display from these frames

@@ -2,7 +2,7 @@
 
 Theory of operation. A script contains commands, each followed by its output. `run_script` runs a script, and returns
 its text with the new output. The script passes if its output has not changed, every `expect` is met, and no invariant
-is violated. There is no randomness. `docs/scripts.md` is the manual.
+is violated. There is no randomness. `docs/design/scripts.md` is the manual.
 
     # A comment, kept as it stands.
     deliver s3 s1

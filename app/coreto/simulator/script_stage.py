@@ -58,7 +58,7 @@ from coreto.wire.log import Config, Voter
 from coreto.wire.peer import Hello, HelloAnswer, PeerMessage
 
 FLAGS = ("silent", "broker", "reference", "small", "no-preempt")
-"""Options of a stage (docs/scripts.md)."""
+"""Options of a stage (docs/design/scripts.md)."""
 ONE_BATCH = 1
 """Bytes of log in an APPEND on a `small` stage, so that each message carries only one batch."""
 ANY = "all"

@@ -1,4 +1,4 @@
-"""Keeps the log in a *stream* of another system, instead of on the disks of the servers (docs/jetstream.md).
+"""Keeps the log in a *stream* of another system, instead of on the disks of the servers (docs/en/jetstream.md).
 
 Theory of operation. A stream stores messages in a fixed order and numbers them. With each message, the sender gives the
 number of the last message that it knows. If the stream already has a newer message, it refuses the sender's message

@@ -2,7 +2,7 @@
 //
 // Two pure functions calculate every state that the page shows, live, in the past and in an exported file:
 // fold(state, told) returns the state after one state event, and pass(state, frame) the state after a frame's messages.
-// The fields have the same names as in the events (docs/journal.md).
+// The fields have the same names as in the events (docs/design/journal.md).
 
 export const SERVER = "server";
 export const STREAM = "stream";
