@@ -2,13 +2,14 @@
 
 import json
 import os
+from pathlib import Path
 
 import pytest
 
 from coreto.cli import main
 from coreto.cli.parser import parse
 from coreto.cli.settings import BYTES_MAX, file_language
-from coreto.texts import activate
+from coreto.texts import activate, choose_language
 
 
 @pytest.fixture(autouse=True)
@@ -138,12 +139,15 @@ def test_help_is_printed_even_if_the_settings_file_is_invalid(write, capsys):
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("sevrers = 3", "'sevrers'"),
-        ("base_port = 6000", "'base_port'"),
-        ("steered = true", "'steered'"),
-        ("help = true", "'help'"),
-        ('"a\\nb" = 1', "'a?b'"),
-        ("[up]\nservers = 3", "'up'"),
+        ("\nsevrers = 3", "coreto.toml:2: sevrers: there is no such setting: did you mean servers?"),
+        ("steered = true", "steered: there is no such setting"),
+        ("help = true", "help: there is no such setting"),
+        ('"a\\nb" = 1', "a?b: there is no such setting"),
+        ("[upp]\nservers = 3", "upp: a table has the name of a command: did you mean up?"),
+        ("[settings]\nservers = 3", "remove this line"),
+        ("[bot]\nservers = 3", ":2: bot.servers: there is no such setting"),
+        ('[up]\nlang = "pt"', "above the first table"),
+        ("user = ana", ':1: user: write it this way: user = "ana"'),
         ('servers = "3"', "servers: write the number without quotes"),
         ("servers = 3.5", "servers: '3.5'"),
         ("servers = 10", "servers: '10'"),
@@ -157,8 +161,8 @@ def test_help_is_printed_even_if_the_settings_file_is_invalid(write, capsys):
         ('wide = "true"', "wide: write true or false"),
         ('data = "d"\nephemeral = true', "cannot be used together"),
         ('lang = "fr"', "lang: 'fr'"),
-        ("servers = ", "cannot be read"),
-        ("a = " + "[" * 20_000, "cannot be read"),
+        ("servers = ", "servers: the value is missing"),
+        ("a = " + "[" * 20_000, "nested too deeply"),
         ("# " + "x" * BYTES_MAX, str(BYTES_MAX)),
     ],
     ids=lambda text: text[:20],
@@ -224,3 +228,71 @@ def test_language_is_taken_from_the_source_with_the_highest_precedence(
     with pytest.raises(SystemExit):
         main(["up", "--servers", "0", *flag])
     assert word in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("home", ["~", "$HOME", "%USERPROFILE%"])
+def test_path_that_begins_with_the_home_folder_is_expanded(write, folder, monkeypatch, home):
+    for name in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(folder / "ana"))
+    write(f'data = "{home}/aula"\nscript = "{home}/a.txt"\nuser = "ana"')
+    monkeypatch.setenv("CORETO_JOURNAL", f"{home}/run.jsonl")
+    options = parse(["up"])
+    assert [Path(path) for path in (options.data, options.script, options.journal)] == [
+        folder / "ana" / name for name in ("aula", "a.txt", "run.jsonl")
+    ]
+
+
+def test_data_that_an_earlier_version_stored_in_a_folder_named_tilde_is_still_used(write, folder):
+    (folder / "~/aula").mkdir(parents=True)
+    write('data = "~/aula"')
+    assert parse(["up"]).data == "~/aula"
+
+
+@pytest.mark.parametrize("command", [["export", "lines"], ["diagram"]])
+def test_channel_of_the_chat_does_not_filter_a_journal(write, monkeypatch, command):
+    write('channel = "geral"')
+    monkeypatch.setenv("CORETO_CHANNEL", "geral")
+    assert parse(["chat"]).channel == "geral"
+    assert parse([*command, "run.jsonl"]).channel is None
+    write(f'[{command[0]}]\nchannel = "outro"')
+    assert parse([*command, "run.jsonl"]).channel == "outro"
+
+
+def test_table_sets_something_for_one_command_and_overrides_the_rest_of_the_file(write, capsys):
+    write("servers = 5\n[bench]\nservers = 7\n[bot]\nrate = 2")
+    bench = parse(["bench", "publish"])
+    assert (parse(["up"]).servers, bench.servers, bench.rate, parse(["bot"]).rate) == (5, 7, 0, 2)
+    assert capsys.readouterr().err == ""
+
+
+def test_setting_with_two_meanings_outside_a_table_gives_a_warning(write, capsys):
+    write("rate = 2")
+    assert parse(["bench", "publish"]).rate == 2
+    assert "coreto.toml:1: rate: this setting counts for `bench` and for `bot`" in capsys.readouterr().err
+    assert parse(["bench", "publish", "--rate", "9"]).rate == 9
+    assert capsys.readouterr().err == ""
+
+
+@pytest.mark.parametrize(("wish", "code"), [("pt-BR", "pt"), ("pt_BR.UTF-8", "pt"), ("Português", "pt"), ("EN", "en")])
+def test_language_may_be_written_as_a_tag_or_a_name(write, wish, code):
+    write(f'lang = "{wish}"')
+    assert parse(["up"]).lang == choose_language(file_language(os.environ), {}) == code
+
+
+def test_no_break_space_and_underscore_are_read_as_meant(write):
+    write('user = "ana\u00a0maria"\nbase_port = 6000')
+    options = parse(["up"])
+    assert (options.user, options.base_port) == ("ana maria", 6000)
+
+
+def test_former_name_of_a_setting_still_sets_it(write, monkeypatch):
+    write('shape = "text"')
+    assert (parse(["view"]).publications, parse(["up"]).publications) == ("text", None)
+    monkeypatch.setenv("CORETO_SHAPE", "json")
+    assert parse(["view"]).publications == "json"
+
+
+def test_settings_file_that_notepad_named_txt_gives_a_warning(write, capsys):
+    write("servers = 5", "coreto.toml.txt")
+    assert parse(["up"]).servers == 3
+    assert "rename it to coreto.toml" in capsys.readouterr().err

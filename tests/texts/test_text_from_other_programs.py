@@ -75,7 +75,7 @@ def test_curly_quotes_inside_a_text_are_kept():
         ('a = 1\ndata = "C:\\Users\\ana"', 2, "single quotes: 'C:\\Users\\ana'"),
         ('data = "C:\\temp"', 1, "single quotes: 'C:\\temp'"),
         ('data = "dados\\ana"', 1, "single quotes"),
-        ("a = 1\nb = ", 2, "not valid TOML"),
+        ("a = 1\nb = ", 2, "the value is missing"),
         ("a = " + "[" * 20_000, 1, "nested too deeply"),
     ],
 )

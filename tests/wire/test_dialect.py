@@ -170,7 +170,9 @@ def test_dialect_is_none_if_all_formats_are_the_default():
         ("[publications]\nformat = 'xml'\n", "xml"),
         ("[antworten]\n", "antworten"),
         ("replies = 3\n", "replies"),
-        ("replies = [\n", "TOML"),
+        ("replies = [\n", "1: replies: the bracket is not closed"),
+        ("[replies]\n\nsucess = 'ok'\n", "3: replies.sucess: there is no such key: did you mean success"),
+        ("[requests.keys]\nnome = 5\n", "2: requests.keys.nome: write text in quotes here, not 5"),
         (None, "histories"),
     ],
 )

@@ -1,21 +1,40 @@
 """Settings from the environment and from a file. For example, the flag `--base-port` can also be set as
 CORETO_BASE_PORT, or as `base-port` in coreto.toml.
 
-A flag overrides the environment, and the environment overrides the file (architecture.md §9).
+A flag overrides the environment, and the environment overrides the file (architecture.md §9). In the file, a table such
+as `[bench]` holds the settings of one command, and overrides those above the tables.
 """
 
 from __future__ import annotations
 
 import argparse
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import os
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, Any
 
-from coreto.texts import _
-from coreto.texts.written import read_file, read_toml, without_quotes
-from coreto.wire.names import printable
+from coreto.texts import ExplainedError, _
+from coreto.texts.languages import language_code
+from coreto.texts.written import as_typed, with_home, without_quotes
+
+if TYPE_CHECKING:
+    from coreto.texts.toml_file import TomlFile
+    from coreto.texts.toml_shape import Difference
 
 PREFIX = "CORETO_"
+FILE = "coreto.toml"
+VARIABLE = "CORETO_CONFIG"
+BYTES_MAX = 65_536
+"""Maximum size of a settings file in bytes."""
+PATHS = frozenset({"FOLDER", "FILE", "NAME|FILE", "PLACE", "TARGET", "SOURCE"})
+"""The placeholders, in `--help`, of the values that may be paths."""
+FORMER_NAMES = {"view": {"shape": "publications"}}
+"""Earlier names of settings, for each command."""
+ONLY_IN_ITS_TABLE = {"diagram": {"channel"}, "export": {"channel"}}
+"""Filters with the name of a chat setting: `channel = "geral"` opens a channel, and must not shorten an export."""
+USUALLY_FOR = {"bench": {"rate": "bot", "messages": "bot"}, "watch": {"count": "bot"}, "server": {"broker": "chat"}}
+"""Settings that mean something else for another command. Outside a table they count for both, with a warning."""
 ON, OFF = frozenset({"1", "true", "yes", "on"}), frozenset({"", "0", "false", "no", "off"})
 """The allowed values of a variable whose flag takes no value."""
 
@@ -48,6 +67,17 @@ def apply_settings(
             action.default = value
             action.required = False
         settled |= set(layer) | _rivals(parser, effective)
+
+
+def as_meant(action: argparse.Action, text: str) -> str:
+    """Return the value of a flag as the user meant it: `~/aula` is in the home folder, and `pt-BR` is `pt`."""
+    if action.dest == "lang":
+        return language_code(text)
+    return with_home(text) if action.metavar in PATHS else text
+
+
+def _command(parser: argparse.ArgumentParser) -> str:
+    return parser.prog.rpartition(" ")[2]
 
 
 def _setting_name(action: argparse.Action) -> str:
@@ -87,9 +117,11 @@ def _from_environment(
 ) -> dict[argparse.Action, Source]:
     found: dict[argparse.Action, Source] = {}
     for action in actions:
-        variable = PREFIX + action.dest.upper()
-        if variable in environ:
-            found[action] = variable, _variable_reader(parser, action, variable, environ[variable])
+        name = _setting_name(action)
+        former = [old for old, new in FORMER_NAMES.get(_command(parser), {}).items() if new == name]
+        for variable in (PREFIX + word.upper() for word in (*former, action.dest)):
+            if variable in environ and name not in ONLY_IN_ITS_TABLE.get(_command(parser), ()):
+                found[action] = variable, _variable_reader(parser, action, variable, as_typed(environ[variable]))
     return found
 
 
@@ -112,7 +144,7 @@ def _switch(parser: argparse.ArgumentParser, variable: str, text: str) -> bool:
 
 
 def _as_if_typed(parser: argparse.ArgumentParser, action: argparse.Action, label: str, text: str) -> object:
-    text = without_quotes(text)
+    text = as_meant(action, without_quotes(text))
     try:
         value = action.type(text) if callable(action.type) else text
     except argparse.ArgumentTypeError as error:
@@ -134,25 +166,94 @@ def _from_file(
 ) -> dict[argparse.Action, Source]:
     try:
         file = read_settings_file(environ)
-    except SettingsFileError as error:
-        parser.error(str(error))
-    every = (action for command in commands for action in command._actions) if file.values else ()
-    known = set(map(_setting_name, every)) - {""}
-    for key in file.values:
-        if key not in known:
-            parser.error(
-                _(
-                    "{file}: there is no setting '{key}'; settings have the names of the long options "
-                    "(for example: base-port)",
-                    file=file.path,
-                    key=printable(key),
-                )
-            )
-    return {
-        action: (f"{file.path}: {key}", _file_reader(parser, action, f"{file.path}: {key}", file.values[key]))
-        for action in actions
-        if (key := _setting_name(action)) in file.values
-    }
+        if file is None or not file.values:
+            _warn_of_misnamed_file(environ)
+            return {}
+        file.refuse(_mistakes(file.values, {_command(one): _names(one) for one in commands}))
+    except ExplainedError as error:
+        parser.error(str(error).partition("\n")[0])
+    command = _command(parser)
+    by_name = {_setting_name(action): action for action in actions}
+    found: dict[argparse.Action, Source] = {}
+    for key, value in _entries(file.values, command):
+        name = _name_of(key[-1], command)
+        if name in by_name and (len(key) > 1 or name not in ONLY_IN_ITS_TABLE.get(command, ())):
+            label = f"{file.name}:{file.line_of(key)}: {'.'.join(key)}"
+            read = _file_reader(parser, by_name[name], label, value)
+            other = USUALLY_FOR.get(command, {}).get(name) if len(key) == 1 else None
+            found[by_name[name]] = label, _with_warning(read, label, command, other) if other else read
+    return found
+
+
+def _entries(values: Mapping[str, Any], command: str) -> Iterator[tuple[tuple[str, ...], object]]:
+    """Yield the settings for all commands, then those in the table of this command."""
+    yield from (((name,), value) for name, value in values.items() if not isinstance(value, dict))
+    if isinstance(own := values.get(command), dict):
+        yield from (((command, name), value) for name, value in own.items())
+
+
+def _name_of(key: str, command: str) -> str:
+    return FORMER_NAMES.get(command, {}).get(key, key).replace("_", "-")
+
+
+def _names(parser: argparse.ArgumentParser) -> list[str]:
+    return [*filter(None, map(_setting_name, parser._actions)), *FORMER_NAMES.get(_command(parser), ())]
+
+
+def _mistakes(values: Mapping[str, Any], names: Mapping[str, list[str]]) -> Iterator[Difference]:
+    """`names`: the settings of each command."""
+    from coreto.texts.toml_shape import closest
+
+    every = sorted({name for some in names.values() for name in some})
+    for table, part in values.items():
+        if not isinstance(part, dict):
+            yield from _entry_mistakes((table,), part, every)
+        elif table in names:
+            for name, value in part.items():
+                yield from _entry_mistakes((table, name), value, names[table])
+        elif command := closest(table, list(names)):
+            yield (table,), _("a table has the name of a command: did you mean {word}?", word=command)
+        else:
+            yield (table,), _("a table has the name of a command; remove this line to set something for all commands")
+
+
+def _entry_mistakes(key: tuple[str, ...], value: object, known: list[str]) -> Iterator[Difference]:
+    from coreto.texts.toml_shape import closest, near
+
+    name = key[-1].replace("_", "-")
+    if name not in known and (len(key) > 1 or closest(name, known)):
+        yield key, _("there is no such setting: {near}", near=near(name, known))
+    elif name not in known:
+        yield key, _("there is no such setting; settings have the names of the long options (for example: base-port)")
+    elif name == "lang" and len(key) > 1:
+        yield key, _("the language is the same for all commands: write it above the first table")
+    elif any(isinstance(one, str) and min(one, default=" ") < " " for one in _listed(value)):
+        # "dados\turma" has a tab in it.
+        yield key, _("this text has a tab or a line break: if it contains \\, write it in single quotes")
+
+
+def _listed(value: object) -> list[object]:
+    return value if isinstance(value, list) else [value]
+
+
+def _with_warning(read: Callable[[], object], label: str, command: str, other: str) -> Callable[[], object]:
+    def warn_and_read() -> object:
+        warning = _(
+            "{label}: this setting counts for `{command}` and for `{other}`; write it under [{command}] or [{other}].",
+            label=label,
+            command=command,
+            other=other,
+        )
+        print(warning, file=sys.stderr)
+        return read()
+
+    return warn_and_read
+
+
+def _warn_of_misnamed_file(environ: Mapping[str, str]) -> None:
+    """Notepad adds `.txt` to a name, and Windows hides it."""
+    if VARIABLE not in environ and os.path.isfile(f"{FILE}.txt"):  # noqa: PTH113 -- never raises
+        print(_("{file}.txt is not read: rename it to {file}.", file=FILE), file=sys.stderr)
 
 
 def _file_reader(
@@ -161,8 +262,7 @@ def _file_reader(
     if _is_switch(action):
         return lambda: _boolean(parser, label, value)
     if isinstance(action, argparse._AppendAction):
-        values = value if isinstance(value, list) else [value]
-        return lambda: [_scalar(parser, action, label, item) for item in values]
+        return lambda: [_scalar(parser, action, label, item) for item in _listed(value)]
     return lambda: _scalar(parser, action, label, value)
 
 
@@ -185,53 +285,26 @@ def _scalar(parser: argparse.ArgumentParser, action: argparse.Action, label: str
     return found
 
 
-FILE = "coreto.toml"
-VARIABLE = "CORETO_CONFIG"
-BYTES_MAX = 65_536
-"""Maximum size of a settings file in bytes."""
+def read_settings_file(environ: Mapping[str, str]) -> TomlFile | None:
+    """Read the settings file, if there is one; raise `ExplainedError` if it cannot be used. An empty CORETO_CONFIG
+    means no file."""
+    name = with_home(environ.get(VARIABLE, FILE))
+    exists = os.path.exists(name)  # noqa: PTH110 -- never raises
+    if not name or (VARIABLE not in environ and not exists):
+        return None
+    if exists and not Path(name).is_file():  # it is read twice, and a pipe would block
+        reason = _("it is not a regular file")
+        raise ExplainedError(_("The settings file {file} cannot be read: {reason}", file=name, reason=reason))
+    from coreto.texts.toml_file import read_toml_file
 
-
-class SettingsFileError(Exception):
-    """Raised if the settings file cannot be used."""
-
-
-class SettingsFile(NamedTuple):
-    """The values in the settings file. If there is no file, there are no values."""
-
-    path: str
-    values: Mapping[str, object]
-
-
-def read_settings_file(environ: Mapping[str, str]) -> SettingsFile:
-    """Read the settings file; raise `SettingsFileError` if it cannot be used. An empty CORETO_CONFIG means no file."""
-    name = environ.get(VARIABLE, FILE)
-    path = Path(name)
-    try:
-        if not name or (VARIABLE not in environ and not path.exists()):
-            return SettingsFile(name, {})
-        return SettingsFile(name, _read(path))
-    except OSError as error:
-        reason = error.strerror or str(error)
-    except ValueError as error:
-        reason = str(error)
-    raise SettingsFileError(_("The settings file {file} cannot be read: {reason}", file=name, reason=reason))
+    return read_toml_file(Path(name), BYTES_MAX, name=name)
 
 
 def file_language(environ: Mapping[str, str]) -> str | None:
     """Return the language from the settings file, or None if the file does not set one."""
     try:
-        wish = read_settings_file(environ).values.get("lang")
-    except SettingsFileError:
+        file = read_settings_file(environ)
+    except ExplainedError:
         return None
+    wish = file.values.get("lang") if file else None
     return wish if isinstance(wish, str) else None
-
-
-def _read(path: Path) -> Mapping[str, object]:
-    if path.exists() and not path.is_file():
-        raise ValueError(_("it is not a regular file"))
-    values = read_toml(read_file(path, BYTES_MAX))
-    for key, value in values.items():
-        if isinstance(value, str) and not value.isprintable():
-            # "dados\turma" has a tab in it.
-            raise ValueError(_("{key} has a \\ in double quotes: use single quotes", key=printable(key)))
-    return values

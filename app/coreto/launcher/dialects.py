@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from coreto.texts import _
-from coreto.texts.written import UnreadableError, read_file, read_toml
+from coreto.texts.toml_file import MissingFileError, TomlError, TomlFile, read_toml_file
 from coreto.wire.dialect import Dialect, DialectError, read_dialect
 
 SUFFIX = ".toml"
@@ -29,20 +29,18 @@ def dialect_text(name: str) -> str:
 def find_dialect(wanted: str) -> dict[str, Any]:
     """Read a dialect, by name or from a file. Raise `DialectError` if the dialect cannot be used."""
     if wanted in dialect_names():
-        return read_toml(dialect_text(wanted))
+        return TomlFile(dialect_text(wanted), wanted).values
     try:
-        values = read_toml(read_file(Path(wanted), BYTES_MAX))
-        read_dialect([values])
-    except FileNotFoundError:
+        file = read_toml_file(Path(wanted), BYTES_MAX, name=wanted)
+        file.convert(Dialect)
+    except MissingFileError:
         names = ", ".join(dialect_names())
         raise DialectError(
             _("there is no dialect or file called '{wanted}'; the dialects are {names}", wanted=wanted, names=names)
         ) from None
-    except OSError as error:
-        raise DialectError(_("{file} cannot be read: {reason}", file=wanted, reason=error.strerror)) from None
-    except (UnreadableError, DialectError) as error:
-        raise DialectError(_("{file} does not describe a dialect: {reason}", file=wanted, reason=error)) from None
-    return values
+    except TomlError as error:
+        raise DialectError(str(error)) from None
+    return file.values
 
 
 def join_dialects(wanted: Iterable[str], publications: str | None) -> Dialect | None:
@@ -56,5 +54,7 @@ def join_dialects(wanted: Iterable[str], publications: str | None) -> Dialect | 
 
 
 def about(dialect: Dialect, language: str) -> str:
-    """Return a dialect's description in `language`."""
-    return dialect.about if isinstance(dialect.about, str) else dialect.about.get(language, "")
+    """Return a dialect's description in `language`, or else in a language that it has."""
+    if isinstance(dialect.about, str):
+        return dialect.about
+    return dialect.about.get(language) or next(iter(dialect.about.values()), "")

@@ -8,6 +8,7 @@ that. It refuses files in other encodings.
 from __future__ import annotations
 
 import codecs
+import os
 import re
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -24,13 +25,13 @@ _DASHES = r"\u2010-\u2015\u2212"
 """Dashes that editors insert instead of one or two hyphens."""
 _FLAG = re.compile(rf"(?<!\S)[-{_DASHES}]+(?=(\d|\w(?!\w))?)(?=\w)")
 """Dashes in front of a word; the group matches if they stand for one hyphen: before a number or a single letter."""
-_QUOTED = re.compile(r"([=\[,{]\s*)(?:[“”„]([^\"“”„\n]*)[“”]|[\u2018-\u201a]([^'\u2018-\u201a\n]*)[\u2018\u2019])")
-"""A TOML value in typographic quotes."""
-_FENCE = re.compile(r"^(?:```|~~~).*$", re.MULTILINE)
-_TYPED = {**dict.fromkeys(map(ord, HIDDEN)), 0xA0: " ", 0x202F: " "}
-_WINDOWS_PATH = re.compile(r"""^[^#"'\n]*[=\[,]\s*"([A-Za-z]:\\[^\\"\n][^"\n]*)\"""", re.MULTILINE)
-_ESCAPING = re.compile(r'"[^"]*\\')
-_TOML_PLACE = re.compile(r"\s*\(at (?:line (\d+), column \d+|end of document)\)")
+_SPACES = (0xA0, 0x202F, 0x205F, 0x3000, *range(0x2000, 0x200B))
+_TYPED = {**dict.fromkeys(map(ord, HIDDEN)), **dict.fromkeys(_SPACES, " ")}
+_HOME = re.compile(r"(?:~|\$HOME|\$\{HOME\}|%USERPROFILE%)(?=[/\\]|$)", re.IGNORECASE)
+_DOCUMENTS = (b"{\\rtf", b"PK\x03\x04", b"%PDF-", b"\xd0\xcf\x11\xe0")
+"""The first bytes of RTF (the default of TextEdit), of DOCX and ODT, of PDF, and of DOC."""
+EXCERPT_MAX = 60
+"""Maximum characters of a file that an error message repeats."""
 
 
 class UnreadableError(ValueError):
@@ -49,6 +50,8 @@ def read_file(path: Path, bytes_max: int) -> str:
     r"""Return the text of a file with `\n` line endings; raise `OSError` or `UnreadableError` if it cannot be read."""
     with path.open("rb") as file:
         raw = file.read(bytes_max + 1)
+    if raw.startswith(_DOCUMENTS):
+        raise UnreadableError(_('the file is a document: save it again with "Save as", as plain text'))
     if len(raw) > bytes_max:
         raise UnreadableError(_("the file has more than {limit} bytes", limit=bytes_max))
     try:
@@ -56,7 +59,8 @@ def read_file(path: Path, bytes_max: int) -> str:
     except UnicodeDecodeError as error:
         reason = _('the file is not in UTF-8: save it again with "Save as" and the encoding UTF-8')
         raise UnreadableError(reason, raw.count(b"\n", 0, error.start) + 1) from None
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+    # `copy a + b` on Windows ends a file with Ctrl-Z, and a file that is converted twice has `\r\r\n`.
+    return re.sub(r"\r\r?\n|\r", "\n", text.removesuffix("\x1a"))
 
 
 def open_as_utf8(path: Path) -> BinaryIO:
@@ -71,9 +75,11 @@ def open_as_utf8(path: Path) -> BinaryIO:
 
 
 def encoding_of(begin: bytes) -> str:
-    """Return the encoding of a file that starts with these bytes: UTF-8 or UTF-16."""
+    """Return the encoding of a file that starts with these bytes: UTF-8, UTF-16 or UTF-32."""
     if begin.startswith(codecs.BOM_UTF8):
         return "utf-8-sig"
+    if begin.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
+        return "utf-32"
     if begin.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return "utf-16"
     if b"\0" in begin[:2]:
@@ -82,40 +88,46 @@ def encoding_of(begin: bytes) -> str:
 
 
 def read_toml(text: str) -> dict[str, Any]:
-    """Parse TOML, even if it was copied from a web page or a chat. Raise `UnreadableError` if the TOML is not valid."""
-    import tomllib
+    """Parse TOML without checking its keys; raise `UnreadableError`. For files, `toml_file` gives better errors."""
+    from coreto.texts.toml_text import parse, repaired
 
-    if path := _WINDOWS_PATH.search(text):
-        line = text.count("\n", 0, path.start(1)) + 1
-        raise UnreadableError(_("write the path in single quotes: '{path}'", path=path[1]), line)
-    try:
-        return tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
-        problem = str(error)
-    except RecursionError:
-        raise UnreadableError(
-            _("the file is not valid TOML: {reason}", reason=_("brackets are nested too deeply"))
-        ) from None
-    if (typed := _as_typed(text)) != text:
-        return read_toml(typed)
-    place = _TOML_PLACE.search(problem)
-    line = int(place[1]) if place and place[1] else text.rstrip("\n").count("\n") + 1
-    if _ESCAPING.search(text.split("\n")[line - 1]):
-        raise UnreadableError(_("text that contains \\ needs single quotes (for example: 'C:\\Users\\ana')"), line)
-    raise UnreadableError(_("the file is not valid TOML: {reason}", reason=_TOML_PLACE.sub("", problem)), line)
+    return parse(repaired(text))
 
 
-def _as_typed(text: str) -> str:
-    """Return copied TOML with plain spaces and straight quotes, and without the code fences of Markdown."""
-    return _QUOTED.sub(_straight, _FENCE.sub("", text).translate(_TYPED))
+def with_home(path: str) -> str:
+    """Expand `~`, `$HOME` or `%USERPROFILE%` at the start of a path, as a shell does.
+
+    If the path exists as it is written, it is unchanged: earlier versions stored data in a folder named `~`.
+    """
+    home = _HOME.match(path)
+    if home is None or os.path.lexists(path):
+        return path
+    return os.path.expanduser("~" + path[home.end() :])  # noqa: PTH111 -- does not raise without a home folder
 
 
-def _straight(quoted: re.Match[str]) -> str:
-    before, double, single = quoted.groups()
-    return f"{before}'{single}'" if double is None else f'{before}"{double}"'
+def reason_of(error: OSError) -> str:
+    """Return why a file cannot be opened, in the reader's language."""
+    if isinstance(error, FileNotFoundError):
+        return _("there is no such file")
+    if isinstance(error, IsADirectoryError):
+        return _("it is a folder")
+    if isinstance(error, PermissionError):
+        return _("you have no permission to open it")
+    return error.strerror or str(error)
 
 
 # Words.
+
+
+def as_typed(text: str) -> str:
+    """Return copied text with plain spaces, and without invisible characters."""
+    return text if text.isascii() else text.translate(_TYPED)
+
+
+def excerpt(text: str, length_max: int = EXCERPT_MAX) -> str:
+    """Return a part of a file for an error message: short, on one line, and without control characters."""
+    shown = "".join(letter if letter.isprintable() else "?" for letter in text[:length_max])
+    return shown if len(text) <= length_max else f"{shown}…"
 
 
 def bare(line: str) -> str:

@@ -1,5 +1,7 @@
 """A file is read as a scenario, or all its errors are reported with their lines."""
 
+import re
+
 import msgspec
 import pytest
 
@@ -99,9 +101,32 @@ def test_all_errors_of_a_scenario_are_reported_in_order():
     assert len(found) == 3
 
 
-def test_missing_text_in_a_scenario_is_reported_with_line_and_key():
-    text = GOOD.replace('en = "The coordinator is killed"\n', "")
-    assert problems(text) == [(line_of(text, "[title]"), "title.en", "this key is missing.")]
+@pytest.mark.parametrize("written", ["pt", "en"])
+def test_scenario_in_one_language_is_shown_to_readers_of_both(written):
+    text = f"""scenario = 1
+        title.{written} = "Um"
+        explanation.{written} = "Dois"
+        watch.{written} = ["Três"]
+        questions.{written} = ["Quatro?"]
+        answers.{written} = ["Cinco"]"""
+    scenario = parsed(text, "x.toml", HAND)
+    for language in ("pt", "en"):
+        parts = (scenario.title, scenario.explanation, scenario.watch, scenario.questions, scenario.answers)
+        assert [part.in_language(language) for part in parts] == ["Um", "Dois", ("Três",), ("Quatro?",), ("Cinco",)]
+
+
+def test_title_in_no_language_is_reported_with_line_and_key():
+    text = re.sub(r"\[title\]\n.*\n.*\n", "[title]\n", GOOD)
+    [(line, key, what)] = problems(text)
+    assert (line, key) == (line_of(text, "[title]"), "title")
+    assert "at least one language" in what
+
+
+@pytest.mark.parametrize("part", ["[cluster]\nservers = 0\n[workload]", "[cluster]\nservers = 9999999999\n[workload]",
+                                  "[workload]\nlate = 9999999999"])  # fmt: skip
+def test_absurd_number_is_refused_before_anything_is_counted_up_to_it(part):
+    [(_line, _key, what)] = problems(GOOD.replace("[workload]", part))
+    assert "is not between" in what
 
 
 def test_scenario_asks_as_many_questions_in_portuguese_as_in_english():

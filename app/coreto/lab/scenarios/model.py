@@ -26,23 +26,23 @@ Verdict = Literal["valid", "invalid", "unknown"]
 
 
 class Text(msgspec.Struct, frozen=True):
-    """A title or a paragraph, in both languages."""
+    """A title or a paragraph, in one language or in both. Readers of a missing language get the other."""
 
-    pt: str
-    en: str
+    pt: str = ""
+    en: str = ""
 
     def in_language(self, language: str) -> str:
-        return " ".join((self.pt if language == "pt" else self.en).split())
+        return " ".join(((self.pt if language == "pt" else self.en) or self.en or self.pt).split())
 
 
 class Texts(msgspec.Struct, frozen=True):
-    """A list of sentences, in both languages."""
+    """A list of sentences, in one language or in both."""
 
-    pt: tuple[str, ...]
-    en: tuple[str, ...]
+    pt: tuple[str, ...] = ()
+    en: tuple[str, ...] = ()
 
     def in_language(self, language: str) -> tuple[str, ...]:
-        return self.pt if language == "pt" else self.en
+        return (self.pt if language == "pt" else self.en) or self.en or self.pt
 
 
 class ClusterPart(msgspec.Struct, frozen=True):

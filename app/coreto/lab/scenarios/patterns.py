@@ -14,8 +14,9 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent
 from coreto.journal.traffic import Traffic
-from coreto.lab.scenarios.shape import Difference, Key, near
 from coreto.texts import _
+from coreto.texts.toml_shape import Difference, near
+from coreto.texts.toml_text import Key
 
 KIND = "event"
 TIMES = "times"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
@@ -12,11 +13,12 @@ from coreto.lab.scenarios import model, patterns
 from coreto.lab.scenarios.hand import NAMES, Hand, named, names_of, unknown_names
 from coreto.lab.scenarios.model import FORMAT, Scenario
 from coreto.lab.scenarios.rules import ALWAYS, RULES
-from coreto.lab.scenarios.shape import Difference, Key, differences, line_of, near, written
 from coreto.lab.scenarios.workload import BARE
 from coreto.machines.settings import Settings
 from coreto.texts import _
-from coreto.texts.written import UnreadableError, read_file, read_toml
+from coreto.texts.toml_file import Problem, TomlError, TomlFile, read_toml_file
+from coreto.texts.toml_shape import Difference, differences, near
+from coreto.texts.toml_text import Key
 from coreto.views.picture.choice import AROUND, SORTS
 from coreto.views.picture.panels import PANELS
 from coreto.wire.names import clean_channel
@@ -31,26 +33,7 @@ DIAGRAM_ONLY = ("lanes", "kinds", "channel", "most")
 """Keys of a picture that have no effect on plots."""
 _OURS = Path(__file__).parent / "builtin"
 
-
-class Problem(msgspec.Struct, frozen=True):
-    """An error in a scenario file."""
-
-    line: int
-    key: str
-    """The key, such as `steps[2].do`; empty for the whole file."""
-    what: str
-
-    def in_file(self, file: object) -> str:
-        """Return the error as one line for the user."""
-        return f"{file}:{self.line}: {self.key}: {self.what}" if self.key else f"{file}:{self.line}: {self.what}"
-
-
-class ScenarioError(Exception):
-    """Raised if a scenario file has errors; `problems` lists them."""
-
-    def __init__(self, file: object, problems: list[Problem]) -> None:
-        super().__init__("\n".join(problem.in_file(file) for problem in problems))
-        self.problems = problems
+ScenarioError = TomlError
 
 
 def names() -> list[str]:
@@ -60,50 +43,34 @@ def names() -> list[str]:
 
 def built_in() -> dict[str, Scenario]:
     """Return every built-in scenario, with its name as the key. The commands in the scenarios are not checked."""
-    return {name: msgspec.convert(read_toml(_text(name)), Scenario, strict=False) for name in names()}
+    return {name: msgspec.convert(_file(name).values, Scenario) for name in names()}
 
 
 def read(wanted: str, hand: Hand) -> Scenario:
     """Read a scenario. `wanted`: the name of a built-in scenario, or the path of a file. Raise `ScenarioError` if the
     scenario has errors."""
-    return parsed(_text(wanted), wanted, hand)
+    return _checked(_file(wanted), hand)
 
 
 def parsed(text: str, file: object, hand: Hand) -> Scenario:
     """Parse the contents of a scenario file; raise `ScenarioError` if it has errors."""
-    try:
-        found = read_toml(text)
-    except UnreadableError as error:
-        raise ScenarioError(file, [Problem(error.line, "", _sentence(error.reason))]) from None
-    wrong = list(differences(found, Scenario))
-    if not wrong:
-        scenario = msgspec.convert(found, Scenario, strict=False)
-        wrong = list(_mistakes(scenario, hand))
-        if not wrong:
-            return scenario
-    problems = [Problem(line_of(text, key), written(key), _sentence(what)) for key, what in wrong]
-    raise ScenarioError(file, sorted(problems, key=lambda problem: problem.line))
+    return _checked(TomlFile(text, file), hand)
 
 
-def _sentence(what: str) -> str:
-    return what if what.endswith(("?", ".")) else f"{what}."
+def _checked(file: TomlFile, hand: Hand) -> Scenario:
+    scenario = file.convert(Scenario)
+    file.refuse(_mistakes(scenario, hand))
+    return scenario
 
 
-def _text(wanted: str) -> str:
-    """Return the contents of a scenario file. A name without a slash and without `.toml` means a built-in scenario."""
-    is_file = wanted.endswith(SUFFIX) or Path(wanted).name != wanted
-    source = Path(wanted) if is_file else _OURS / f"{wanted}{SUFFIX}"
-    try:
-        return read_file(source, FILE_BYTES_MAX)
-    except UnreadableError as error:
-        problem = Problem(error.line, "", _sentence(error.reason))
-    except OSError as error:
-        if not is_file:
-            what = _("There is no scenario {name}: {near}", name=wanted, near=near(wanted, names()))
-        else:
-            what = _("The file cannot be read: {reason}.", reason=error.strerror or error)
-        problem = Problem(1, "", what)
-    raise ScenarioError(wanted, [problem])
+def _file(wanted: str) -> TomlFile:
+    """Read a scenario file. A name without a slash and without `.toml` means a built-in scenario, if there is one."""
+    if wanted in names():
+        return read_toml_file(_OURS / f"{wanted}{SUFFIX}", FILE_BYTES_MAX, name=wanted)
+    if wanted.endswith(SUFFIX) or Path(wanted).name != wanted or os.path.isfile(wanted):  # noqa: PTH113 -- never raises
+        return read_toml_file(Path(wanted), FILE_BYTES_MAX, name=wanted)
+    what = _("There is no scenario {name}: {near}", name=wanted, near=near(wanted, names()))
+    raise ScenarioError(wanted, [Problem(1, "", what)])
 
 
 # Errors in files whose keys and types are right.
@@ -113,6 +80,8 @@ def _mistakes(scenario: Scenario, hand: Hand) -> Iterator[Difference]:
     if scenario.scenario != FORMAT:
         yield ("scenario",), _("this program reads only format {known}", known=FORMAT)
     yield from _numbers(scenario)
+    if not 1 <= scenario.cluster.servers <= model.SERVERS_MAX:
+        return  # the other checks list the servers
     yield from _settings(scenario)
     yield from _channels(scenario)
     yield from _texts(scenario)
@@ -185,12 +154,17 @@ def _channels(scenario: Scenario) -> Iterator[Difference]:
 
 
 def _texts(scenario: Scenario) -> Iterator[Difference]:
-    for name, texts in (("watch", scenario.watch), ("questions", scenario.questions)):
-        if not texts.en or len(texts.pt) != len(texts.en):
-            yield (name,), _("both languages need the same number of texts, at least one")
-    counts = {len(scenario.answers.pt), len(scenario.answers.en)}
-    if counts not in ({0}, {len(scenario.questions.en)}):
-        yield ("answers",), _("each question needs an answer in each language")
+    """One language is enough. A list that is written in both has the same length in both."""
+    for name in ("title", "explanation", "watch", "questions"):
+        if not getattr(scenario, name).in_language("en"):
+            yield (name,), _("write this in at least one language, as `pt` or as `en`")
+    for name in ("watch", "questions", "answers"):
+        texts = getattr(scenario, name)
+        if texts.pt and texts.en and len(texts.pt) != len(texts.en):
+            yield (name,), _("both languages need the same number of texts")
+            return
+    if len(scenario.answers.in_language("en")) not in (0, len(scenario.questions.in_language("en"))):
+        yield ("answers",), _("each question needs one answer")
 
 
 def _steps(scenario: Scenario, hand: Hand) -> Iterator[Difference]:
@@ -256,5 +230,5 @@ def _picture(scenario: Scenario) -> Iterator[Difference]:
 
 
 def _listeners(scenario: Scenario) -> Iterator[str]:
-    for number in range(scenario.workload.listeners + scenario.workload.late):
+    for number in range(min(scenario.workload.listeners + scenario.workload.late, 2 * model.LISTENERS_MAX)):
         yield from (f"listener-{number + 1}", f"listener-{number + 1}{BARE}")
