@@ -1,0 +1,116 @@
+// The connection to Coreto: a stream with all news, and a request for each action in this tab.
+
+const AGAIN_MS = [300, 1000, 3000]; // pauses before the next attempt to reach Coreto
+const SEND_MS = 60_000; // how long a request is repeated; Coreto remembers its answer for longer
+
+/** @typedef {"yes" | "no" | "refused"} Contact */
+
+/** @param {number} tries */
+const pause = (tries) => new Promise((done) => setTimeout(done, AGAIN_MS[Math.min(tries, AGAIN_MS.length - 1)]));
+const randomName = () => [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+
+/** Take the key from the part of the address after #, store it for this tab only, and remove it from the address bar. */
+export function takeKey() {
+  const given = new URLSearchParams(location.hash.slice(1)).get("k");
+  if (given) {
+    sessionStorage.setItem("key", given);
+    history.replaceState(null, "", location.pathname);
+  }
+  return given ?? sessionStorage.getItem("key") ?? "";
+}
+
+function nameOfTab() {
+  const name = sessionStorage.getItem("tab") ?? randomName();
+  sessionStorage.setItem("tab", name);
+  return name;
+}
+
+export class Link {
+  /**
+   * @param {string} key
+   * @param {(line: any) => void} onLine called for each line of the stream
+   * @param {(contact: Contact) => void} onContact
+   */
+  constructor(key, onLine, onContact) {
+    this.headers = { "X-Coreto-Key": key, "X-Coreto-Tab": nameOfTab() };
+    this.onLine = onLine;
+    this.onContact = onContact;
+    /** @type {AbortController | null} */
+    this.stop = null;
+    document.addEventListener("visibilitychange", () => (document.hidden ? this.close() : this.open()));
+  }
+
+  /** Read the stream, and reconnect if it ends, until the tab is hidden: browsers allow only a few connections to one host. */
+  async open() {
+    if (this.stop) return;
+    const stop = (this.stop = new AbortController());
+    for (let tries = 0; !stop.signal.aborted; tries += 1) {
+      try {
+        const answer = await fetch("/live", { headers: this.headers, signal: stop.signal });
+        if (answer.status === 403) return this.onContact("refused");
+        if (answer.ok && answer.body) {
+          tries = 0;
+          this.onContact("yes");
+          if (await this.#read(answer.body)) continue;
+        }
+      } catch {
+        // The connection broke, or this tab was hidden.
+      }
+      if (stop.signal.aborted) return;
+      this.onContact("no");
+      await pause(tries);
+    }
+  }
+
+  close() {
+    this.stop?.abort();
+    this.stop = null;
+  }
+
+  /**
+   * Read until the end; return whether Coreto requests a new connection, because it now shows something else.
+   * @param {ReadableStream} body
+   */
+  async #read(body) {
+    const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+    let rest = "";
+    for (;;) {
+      const { done, value } = await reader.read();
+      if (done) return false;
+      const lines = (rest + value).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) {
+        const data = JSON.parse(line);
+        if (data.again) return true;
+        this.onLine(data);
+      }
+    }
+  }
+
+  /** Return the text of the answer; "" if the request was refused. @param {string} path @param {Record<string, string>} query */
+  async get(path, query) {
+    const answer = await fetch(`${path}?${new URLSearchParams(query)}`, { headers: this.headers });
+    return answer.ok ? answer.text() : "";
+  }
+
+  /**
+   * Send a request that changes something, and repeat it while there is no contact.
+   * @param {string} path
+   * @param {object} data
+   * @returns {Promise<any>} its result, or { error }
+   */
+  async post(path, data) {
+    const headers = { ...this.headers, "Content-Type": "application/json" };
+    const body = JSON.stringify({ ...data, number: randomName() }); // by which Coreto recognises a repeated line
+    const until = Date.now() + SEND_MS;
+    for (let tries = 0; ; tries += 1) {
+      try {
+        const answer = await fetch(path, { method: "POST", headers, body });
+        return answer.ok ? await answer.json() : { error: `${answer.status} ${answer.statusText}` };
+      } catch (error) {
+        if (Date.now() > until) return { error: String(error) };
+        await pause(tries);
+      }
+    }
+  }
+}

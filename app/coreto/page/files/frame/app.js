@@ -1,0 +1,99 @@
+// What all parts of the page share: what is shown, the playhead, and the connection. `main.js` starts it.
+
+import { Player } from "../model/player.js";
+import { NOTHING } from "../model/state.js";
+import { language } from "../texts/catalogue.js";
+
+/**
+ * @typedef {object} Chat What the frame needs of the chat.
+ * @property {() => string} user
+ * @property {(name: string) => Promise<{ error?: string }>} enter
+ * @property {(text: string) => Promise<{ error?: string }>} publish
+ */
+
+/**
+ * @typedef {object} Recording What Coreto says about a finished journal (page/chapters.py).
+ * @property {string} title
+ * @property {{ time: number, words: import("../model/types.js").Words, tab: string }[]} chapters
+ * @property {number} opening the index of the chapter to open at
+ * @property {number} frames
+ */
+
+const TEXTS_MAX = 2000;
+const NETWORK_VIEWS = ["stage", "lanes", "links", "plots"];
+
+export const page = {
+  /** teach, watch or chat; "" until Coreto has answered. */
+  right: "",
+  /** Whether a cluster runs behind this page; false for a recording. */
+  isLive: !globalThis.document?.getElementById("recording"),
+  /** The scenario that is shown instead of the cluster. */
+  play: "",
+  /** Whether a protocol script is shown instead of the cluster. */
+  isScript: false,
+  /** @type {Recording | null} */
+  recording: null,
+  /** @type {import("../base/link.js").Contact} */
+  contact: "yes",
+  tab: "overview",
+  networkView: "stage",
+  notice: "",
+  /** For the teacher: who else is here. @type {{ phones?: number, screens?: number, bots?: number, phone?: string }} */
+  here: {},
+  /** The state at the shown moment. */
+  state: NOTHING,
+  /** The role that was clicked. */
+  selected: "",
+  /** The message that was clicked. @type {import("../model/types.js").Message | null} */
+  message: null,
+  /** The steps that the presenter is going through. @type {{ tab: string, steps: import("./registry.js").Step[], place: number } | null} */
+  walk: null,
+  /** Whether the letters are large, for a projector. */
+  isLarge: false,
+};
+
+export const app = {
+  /** The player that is shown: the cluster's, or a protocol script's. */
+  player: new Player(),
+  link: /** @type {import("../base/link.js").Link} */ (/** @type {unknown} */ (null)),
+  /** @type {Chat | null} */
+  chat: null,
+  draw() {},
+};
+
+/** @param {Partial<typeof page>} changes */
+export function change(changes) {
+  Object.assign(page, changes);
+  app.draw();
+}
+
+/** Open a tab, or one of the views of the network. @param {string} name */
+export function showTab(name) {
+  const shown = NETWORK_VIEWS.includes(name) ? { tab: "network", networkView: name } : { tab: name };
+  change({ ...shown, walk: page.walk?.tab === shown.tab ? page.walk : null, selected: "", message: null });
+}
+
+export function goLive() {
+  app.player.goLive();
+  change({ walk: null, notice: "" });
+}
+
+/** Return to the present, and execute a line of the prompt. @param {string} line @returns {Promise<any>} its result, or { error } */
+export async function runCommand(line) {
+  if (!app.player.live) goLive();
+  const answer = await app.link.post("/run", { line, lang: language() });
+  change({ notice: answer.error ?? "" });
+  return answer;
+}
+
+/** The texts of public messages, by sender and Lamport value. A journal has no texts. @type {Map<string, string>} */
+const texts = new Map();
+
+/** @param {{ clock: number, user: string, message: string }} message a message of a public channel */
+export function rememberMessage({ clock, user, message }) {
+  texts.set(`${clock} ${user}`, message);
+  if (texts.size > TEXTS_MAX) texts.delete([...texts.keys()][0]);
+}
+
+/** The text of an entry, or "" if it has none or it is not known. @param {import("../model/types.js").Entry} entry */
+export const textOf = ({ kind, stamp, user }) => (kind === "publish" && page.isLive && !page.play && !page.isScript ? (texts.get(`${stamp} ${user}`) ?? "") : "");

@@ -1,0 +1,63 @@
+// The parts of the page register here, so that the frame imports none of them.
+
+/** @typedef {import("../base/view.js").View} View */
+
+/**
+ * @typedef {object} Step One step of a lens's explanation.
+ * @property {number} time the moment that the step shows, in Unix seconds
+ */
+
+/**
+ * @typedef {object} Tab
+ * @property {string} name
+ * @property {number} order
+ * @property {string} [key] the letter that opens it
+ * @property {() => string} label
+ * @property {() => boolean} [isOffered]
+ * @property {() => number} [badge]
+ * @property {() => View} View
+ * @property {() => Step[]} [steps] the steps that Space goes through; without any, Space plays and stops
+ */
+
+/**
+ * @typedef {object} Panel
+ * @property {string} name
+ * @property {"top" | "side" | "over" | "tools"} place above the lens, beside it, over it, or among the fault keys
+ * @property {() => boolean} isShown
+ * @property {() => View} View
+ */
+
+/** @type {Tab[]} */
+export const tabs = [];
+/** @type {Panel[]} */
+export const panels = [];
+/** @type {((key: string) => boolean)[]} */
+export const keyHandlers = [];
+/** @type {((line: any) => void)[]} */
+export const listeners = [];
+/** @type {{ order: number, View: () => View }[]} */
+export const learnSections = [];
+
+/** @param {{ order: number }} one @param {{ order: number }} other */
+const byOrder = (one, other) => one.order - other.order;
+
+/** @param {Tab} tab */
+export function addTab(tab) {
+  tabs.push(tab);
+  tabs.sort(byOrder);
+}
+
+/** @param {Panel} panel */
+export const addPanel = (panel) => void panels.push(panel);
+
+/** The handler gets each key in lower case before the frame does, and returns whether it took it. @param {(key: string) => boolean} handler */
+export const addKey = (handler) => void keyHandlers.push(handler);
+
+/** The listener gets each line of the stream that is not a frame. @param {(line: any) => void} listener */
+export const addListener = (listener) => void listeners.push(listener);
+
+/** @param {{ order: number, View: () => View }} part */
+export function addLearnSection(part) {
+  learnSections.push(part);
+  learnSections.sort(byOrder);
+}

@@ -1,0 +1,78 @@
+// Questions about a state: who reaches whom, whether that is a majority, and what happens to a new message.
+
+import { SERVER } from "./state.js";
+
+/** @typedef {import("./types.js").State} State */
+
+/** Compares names so that s2 comes before s10. */
+export const inOrder = new Intl.Collator("en", { numeric: true }).compare;
+
+/** @param {State} state */
+export const rolesOf = (state) => Object.values(state.roles).sort((one, other) => inOrder(one.name, other.name));
+
+/** @param {State} state */
+export const servers = (state) => rolesOf(state).filter((one) => one.kind === SERVER);
+
+/** @param {State} state */
+export const votersOf = (state) => [...(state.voters ?? servers(state).map((one) => one.name))].sort(inOrder);
+
+/** @param {number} voters */
+export const majorityOf = (voters) => Math.floor(voters / 2) + 1;
+
+/** Whether no message gets from one role to the other. @param {State} state @param {string} source @param {string} target */
+export const isBlocked = ({ faults }, source, target) => `cut ${source} ${target} ` in faults;
+
+/** @param {State} state @param {string} one @param {string} other */
+export const isCut = (state, one, other) => isBlocked(state, one, other) || isBlocked(state, other, one);
+
+/** The groups of running servers that reach each other, as lists of names. @param {State} state */
+export function groups(state) {
+  /** @type {string[][]} */
+  let found = [];
+  for (const { name } of servers(state).filter((one) => one.life === "up")) {
+    const mine = found.filter((group) => group.some((other) => !isCut(state, name, other)));
+    found = [...found.filter((group) => !mine.includes(group)), [...mine.flat(), name].sort(inOrder)];
+  }
+  return found;
+}
+
+/** The number of voters, the largest group of them that reach each other, and whether it is a majority. @param {State} state */
+export function quorum(state) {
+  const voters = votersOf(state);
+  const counted = groups(state).map((group) => group.filter((name) => voters.includes(name)));
+  const group = counted.sort((one, other) => other.length - one.length)[0] ?? [];
+  return { voters: voters.length, together: group.length, group, enough: group.length >= majorityOf(voters.length) };
+}
+
+/** What happens to a message that is written now. @param {State} state @returns {"stored" | "waiting" | "refused" | "unsent"} */
+export function fate(state) {
+  const { group, enough } = quorum(state);
+  if (!enough) return "refused";
+  const isCutOff = isCut(state, "clients", "broker") || group.every((name) => isCut(state, "broker", name));
+  if ((state.roles.broker?.life ?? "up") !== "up" || isCutOff) return "unsent";
+  return group.includes(state.coordinator) ? "stored" : "waiting";
+}
+
+/**
+ * The health pill: how many servers reach each other, or how many containers of a tapped system run.
+ * @param {State} state
+ * @returns {{ level: "starting" | "healthy" | "degraded" | "electing" | "refused" | "unsent" | "over", count: number, all: number }}
+ */
+export function health(state) {
+  const roles = Object.values(state.roles);
+  const running = roles.filter((one) => one.life === "up").length;
+  const isWhole = running === roles.length && !Object.keys(state.faults).length;
+  if (state.isTapped) return { level: isWhole ? "healthy" : "degraded", count: running, all: roles.length };
+  const { voters: all, together: count } = quorum(state);
+  if (state.explained?.verdict) return { level: "over", count, all };
+  if (!state.epoch && isWhole) return { level: "starting", count, all };
+  const now = fate(state);
+  if (now === "stored") return { level: isWhole && count === all ? "healthy" : "degraded", count, all };
+  return { level: now === "waiting" ? "electing" : now, count, all };
+}
+
+/** The active faults; one that affects both directions between two roles is listed once. @param {State} state */
+export function faultsInForce(state) {
+  const all = Object.values(state.faults);
+  return all.filter((one) => !one.source || one.source < one.target || !all.some((other) => other.fault === one.fault && other.source === one.target && other.target === one.source));
+}

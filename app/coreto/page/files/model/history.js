@@ -1,0 +1,129 @@
+// All frames that a page has received, and the state at any moment among them.
+//
+// A state is kept every few seconds; any other is computed from the last one before it.
+
+import { Spans } from "./spans.js";
+import { NOTHING, fold, pass } from "./state.js";
+import { Writes } from "./writes.js";
+
+/** @typedef {import("./types.js").Frame} Frame */
+/** @typedef {import("./types.js").State} State */
+/** @typedef {import("./types.js").Told} Told */
+/** @typedef {{ number: number, time: number, told: Told[], text: string }} Packed */
+
+const KEEP_EVERY = 50; // frames between two states that are kept: five seconds
+const FRAMES_MAX = 40_000; // over an hour of a busy cluster; the oldest are forgotten
+const FRAMES_OPEN = 600; // older frames are kept as text, which needs a quarter of the memory
+const LATE_FRAMES = 3; // an event may be reported this many frames after its time
+const DELIVERIES_MAX = 20_000;
+const STORIES_MAX = 500;
+
+/** @param {Frame | Packed} frame @returns {Packed} */
+function packed(frame) {
+  const { number, time, told, ...rest } = frame;
+  return "text" in frame ? frame : { number, time, told, text: JSON.stringify(rest) };
+}
+
+/** @param {Frame | Packed} frame @returns {Frame} */
+const opened = (frame) => ("text" in frame ? { ...frame, ...JSON.parse(frame.text) } : frame);
+
+/** The events of a frame, in the order of time. @param {Frame} frame @returns {import("./state.js").Item[]} */
+const itemsOf = ({ told, reports = [] }) => [...told, ...reports.map((event) => ({ event }))].sort((one, other) => one.event.time - other.event.time);
+
+/** @param {State} state @param {Frame} frame */
+const after = (state, frame) => pass(itemsOf(frame).reduce(fold, state), frame);
+
+export class History {
+  /** @param {Told[]} standing the state events from before the first frame that still hold */
+  constructor(standing = []) {
+    /** @type {(Frame | Packed)[]} */
+    this.frames = [];
+    /** The state events of all frames. @type {Told[]} */
+    this.told = [];
+    /** The state after the last frame. */
+    this.newest = standing.reduce(fold, NOTHING);
+    /** The state before every 50th frame. @type {State[]} */
+    this.kept = [];
+    /** @type {import("./types.js").Story[]} */
+    this.stories = [];
+    /** @type {import("./types.js").Delivery[]} */
+    this.deliveries = [];
+    this.writes = new Writes();
+    this.spans = new Spans();
+    this.cursor = { place: -1, state: NOTHING };
+    standing.forEach((told) => this.spans.note(told));
+  }
+
+  get first() {
+    const [frame] = this.frames;
+    return frame ? Math.min(frame.time, frame.told[0]?.event.time ?? Infinity) : 0;
+  }
+
+  get last() {
+    return this.frames.at(-1)?.time ?? 0;
+  }
+
+  /** Store a frame; return false if it is already known. @param {Frame} frame */
+  add(frame) {
+    if (frame.number <= (this.frames.at(-1)?.number ?? 0)) return false;
+    const closing = this.frames.length - FRAMES_OPEN;
+    if (closing >= 0) this.frames[closing] = packed(this.frames[closing]);
+    if (this.frames.length % KEEP_EVERY === 0) this.kept.push(this.newest);
+    this.frames.push(frame);
+    this.told.push(...frame.told);
+    this.newest = after(this.newest, frame);
+    this.spans.add(frame);
+    this.deliveries.push(...(frame.deliveries ?? []));
+    for (const report of frame.reports ?? []) if (report.event === "log_changed") this.writes.add(report);
+    for (const story of frame.stories ?? []) this.#addStory(story);
+    if (this.deliveries.length > DELIVERIES_MAX) this.deliveries.splice(0, DELIVERIES_MAX / 10);
+    if (this.frames.length > FRAMES_MAX) this.#forget(FRAMES_MAX / 10);
+    return true;
+  }
+
+  /** A story replaces its own earlier version, and a story without a winner that came before it. @param {import("./types.js").Story} story */
+  #addStory(story) {
+    const others = this.stories.filter(({ winner, epoch }) => winner && (winner !== story.winner || epoch !== story.epoch));
+    this.stories = [...others, story].slice(-STORIES_MAX);
+  }
+
+  /** @param {number} count */
+  #forget(count) {
+    const forgotten = this.frames.splice(0, count);
+    this.told.splice(0, forgotten.flatMap((frame) => frame.told).length);
+    this.kept.splice(0, count / KEEP_EVERY);
+    this.cursor = { place: -1, state: NOTHING };
+  }
+
+  /** The index of the first frame that ends after a moment. @param {number} moment */
+  #placeOf(moment) {
+    let [low, high] = [0, this.frames.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.frames[middle].time <= moment) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** @param {number} moment @returns {State} */
+  stateAt(moment) {
+    const place = this.#placeOf(moment);
+    if (place === this.frames.length) return this.newest;
+    const nearest = place - (place % KEEP_EVERY);
+    const start = this.cursor.place >= nearest && this.cursor.place <= place ? this.cursor : { place: nearest, state: this.kept[nearest / KEEP_EVERY] };
+    this.cursor = { place, state: this.frames.slice(start.place, place).map(opened).reduce(after, start.state) };
+    const items = this.frames.slice(place, place + LATE_FRAMES).flatMap((frame) => itemsOf(opened(frame)));
+    return items.filter(({ event }) => event.time <= moment).reduce(fold, this.cursor.state);
+  }
+
+  /** The sample messages that were sent after one moment, up to another. @param {number} since @param {number} until */
+  messages(since, until) {
+    const frames = this.frames.slice(this.#placeOf(since), this.#placeOf(until) + 1).map(opened);
+    return frames.flatMap(messagesOf).filter(({ time }) => time > since && time <= until);
+  }
+}
+
+/** @param {Frame} frame @returns {import("./types.js").Message[]} */
+export const messagesOf = (frame) =>
+  frame.ways.flatMap(([source, target, kind, , , samples]) => samples.map(([time, stamp, first, last]) => ({ source, target, kind, time, stamp, first, last })));

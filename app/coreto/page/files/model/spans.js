@@ -1,0 +1,85 @@
+// The contents of the timeline: who coordinated, what was broken, and how many requests there were.
+
+/**
+ * @typedef {object} Span
+ * @property {string} key
+ * @property {import("./types.js").Told} told the event that began it
+ * @property {number} since
+ * @property {number | null} until null while it lasts
+ */
+
+const SPANS_MAX = 2000;
+const SECONDS_MAX = 7200;
+
+export class Spans {
+  constructor() {
+    /** @type {Span[]} */
+    this.epochs = [];
+    /** @type {Span[]} */
+    this.faults = [];
+    /** Requests in each second. @type {Map<number, number>} */
+    this.counts = new Map();
+  }
+
+  /** @param {import("./types.js").Frame} frame */
+  add(frame) {
+    const second = Math.floor(frame.time);
+    const count = frame.ways.reduce((sum, [, , kind, messages]) => sum + (kind === "requests" ? messages : 0), 0);
+    if (count) this.counts.set(second, (this.counts.get(second) ?? 0) + count);
+    if (this.counts.size > SECONDS_MAX) this.counts.delete(Math.min(...this.counts.keys()));
+    frame.told.forEach((told) => this.note(told));
+  }
+
+  /** @param {import("./types.js").Told} told */
+  note(told) {
+    const { event: kind, name, time, state, fault, on = true } = told.event;
+    const isGone = kind === "role_ended" || kind === "halted";
+    const leader = kind === "coordinator_named" ? told.event.coordinator : kind === "role_changed" && state === "coordinator" ? name : "";
+    const current = this.epochs.at(-1);
+    if (leader && !(current?.key === leader && current.until === null && kind === "coordinator_named")) {
+      if (current) current.until ??= time;
+      begin(this.epochs, leader, told);
+    } else if (isGone || kind === "role_changed") end(this.epochs, name, time);
+    if (isGone) begin(this.faults, `life ${name}`, told);
+    if (kind === "role_started") end(this.faults, `life ${name}`, time);
+    if (kind === "violated") this.faults.push({ key: "rule", told, since: time, until: time });
+    if (kind !== "fault_changed" || fault === "kill" || fault === "restart") return;
+    const key = [fault, told.event.source, told.event.target, told.event.kind].join(" ");
+    if (on) begin(this.faults, key, told);
+    if (!told.cure) end(this.faults, key, time); // it ends, or it has no end of its own, such as a clock that was put ahead
+  }
+}
+
+/** @param {Span[]} spans @param {string} key @param {import("./types.js").Told} told */
+function begin(spans, key, told) {
+  end(spans, key, told.event.time);
+  spans.push({ key, told, since: told.event.time, until: null });
+  if (spans.length > SPANS_MAX) spans.shift();
+}
+
+/** @param {Span[]} spans @param {string} key @param {number} time */
+function end(spans, key, time) {
+  const open = spans.findLast((span) => span.key === key && span.until === null);
+  if (open) open.until = time;
+}
+
+/**
+ * Join the faults that overlap, so that their labels do not. Each result has the event of its first fault.
+ * @param {Span[]} faults in the order of time
+ * @param {number} now the end of those that still last
+ */
+export function joined(faults, now) {
+  /** @type {{ told: import("./types.js").Told, since: number, until: number }[]} */
+  const found = [];
+  for (const { told, since, until } of faults) {
+    const last = found.at(-1);
+    const isNews = told.event.event !== "fault_changed"; // a second server that dies gets a label of its own
+    if (last && since <= last.until && !isNews) last.until = Math.max(last.until, until ?? now);
+    else {
+      const end = Math.max(until ?? now, last && since <= last.until ? last.until : 0);
+      if (last) last.until = Math.min(last.until, since);
+      found.push({ told, since, until: end });
+    }
+  }
+  return found;
+}

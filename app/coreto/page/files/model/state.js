@@ -1,0 +1,154 @@
+// The state of a cluster at one moment. Two pure functions compute every state that the page shows:
+// `fold` returns the state after one event, and `pass` the state after the messages of a frame.
+
+import { logAfter } from "./log-tail.js";
+import { flowAfter } from "./traffic.js";
+
+/** @typedef {import("./types.js").State} State */
+/** @typedef {import("./types.js").Role} Role */
+/** @typedef {import("./types.js").JournalEvent} JournalEvent */
+/** @typedef {{ event: JournalEvent, words?: import("./types.js").Words, cure?: string }} Item */
+
+export const SERVER = "server";
+export const STREAM = "stream";
+const BROKEN_MAX = 20;
+const BALLOTS_MAX = 8;
+const SERVICES = ["broker", "proxy", "reference"];
+const KINDS = new Map([...SERVICES.map((name) => /** @type {const} */ ([name, name])), ["view", "view"], ["n1", "nats"], ["n2", "nats"], ["n3", "nats"]]);
+
+/** Names come from journals, so a table of them must not inherit `constructor` and the like. @template T @param {...Record<string, T>} parts @returns {Record<string, T>} */
+const table = (...parts) => Object.assign(Object.create(null), ...parts);
+
+/** @type {State} */
+export const NOTHING = {
+  roles: table(),
+  coordinator: "",
+  epoch: 0,
+  voters: null,
+  ballots: [],
+  faults: {},
+  ways: {},
+  hasStream: false,
+  isTapped: false,
+  broken: [],
+  explained: null,
+};
+
+/** @param {string} name @returns {Role} */
+const newRole = (name) => ({
+  name,
+  kind: KINDS.get(name) ?? SERVER,
+  life: "up",
+  since: 0,
+  part: "",
+  epoch: 0,
+  follows: "",
+  rank: 0,
+  clock: 0,
+  ahead: null,
+  heard: 0,
+  timer: null,
+  log: null,
+  said: null,
+  isGuess: false,
+});
+
+/** @param {State} state @param {string} name @param {Partial<Role>} changes @returns {State} */
+const change = (state, name, changes) => ({ ...state, roles: table(state.roles, { [name]: { ...(state.roles[name] ?? newRole(name)), ...changes } }) });
+
+/** @param {State} state @param {Item} item @returns {State} */
+export function fold(state, item) {
+  const { event } = item;
+  const isNew = !state.isTapped && event.lane && !state.roles[event.lane] && [SERVER, ...SERVICES].includes(event.role);
+  const known = isNew ? change(state, event.lane, { kind: event.role }) : state;
+  return Object.hasOwn(HANDLERS, event.event) ? HANDLERS[event.event](known, event, item) : known;
+}
+
+/** @param {State} state @param {JournalEvent} event */
+const spoke = (state, event) => change(state, event.name, { said: event });
+
+/** @type {Record<string, (state: State, event: JournalEvent, item: Item) => State>} */
+const HANDLERS = {
+  server_listed: (state, { name, rank }) => (rank ? change(state, name, { rank }) : state),
+  suspected: (state, event) => change(state, event.name, { said: event, follows: "" }),
+  call_started: spoke,
+  call_ended: spoke,
+  announced: (state, event) => change(state, event.name, { said: event, rank: event.rank }),
+  promised: (state, event) => voted(change(state, event.name, { said: event, follows: "" }), event.candidate, event.epoch, "promised", [event.name]),
+  promise_refused: (state, event) => voted(spoke(state, event), event.candidate, event.epoch, "refused", [event.name]),
+  role_changed: partTaken,
+  role_started: (state, { name, time }) => change(state, name, { life: "up", since: time }),
+  role_ended: (state, { name, time }) => ended(state, name, time),
+  halted: (state, { name, time }) => ended(state, name, time),
+  fault_changed: faultChanged,
+  members_changed: (state, { voters }) => ({ ...state, voters }),
+  log_changed: logChanged,
+  timer_set: timerSet,
+  explained: (state, { title, text = "", lines = [], verdict = "" }) => ({ ...state, explained: { title, text, lines, verdict } }),
+  violated: (state, event, { words }) => (words ? { ...state, broken: [...state.broken, { event, words, cure: "" }].slice(-BROKEN_MAX) } : state),
+  host_seen: (state, { name, role, corrected }) => change({ ...state, isTapped: true }, name, { kind: role, isGuess: !corrected }),
+  coordinator_named: (state, event) => ({ ...spoke(state, event), coordinator: event.coordinator }),
+};
+
+/** @param {State} state @param {string} candidate @param {number} epoch @param {"promised" | "refused"} how @param {string[]} names @returns {State} */
+function voted(state, candidate, epoch, how, names) {
+  const known = state.ballots.find((one) => one.candidate === candidate && one.epoch === epoch);
+  const before = known ?? { candidate, epoch, promised: [candidate], refused: [] };
+  const ballot = { ...before, [how]: [...new Set([...before[how], ...names])] };
+  return { ...state, ballots: known ? state.ballots.map((one) => (one === known ? ballot : one)) : [...state.ballots, ballot].slice(-BALLOTS_MAX) };
+}
+
+/** @param {State} state @param {JournalEvent} event @returns {State} */
+function partTaken(state, event) {
+  const { name, state: part, epoch, coordinator = "", backers = [] } = event;
+  const next = change(state, name, { part, epoch, follows: coordinator, said: event });
+  if (part === "coordinator") return epoch >= state.epoch ? { ...next, coordinator: name, epoch } : next;
+  const counted = part === "follower" ? next : voted(next, name, epoch, "promised", backers);
+  return state.coordinator === name ? { ...counted, coordinator: "" } : counted;
+}
+
+/** @param {State} state @param {string} name @param {number} time @returns {State} */
+function ended(state, name, time) {
+  const next = change(state, name, { life: "down", since: time, part: "", follows: "", timer: null, said: null, ahead: null });
+  return state.coordinator === name ? { ...next, coordinator: "" } : next;
+}
+
+/** @param {State} state @param {JournalEvent} event @param {Item} item @returns {State} */
+function faultChanged(state, event, { words, cure }) {
+  const { fault, source = "", target, kind = "", on = true, time } = event;
+  if (fault === "restart" || (fault === "kill" && kind)) return state; // the start or the end of the role is reported separately
+  if (fault === "kill") return ended(state, target, time);
+  const next = fault === "pause" ? change(state, target, { life: on ? "paused" : "up", since: time }) : state;
+  const key = [fault, source, target, kind].join(" ");
+  const faults = Object.fromEntries(Object.entries(next.faults).filter(([other]) => other !== key));
+  return { ...next, faults: cure && words ? { ...faults, [key]: { fault, source, target, kind, words, cure, time } } : faults };
+}
+
+/** Reports are repeated for browsers that came late, so one may be older than the state. @param {State} state @param {JournalEvent} event */
+function logChanged(state, event) {
+  const before = state.roles[event.name]?.log ?? null;
+  if (before && event.time < before.time) return state;
+  const next = change(state, event.name, { log: logAfter(before, event) });
+  const isCurrent = event.voters && (!state.voters || event.name === state.coordinator);
+  return isCurrent ? { ...next, voters: event.voters } : next;
+}
+
+/** @param {State} state @param {JournalEvent} event */
+function timerSet(state, { name, timer = "", seconds = 0, time, rank = 0 }) {
+  const role = state.roles[name];
+  if (role && time < Math.max(role.timer?.time ?? 0, role.life === "down" ? role.since : 0)) return state;
+  return change(state, name, { timer: { kind: timer, seconds, time }, rank: rank || (role?.rank ?? 0) });
+}
+
+/** @param {State} state @param {import("./types.js").Frame} frame @returns {State} */
+export function pass(state, frame) {
+  const roles = table(state.roles);
+  for (const name of state.isTapped ? [] : SERVICES) {
+    if (!roles[name] && frame.ways.some(([source, target]) => source === name || target === name)) roles[name] = newRole(name);
+  }
+  for (const [field, values] of Object.entries({ clock: frame.clocks, heard: frame.heard, ahead: frame.ahead })) {
+    for (const [name, value] of Object.entries(values ?? {})) if (roles[name]) roles[name] = { ...roles[name], [field]: value };
+  }
+  const hasStream = state.hasStream || frame.ways.some(([, target]) => target === STREAM);
+  return { ...state, roles, hasStream, ways: flowAfter(state.ways, frame) };
+}

@@ -1,0 +1,96 @@
+// The data that Coreto sends (page/frames.py), and the state that the page computes from it.
+
+/**
+ * @typedef {{ event: string, time: number } & Record<string, any>} JournalEvent An event of the journal; a field with its default value is absent.
+ * @typedef {{ en: string, pt: string }} Words
+ * @typedef {{ event: JournalEvent, words: Words, cure: string }} Told A state event, its sentence, and the command that ends it.
+ * @typedef {[time: number, stamp: number, first: number, last: number]} Sample
+ * @typedef {[source: string, target: string, kind: string, count: number, lost: number, samples: Sample[], delay: number]} Way
+ * @typedef {[source: string, target: string, kind: string, sent: number, received: number, stamp: number]} Delivery
+ * @typedef {{ source: string, target: string, kind: string, time: number, stamp: number, first: number, last: number }} Message
+ */
+
+/**
+ * @typedef {object} Story The explanation of one election, as `/why coordinator` gives it.
+ * @property {number[]} times the times of its events, in order
+ * @property {string} winner "" while nobody has won
+ * @property {number} epoch
+ */
+
+/**
+ * @typedef {object} Frame The events of a tenth of a second.
+ * @property {number} number
+ * @property {number} time its end, in Unix seconds
+ * @property {Way[]} ways
+ * @property {Record<string, number>} clocks
+ * @property {Record<string, number>} applied
+ * @property {Told[]} told
+ * @property {JournalEvent[]} [reports] the servers' logs and timers
+ * @property {Record<string, number>} [heard]
+ * @property {Record<string, number>} [ahead]
+ * @property {Delivery[]} [deliveries]
+ * @property {Story[]} [stories]
+ */
+
+/**
+ * @typedef {object} Entry An entry of a log, without its text.
+ * @property {number} index
+ * @property {number} epoch
+ * @property {string} owner the server whose epoch this is
+ * @property {number} stamp its Lamport value
+ * @property {string} kind
+ * @property {string} user
+ * @property {string} topic a channel, or the receiver of a direct message
+ */
+
+/**
+ * @typedef {object} Log The end of a server's log.
+ * @property {Entry[]} entries consecutive
+ * @property {number} last
+ * @property {number} durable on its disk up to this index
+ * @property {number} commit
+ * @property {number} time
+ */
+
+/**
+ * @typedef {object} Role
+ * @property {string} name
+ * @property {string} kind server, broker, proxy, reference, client, view, nats or unknown
+ * @property {"up" | "down" | "paused"} life
+ * @property {number} since when `life` changed
+ * @property {string} part follower, candidate, establishing, coordinator, or ""
+ * @property {number} epoch
+ * @property {string} follows
+ * @property {number} rank
+ * @property {number} clock its Lamport clock
+ * @property {number | null} ahead seconds by which its clock is ahead of its machine's
+ * @property {number} heard when it last heard from a coordinator
+ * @property {{ kind: string, seconds: number, time: number } | null} timer
+ * @property {Log | null} log
+ * @property {JournalEvent | null} said its latest event in an election
+ * @property {boolean} isGuess whether the tap has inferred `kind`
+ */
+
+/**
+ * @typedef {{ fault: string, source: string, target: string, kind: string, words: Words, cure: string, time: number }} Fault
+ * @typedef {{ source: string, target: string, kind: string, rate: number, lost: number, delay: number, seen: number[][] }} Flow
+ * @typedef {{ candidate: string, epoch: number, promised: string[], refused: string[] }} Ballot
+ * @typedef {{ title: string, text: string, lines: string[], verdict: string }} Explained
+ */
+
+/**
+ * @typedef {object} State A cluster at one moment. It is never changed, only replaced.
+ * @property {Record<string, Role>} roles
+ * @property {string} coordinator
+ * @property {number} epoch
+ * @property {string[] | null} voters null if unknown: then all servers count
+ * @property {Ballot[]} ballots the latest candidacies, oldest first
+ * @property {Record<string, Fault>} faults
+ * @property {Record<string, Flow>} ways
+ * @property {boolean} hasStream whether the log is in a stream of NATS
+ * @property {boolean} isTapped whether this is another system, seen from its traffic
+ * @property {Told[]} broken the latest violations of rules
+ * @property {Explained | null} explained the latest explanation by the tour or a scenario
+ */
+
+export {};
