@@ -1,6 +1,7 @@
 """Fixtures of the tests that run the program."""
 
 import itertools
+from collections import Counter
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -9,11 +10,13 @@ import hypothesis
 import pytest
 import zmq
 
+from tests.support.browser import chromium
 from tests.support.cluster import RUNNING, Cluster
 from tests.support.plain import Context, PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import END_SECONDS, within
 from tests.support.subscriber import Subscriber
+from tests.support.tools import MISSING, require
 
 hypothesis.settings.register_profile("any machine", deadline=None)
 hypothesis.settings.load_profile("any machine")
@@ -29,11 +32,23 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: item.get_closest_marker("long") is None)
 
 
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for mark in item.iter_markers("needs"):
+        for tool in mark.args:
+            require(tool)
+
+
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print what the tests recorded, in whichever process they ran."""
+    """Print what the tests recorded, in whichever process they ran, and the programs that were missing."""
     for report in terminalreporter.getreports("passed") + terminalreporter.getreports("failed"):
         for name, value in report.user_properties:
             terminalreporter.write_line(f"{name}: {value}")
+    reasons = Counter(
+        str(report.longrepr[-1]).partition(MISSING)[2] for report in terminalreporter.getreports("skipped")
+    )
+    for tool, count in sorted(reasons.items()):
+        if tool:
+            terminalreporter.write_line(f"{count} skipped, because this is {MISSING}{tool}", yellow=True)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -52,6 +67,13 @@ def context() -> Iterator[Context]:
     made: Context = zmq.Context()
     yield made
     within(END_SECONDS, lambda: made.destroy(linger=0), "the end of the context of all clients (a socket is left)")
+
+
+@pytest.fixture(scope="module")
+def browser():
+    """Chromium, for one file only: while Playwright runs, its event loop keeps other tests from starting one."""
+    with chromium() as started:
+        yield started
 
 
 @pytest.fixture(scope="module")

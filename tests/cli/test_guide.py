@@ -11,7 +11,7 @@ from coreto.prompt.parse import parse
 from tests.support.program import run
 
 PAGES = documents()
-LESSONS = sorted(path for path in PAGES if re.fullmatch(r"lessons/../(?!README).+\.md", path))
+LESSONS = sorted(path for path in PAGES if re.fullmatch(r"../lessons/(?!README).+\.md", path))
 TYPED = re.compile(r"^> (/.+?)(?: {2,}.*)?$", re.MULTILINE)
 
 

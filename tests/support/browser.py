@@ -1,0 +1,35 @@
+"""A real Chromium for the tests of the page."""
+
+from contextlib import contextmanager
+from pathlib import Path
+
+from tests.support.tools import missing, require
+
+AXE = Path(__file__).parents[2] / "node_modules/axe-core/axe.min.js"
+OFFLINE = ("--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync")
+WAIT_MS = 60_000
+"""Maximum wait for a state of the page; long, because the machine may be busy."""
+
+
+@contextmanager
+def chromium():
+    from playwright.sync_api import expect, sync_playwright
+
+    program = require("chromium")
+    expect.set_options(timeout=WAIT_MS)
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=program, args=OFFLINE)
+        try:
+            yield browser
+        finally:
+            browser.close()
+
+
+def serious_accessibility_problems(page):
+    """Return the rule and the elements of everything that axe calls serious or critical."""
+    if not AXE.exists():
+        missing("axe-core (npm install)")
+    page.evaluate(AXE.read_text("utf-8"))  # a script element would be refused by the page's content policy
+    found = page.evaluate("axe.run().then(result => result.violations)")
+    serious = [problem for problem in found if problem["impact"] in ("serious", "critical")]
+    return [(problem["id"], [node["html"] for node in problem["nodes"]]) for problem in serious]
