@@ -29,6 +29,7 @@ from coreto.journal.events import (
     HandoverChanged,
     Heard,
     JournalFull,
+    LogChanged,
     LogDamaged,
     LogMended,
     MembersChanged,
@@ -42,10 +43,11 @@ from coreto.journal.events import (
     ServerListed,
     ServerLost,
     Suspected,
+    TimerSet,
     Violated,
     VoterMissing,
 )
-from coreto.journal.traffic import AppliedEntry, Item
+from coreto.journal.traffic import AppliedEntry, Item, LoggedEntry
 
 EXAMPLES = [
     RoleChanged(role="server", clock=3, name="a", state="candidate", epoch=4, reason="silence"),
@@ -62,6 +64,8 @@ EXAMPLES = [
         agreed=True,
         clocks=(ClockReading("a", 0.0, 0.0, 0.0, 0.5), ClockReading("b", left_out="no_answer")),
     ),
+    LogChanged(role="server", name="a", last=7, durable=6, commit=5, entries=(LoggedEntry(4, "b", 9, "noop"),)),
+    TimerSet(role="server", name="a", timer="heartbeat", seconds=1.25, rank=2),
     ClockCorrected(role="server", name="a", epoch=4, round=2, seconds=0.5, how="step"),
     ClockJumped(role="server", name="a", seconds=28_800.0),
     AddressChanged(role="cluster", former="10.0.0.5", host="10.0.0.9"),

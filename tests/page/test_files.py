@@ -7,7 +7,7 @@ import pytest
 from coreto.page.server import FILES as FOLDER
 from scripts.measuring.page import PHONE, packed
 
-FILES = {file.name: file for file in FOLDER.iterdir()}
+FILES = {file.name: file for file in FOLDER.iterdir() if file.is_file()}
 
 
 def test_page_is_small_enough_for_a_slow_network():

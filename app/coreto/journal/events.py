@@ -16,7 +16,7 @@ from coreto.journal.elections import (
     Suspected,
 )
 from coreto.journal.event import Event
-from coreto.journal.traffic import Applied, Received, Sent
+from coreto.journal.traffic import Applied, LogChanged, Received, Sent, TimerSet
 from coreto.texts import NO_FIELDS, Sentence
 
 __all__ = [
@@ -43,6 +43,7 @@ __all__ = [
     "HandoverChanged",
     "Heard",
     "JournalFull",
+    "LogChanged",
     "LogDamaged",
     "LogMended",
     "MembersChanged",
@@ -56,6 +57,7 @@ __all__ = [
     "ServerListed",
     "ServerLost",
     "Suspected",
+    "TimerSet",
     "Violated",
     "VoterMissing",
 ]
@@ -183,6 +185,10 @@ class ClockRound(Event, frozen=True, kw_only=True, tag="clock_round"):
     round: int
     agreed: bool
     clocks: tuple[ClockReading, ...]
+    reading: float | None = None
+    """The coordinator's clock before its correction, in Unix seconds; the offsets refer to it."""
+    tolerance: float = 0.0
+    """Clocks counted as agreeing if they differed by at most this many seconds; 0 if no majority agreed."""
 
 
 class ClockCorrected(Event, frozen=True, kw_only=True, tag="clock_corrected"):
@@ -310,6 +316,8 @@ AnyEvent = (
     | Sent
     | Received
     | Applied
+    | LogChanged
+    | TimerSet
     | FaultChanged
     | RoleStarted
     | RoleEnded

@@ -87,4 +87,54 @@ class Applied(Traffic, frozen=True, kw_only=True, tag="applied"):
     entries: tuple[AppliedEntry, ...]
 
 
-AnyTraffic = Sent | Received | Applied
+class Snapshot(Traffic, frozen=True, kw_only=True):
+    """Base class of the events that describe a part of a server's state. The latest one of each kind holds."""
+
+    name: str
+
+
+class LoggedEntry(msgspec.Struct, frozen=True, array_like=True):
+    """One entry of a server's log, without its text."""
+
+    epoch: int
+    owner: str
+    """The name of the server whose epoch this is."""
+    stamp: int
+    """The Lamport value of the entry."""
+    kind: str
+    """noop, config, or the kind of the command; a `place` that joins or leaves a channel is `join` or `leave`."""
+    user: str = ""
+    topic: str = ""
+    """The channel, or the receiver of a direct message."""
+
+
+class LogChanged(Snapshot, frozen=True, kw_only=True, tag="log_changed"):
+    """Reports the end of a server's log, how much of it is on disk, and how much the server knows to be committed."""
+
+    last: int = 0
+    durable: int = 0
+    commit: int = 0
+    entries: tuple[LoggedEntry, ...] = ()
+    """The latest entries, up to index `last`. Empty if they are the same as in the previous report."""
+    voters: tuple[str, ...] = ()
+    """Given together with `entries`."""
+
+
+class TimerSet(Snapshot, frozen=True, kw_only=True, tag="timer_set"):
+    """Reports what a server waits for in the election protocol, and for how many `seconds`.
+
+    `timer` is one of these:
+
+    - heartbeat: the coordinator's next message; each message starts the wait again, without a new event
+    - election: the time to start a pre-vote
+    - pre_vote: the answers to its pre-vote
+    - promises: the promises of a majority
+    - an empty string: nothing, because it is the coordinator or may not vote
+    """
+
+    timer: str = ""
+    seconds: float = 0.0
+    rank: int = 0
+
+
+AnyTraffic = Sent | Received | Applied | LogChanged | TimerSet

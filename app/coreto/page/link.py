@@ -19,7 +19,7 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent
-from coreto.journal.traffic import Traffic
+from coreto.journal.traffic import LogChanged, Snapshot, Traffic
 from coreto.page.keys import Keys
 
 CONNECTIONS_MAX = 400
@@ -77,6 +77,8 @@ class EventQueue:
     def __init__(self) -> None:
         self._state_events: deque[Event] = deque(maxlen=STATE_EVENTS_MAX)
         self._messages: deque[Event] = deque(maxlen=MESSAGES_MAX)
+        self._snapshots: dict[tuple[str, type[Event], bool], Event] = {}
+        """The latest snapshots from the time when messages were not kept, so that a new browser gets every log."""
         self.takes_messages = False
         """Whether to keep events about messages."""
 
@@ -85,10 +87,18 @@ class EventQueue:
             self._state_events.append(event)
         elif self.takes_messages:
             self._messages.append(event)
+        elif isinstance(event, Snapshot):
+            self._snapshots[snapshot_subject(event)] = event
 
     def take(self) -> tuple[list[Event], list[Event]]:
         """Remove and return all events, in two lists: state events, and events about messages."""
-        return _emptied(self._state_events), _emptied(self._messages)
+        missed = [self._snapshots.pop(subject) for subject in list(self._snapshots)]
+        return _emptied(self._state_events), missed + _emptied(self._messages)
+
+
+def snapshot_subject(event: Snapshot) -> tuple[str, type[Event], bool]:
+    """Return what a snapshot is about: it replaces an earlier one with the same subject."""
+    return event.name, type(event), isinstance(event, LogChanged) and bool(event.entries)
 
 
 def _emptied(queue: deque[Event]) -> list[Event]:

@@ -104,6 +104,8 @@ SENTENCES: dict[Variant, str] = {
     (ev.Sent, ""): N_("{who} sends to {peer}: {cargo}"),
     (ev.Received, ""): N_("{who} receives from {peer}: {cargo}"),
     (ev.Applied, ""): N_("{who} applies entries {first} to {last}"),
+    (ev.LogChanged, ""): N_("{who} has entries up to {last}: on disk up to {durable}, committed up to {commit}"),
+    (ev.TimerSet, ""): N_("{who} sets its election timer to {time}"),
 }
 
 LABELS: dict[Variant, tuple[str, ...]] = {

@@ -213,7 +213,8 @@ class Berkeley:
 
     def _finish(self, current: Round, now: float) -> None:
         self._round = None
-        average = current.average(self._clock.read_corrected(now) - now)
+        reading = self._clock.read_corrected(now)
+        average = current.average(reading - now)
         own = None if average is None else without_jitter(average)
         rows = [ClockReading(self._identity.name, 0.0, 0.0, 0.0, own, current.own_why)]
         rows += [asked.reading(self._adjust(current, asked, average, now)) for asked in current.clocks]
@@ -228,6 +229,8 @@ class Berkeley:
                 round=current.number,
                 agreed=average is not None,
                 clocks=tuple(rows),
+                reading=reading,
+                tolerance=tolerance_of([row.offset or 0.0 for row in rows if not row.left_out]),
             )
         )
 
@@ -371,6 +374,12 @@ def fault_tolerant_average(offsets: Sequence[float]) -> tuple[float, frozenset[i
         if 2 * len(group) > len(offsets):
             return sum(offsets[place] for place in group) / len(group), frozenset(group)
     return None
+
+
+def tolerance_of(agreeing: Sequence[float]) -> float:
+    """Return the tolerance under which `fault_tolerant_average` chose these offsets, or 0 if it chose none."""
+    spread = max(agreeing) - min(agreeing) if agreeing else math.inf
+    return next((tolerance for tolerance in TOLERANCES if spread <= tolerance), 0.0)
 
 
 def largest_group(offsets: Sequence[float], tolerance: float) -> list[int]:

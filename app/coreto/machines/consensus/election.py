@@ -89,6 +89,11 @@ class Election:
         """Whether our last two attempts to reach a majority failed."""
         return len(self._reached) == self._reached.maxlen and not any(self._reached)
 
+    @property
+    def patience(self) -> float:
+        """Seconds without a message from the coordinator after which we call an election."""
+        return self._patience
+
     def hears(self, now: float) -> bool:
         """Whether a message from a coordinator has arrived in the last `suspect_min` seconds."""
         return now - self._heard_at < self._settings.suspect_min

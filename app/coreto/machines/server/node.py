@@ -33,6 +33,7 @@ from coreto.machines.server.contact import Contact
 from coreto.machines.server.inquiries import Inquiries
 from coreto.machines.server.publisher import Publisher
 from coreto.machines.server.requests import Requests
+from coreto.machines.server.snapshots import Snapshots
 from coreto.machines.server.writer import Writer
 from coreto.texts import Sentence
 from coreto.wire.backend import BackendMessage, Open, Opened, OtherCluster, Work
@@ -125,6 +126,7 @@ class Node:
         """The epoch that we had promised before the last restart. Requests forwarded in this epoch are ignored, because
         they were meant for this server before its restart."""
         self._publisher = Publisher(context, self.replica, self.chat)
+        self._snapshots = Snapshots(context, self.replica, self.election)
         self._opening: dict[int, str] = {}
         self._announced_epoch = Epoch(0, "")
         self._last_turn = float("-inf")
@@ -302,6 +304,8 @@ class Node:
         self._start_wanted_candidacy(now)
         self.requests.resume(now)
         self.requests.propose(now)
+        if self.replica.reports.detailed:
+            self._snapshots.report(now)
         if self.log.has_writes and self.chat.applied < self.replica.commit and not self._apply_next:
             self._apply_next = self.unfinished = True
             self.replica.flush(now)

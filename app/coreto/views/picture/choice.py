@@ -11,7 +11,7 @@ from coreto.journal import events as ev
 from coreto.journal.entries import requests_answered, story_of
 from coreto.journal.event import Event
 from coreto.journal.events import Halted, Heard, RoleEnded
-from coreto.journal.traffic import Applied, Message, Received, Sent, Traffic
+from coreto.journal.traffic import Applied, Message, Received, Sent, Snapshot, Traffic
 from coreto.texts import N_, ExplainedError, _
 from coreto.views.picture.history import History, counted_by_the_book, make_history, subset
 from coreto.views.picture.panels import STORIES
@@ -59,7 +59,7 @@ def choose(events: Sequence[Event], wish: Wish) -> Chosen:
     window = wish.window or usual(events)
     if window.is_election and not (wish.kinds or wish.lanes or wish.entry or wish.channel):
         wish = msgspec.structs.replace(wish, kinds=("election",), lanes=_servers(events))
-    history = make_history(events)
+    history = make_history([event for event in events if not isinstance(event, Snapshot)])
     if wish.by_the_book:
         history = counted_by_the_book(history)
     picking = _Picking(history, wish, window)
