@@ -1,11 +1,14 @@
 """Epochs, entries, batches and their chain (replication.md §2)."""
 
+import zlib
+
 import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from coreto.wire.log import (
+    Batch,
     BrokerKey,
     Command,
     Config,
@@ -129,3 +132,11 @@ def test_log_with_a_newer_epoch_is_more_up_to_date_than_a_longer_log(less, more)
 def test_majority_is_counted_only_among_the_voters_of_the_configuration(voters, members, enough):
     """replication.md §2: 2·|S ∩ C| > |C|, no matter how many servers are alive."""
     assert majority(set(members), Config(tuple(Voter(name, name) for name in voters))) is enough
+
+
+def test_slices_of_entries_from_an_earlier_version_keep_the_chain_hash():
+    """Version 4 logged changes of channels with one field less."""
+    entry = msgspec.msgpack.encode([1, 0.5, [5, "change_channel", [1, 1, 1], "", "ana", "geral", "x", "topic"]])
+    batch = Batch(1, 2, Epoch(1, "a"), entry * 2, zlib.crc32(entry * 2))
+    assert chain_at(batch, 1, 0) == zlib.crc32(entry)
+    assert slice_batch(batch, 2, 2, zlib.crc32(entry)).chain == batch.chain

@@ -162,6 +162,11 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
         """Decode and return the entries. Raise `msgspec.DecodeError` if the bytes are damaged."""
         return _decoder.decode(_ARRAY_HEADER + self.count.to_bytes(4, "big") + self.body)
 
+    def encoded_entries(self) -> list[msgspec.Raw]:
+        """Return the bytes of each entry. Encoding a decoded entry of an earlier version would give other bytes,
+        because it has fewer fields."""
+        return _splitter.decode(_ARRAY_HEADER + self.count.to_bytes(4, "big") + self.body)
+
     def checksum(self) -> int:
         """Return the CRC-32 over everything in this batch."""
         return zlib.crc32(_encoder.encode(self))
@@ -170,6 +175,7 @@ class Batch(msgspec.Struct, frozen=True, array_like=True):
 _ARRAY_HEADER = b"\xdd"
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(list[Entry])
+_splitter = msgspec.msgpack.Decoder(list[msgspec.Raw])
 
 
 def make_batch(first: int, epoch: Epoch, entries: Sequence[Entry], chain_before: int) -> Batch:
@@ -185,8 +191,9 @@ def slice_batch(batch: Batch, first: int, last: int, chain_before: int) -> Batch
     """
     if first == batch.first and last == batch.last:
         return batch
-    part = batch.entries()[first - batch.first : last - batch.first + 1]
-    return make_batch(first, batch.epoch, part, chain_before)
+    part = batch.encoded_entries()[first - batch.first : last - batch.first + 1]
+    body = b"".join(part)
+    return Batch(first, len(part), batch.epoch, body, zlib.crc32(body, chain_before))
 
 
 def chain_at(batch: Batch, index: int, chain_before: int) -> int:
@@ -194,8 +201,7 @@ def chain_at(batch: Batch, index: int, chain_before: int) -> int:
 
     `chain_before` is the chain hash of the entry before the batch.
     """
-    part = batch.entries()[: index - batch.first + 1]
-    return zlib.crc32(b"".join(map(_encoder.encode, part)), chain_before)
+    return zlib.crc32(b"".join(batch.encoded_entries()[: index - batch.first + 1]), chain_before)
 
 
 def is_intact(batch: Batch, chain_before: int) -> bool:
