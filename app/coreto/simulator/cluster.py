@@ -492,7 +492,7 @@ class Broker(VirtualRole):
         if self._dispatch is None:
             self._waiting.append((route, raw))
         else:
-            self._dispatch.on_request(route, raw, self._world.now)
+            self._dispatch.on_request(route, raw, self._world.now, self._cluster.source_of(route))
             self._schedule_turn()
 
     def on_message(self, link: bytes, message: BackendMessage) -> None:
@@ -594,6 +594,7 @@ class Cluster(ABC):
         self.stream: list[tuple[Batch, ...]] = []
         """The messages of the stream that holds the log; empty if the servers keep the log on their disks."""
         self._clients: dict[bytes, Client] = {}
+        self._sources: dict[bytes, str] = {}
         self._connections: Counter[bytes] = Counter()
         """How often each client's connection broke."""
         self._cuts: set[tuple[str, str]] = set()
@@ -720,9 +721,14 @@ class Cluster(ABC):
 
     # Clients.
 
-    def join(self, name: str, client: Client) -> None:
-        """Register a client. It receives the replies that are addressed to `name`."""
+    def join(self, name: str, client: Client, source: str = "") -> None:
+        """Register a client. It receives the replies that are addressed to `name`. `source`: the address of its
+        computer, or `TEACHER`."""
         self._clients[name.encode()] = client
+        self._sources[name.encode()] = source
+
+    def source_of(self, route: Route) -> str:
+        return self._sources.get(route[0].partition(b"/")[0], "")
 
     def request(self, route: Route, raw: bytes) -> None:
         """Send a client's request to the broker."""

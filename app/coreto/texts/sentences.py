@@ -91,6 +91,12 @@ SENTENCES = {
     "muted": N_("The teacher has muted you, or this machine: you can read, but not write."),
     "slow_mode": N_("Slow mode: you can send one message every {seconds} s. Wait a little, then send this one again."),
     "message_hidden": N_("(hidden by the teacher)"),
+    "message_erased": N_("(erased)"),
+    "channel_renamed": N_("{user} renamed {channel} to {text}."),
+    "channel_removed": N_("{user} removed {channel}."),
+    "topic_changed": N_("{user} changed the topic of {channel} to: {text}"),
+    "topic_removed": N_("{user} removed the topic of {channel}."),
+    "search_what": N_("The request has no words to search for: send them under 'text'."),
     "clock_far": N_(
         "Without the cluster key, a clock can be set only to within {limit} s of the true time: add --join CODE, "
         "with the code that `coreto key` prints."
