@@ -101,6 +101,10 @@ class RoleFault(Fault, Request, frozen=True):
         """Whether this fault can only be injected into servers."""
         return self.harms != "life" or bool(self.kind)
 
+    def parts(self) -> list[RoleFault]:
+        """Return one fault for each role that this request names."""
+        return [self]
+
     def do(self, lives: Lives) -> None:
         """Inject the fault."""
         lives.order(self)
@@ -240,12 +244,12 @@ class Resume(RoleFault, frozen=True, tag="resume"):
 
 
 class Skew(RoleFault, frozen=True, tag="skew"):
-    """Make the application clock of a server jump."""
+    """Make the application clock of a server jump. With `s1,s2`, the clocks jump together, between two rounds."""
 
     amount: float = msgspec.field(name="seconds")
     help = N_("make the clock of a server jump")
     example = "/skew s1 +5s"
-    another = "/skew s1 -1min"
+    another = "/skew s1,s2 -1min"
     also = "adiantar"
     label = N_("DURATION")
     reader = staticmethod(read_jump)
@@ -254,6 +258,13 @@ class Skew(RoleFault, frozen=True, tag="skew"):
     in_force = N_("its clock jumped by {shift}; the coordinator corrects it at the next comparison")
     harms = "clock"
     ends_with_comparison = True
+
+    def parts(self) -> list[RoleFault]:
+        names = [name for name in dict.fromkeys(self.name.split(",")) if name] or [self.name]
+        return [Skew(name, self.amount) for name in names]
+
+    def reply(self) -> str:
+        return " ".join(RoleFault.reply(part) for part in self.parts())
 
     def strike(self, server: Server) -> None:
         server.skew(self.amount)

@@ -93,9 +93,7 @@ class FaultInjector:
             case InForce():
                 return dict(msgspec.to_builtins(self._in_force()))
             case RoleFault():
-                self._admit(request)
-                self._note_event(request.event())  # first, because its effects may be reported before it returns
-                request.do(self)
+                self._strike(request.parts())
             case Inject(faults):
                 self._inject(faults)
             case Heal(ways):
@@ -213,6 +211,15 @@ class FaultInjector:
         self._roles[name].resume()
         self._roles[name].tell(orders.write_order(self._put_faults()))
         self._states[name] = "running"
+
+    def _strike(self, faults: list[RoleFault]) -> None:
+        """Inject all of these faults with no wait between them, or none."""
+        for fault in faults:
+            self._admit(fault)
+        for fault in faults:
+            self._note_event(fault.event())  # first, because its effects may be reported before it returns
+        for fault in faults:
+            fault.do(self)
 
     def _admit(self, fault: RoleFault) -> None:
         role = self._find(fault.name)
