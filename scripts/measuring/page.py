@@ -25,7 +25,7 @@ from coreto.journal.file import read_journal
 from coreto.net.sockets import make_context
 from coreto.page.frames import recorded
 from coreto.page.recording import write_page
-from coreto.page.server import FILES
+from coreto.page.static import FILES
 from scripts.measuring.audience import crowd
 from scripts.measuring.flood import Flood, prepare, rate
 from scripts.measuring.key_echo import terminal

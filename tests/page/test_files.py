@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from coreto.page.server import FILES as FOLDER
+from coreto.page.static import FILES as FOLDER
 from scripts.measuring.page import PHONE, packed
 
 FILES = {file.name: file for file in FOLDER.iterdir() if file.is_file()}

@@ -8,6 +8,7 @@ import socket
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -15,12 +16,14 @@ import pytest
 from msgspec.structs import replace
 
 from coreto.client.errors import RefusedError
+from coreto.launcher.addresses import PAGE
 from coreto.launcher.base import RESTARTS_MAX
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.requests import ShowPage
 from coreto.net.reach import INTERNET, is_loopback, own_host
 from coreto.page.live import LivePage
-from tests.support.pages import headers_of
+from tests.support.pages import ShownCluster, headers_of
+from tests.support.ports import free_base_port
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
 
@@ -132,3 +135,20 @@ def test_first_browser_gets_the_events_since_the_start_even_after_a_crash_of_the
     with suppress(OSError, http.client.HTTPException):  # it may reach the port of the old process
         shown.first_frame()
     assert {"broker_opened", "role_changed"} <= names()
+
+
+def test_service_serves_the_page_on_another_port_if_its_own_is_busy(new_cluster):
+    base = free_base_port()
+    with socket.create_server(("127.0.0.1", base + PAGE)):
+        cluster = new_cluster(base_port=base)
+        cluster.begin()
+        cluster.wait_ready()
+    service = ShownCluster(cluster.ready["page"], cluster.broker, Path(cluster.ready["data"]), 0)
+    assert urlsplit(service.address).port != base + PAGE
+    assert service.run("/login ana")["user"] == "ana"
+    service.run("oi")
+    steps = " ".join(row["what"] for row in service.run("/why last")["rows"])
+    assert "is on its disk" in steps, "a service records messages from the moment that its page is opened"
+    assert service.run("/skew s1,s2 +5s")["done"].count("jumped") == 2
+    assert "no s9" in service.run("/skew s3,s9 +5s")["error"]
+    assert "s3" not in [row["where"] for row in service.run("/faults")["rows"]]

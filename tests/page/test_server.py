@@ -6,22 +6,23 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from email.message import Message
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 import pytest
 
-from coreto.page import connections, scenarios, server
+from coreto.page import connections, scenarios, server, streams
 from coreto.page.feed import Feed, RecordedFeed
-from coreto.page.keys import KEY_HEADER, Keys
+from coreto.page.invitation import GUESSES_MAX
+from coreto.page.keys import KEY_HEADER, TAB_HEADER, Keys
 from coreto.page.link import listen
-from coreto.page.people import People
-from coreto.page.server import REQUEST_BYTES_MAX, TAB_HEADER, PageServer
+from coreto.page.server import REQUEST_BYTES_MAX, PageServer
 from tests.page.test_hostile import hostile
 from tests.support.journals import real
 from tests.support.waiting import wait_until
 
 TAB = "0123456789abcdef"
 SECONDS = 20
+PROXY = "aula.example"
 
 
 class FakePeople:
@@ -55,12 +56,12 @@ class Answer(NamedTuple):
 class Site:
     """A page server, and a browser that may lie."""
 
-    def __init__(self, feed=None):
+    def __init__(self, feed=None, parts=()):
         self.keys = Keys()
         self.people = FakePeople()
         self.troubles: list[str] = []
         feed = feed or RecordedFeed(real("kill-3.jsonl"))
-        self.server = PageServer(feed, self.keys, cast(People, self.people), trouble=self.troubles.append)
+        self.server = PageServer(feed, self.keys, self.people, parts=parts, names=[PROXY], trouble=self.troubles.append)
         self.host = f"127.0.0.1:{self.server.start(listen('127.0.0.1', 0))}"
 
     def ask(self, path, *, right="teach", method="GET", body=None, **changes):
@@ -108,6 +109,10 @@ def test_only_commands_from_the_chat_page_carry_the_address_of_the_browser(site)
         ({"Host": "evil.example", "Origin": "http://evil.example"}, 421),
         ({"Origin": "http://evil.example"}, 403),
         ({"Origin": None}, 403),
+        ({"Origin": "http://localhost:1"}, 403),
+        ({"Host": "localhost:8080", "Origin": "http://localhost:8081"}, 403),
+        ({"Host": "localhost.evil.example", "Origin": "http://localhost.evil.example"}, 421),
+        ({"Origin": f"https://{PROXY}.evil.example"}, 403),
         ({"Origin": "null"}, 403),
         ({"Content_Type": "text/plain"}, 403),
         ({KEY_HEADER: None}, 403),
@@ -120,6 +125,48 @@ def test_command_from_another_site_or_without_a_key_is_refused(changes, status, 
     before = len(site.people.lines)
     assert site.ask("/run", method="POST", body=LINE, **changes).status == status
     assert len(site.people.lines) == before
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"Host": "localhost:8080", "Origin": "http://localhost:8080"},
+        {"Host": "127.0.0.1", "Origin": "http://127.0.0.1"},
+        {"Host": "[::1]:8080", "Origin": "http://[::1]:8080"},
+        {"Host": PROXY.upper(), "Origin": f"https://{PROXY}"},
+        {"Origin": f"https://{PROXY}:8443"},
+    ],
+)
+def test_command_through_a_forwarded_port_or_an_allowed_proxy_is_executed(changes, site):
+    assert site.ask("/run", method="POST", body=LINE, **changes).status == 200
+
+
+def test_refusal_of_another_name_says_which_flag_allows_it(site):
+    assert b"--page-host other.example." in site.ask("/", Host="other.example:443").body
+    assert b"<" not in site.ask("/", Host="<b>").body
+
+
+def test_stream_for_a_proxy_that_speaks_http_1_0_is_plain_lines(site):
+    request = (
+        f"GET /live HTTP/1.0\r\nHost: {site.host}\r\n{KEY_HEADER}: {site.keys.watch}\r\n{TAB_HEADER}: {TAB}\r\n\r\n"
+    )
+    with socket.create_connection(("127.0.0.1", int(site.host.rpartition(":")[2])), SECONDS) as proxy:
+        proxy.sendall(request.encode())
+        with proxy.makefile("rb") as lines:
+            while lines.readline().strip():
+                pass
+            assert [next(iter(json.loads(lines.readline()))) for _ in range(2)] == ["hello", "standing"]
+
+
+def test_typed_address_leads_to_the_chat_until_too_many_wrong_ones_were_tried():
+    site = Site()
+    try:
+        answer = site.ask(f"/{site.keys.code.upper()}", **{KEY_HEADER: None})
+        assert (answer.status, answer.headers["Location"]) == (303, f"phone#k={site.keys.chat}")
+        assert {site.ask("/000000").status for _ in range(GUESSES_MAX)} == {404}
+        assert site.ask(f"/{site.keys.code}").status == 429
+    finally:
+        site.server.stop()
 
 
 @pytest.mark.parametrize(
@@ -232,7 +279,7 @@ def test_connection_that_never_sends_a_complete_request_is_closed(monkeypatch):
 
 
 def test_stream_of_a_browser_that_reads_nothing_is_closed(monkeypatch):
-    monkeypatch.setattr(server, "WRITE_SECONDS", 0.2)
+    monkeypatch.setattr(streams, "WRITE_SECONDS", 0.2)
     site = Site(RecordedFeed(hostile("x" * 100_000) * 5))  # more than the buffers of a connection hold
     headers = {"Host": site.host, KEY_HEADER: site.keys.key("watch"), TAB_HEADER: TAB}
     request = "".join(f"{name}: {value}\r\n" for name, value in headers.items())

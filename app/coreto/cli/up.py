@@ -87,7 +87,7 @@ def _run(options: argparse.Namespace, script: TextIO | None, sink: Sink) -> int:
     starting = CountingLine(sys.stderr)
     is_moved = _avoid_busy_ports(options)
     # With inproc, no other process can reach the roles.
-    page = None if options.no_page or options.no_repl or options.transport == "inproc" else _new_page()
+    page = None if options.no_page or options.transport == "inproc" else _new_page()
     sinks = [sink, event_log(options), *([page.record] if page else [])]
     cluster = _cluster(options, fan_out(*sinks), starting)
     try:
@@ -158,7 +158,7 @@ def _plan(options: argparse.Namespace, transport: Transport, tell: Callable[[str
         say=tell,
         sink=sink,
         owner=own_secret(secret_file()),
-        # At the prompt, /why needs the messages to explain an entry.
+        # At the prompt, /why needs the messages to explain an entry. A service records them once its page is open.
         detailed=options.journal is not None or not options.no_repl,
         views=("text", "json") if options.json_view else ("text",),
         dialect_flags=dialect_flags(options),
@@ -175,8 +175,11 @@ def _plan(options: argparse.Namespace, transport: Transport, tell: Callable[[str
 def _serve(
     cluster: BaseCluster, options: argparse.Namespace, script: TextIO | None, page: LivePage | None, news: list[str]
 ) -> int:
+    address = _open_page(page, cluster, options) if page else ""
     if options.ready_json:
-        print(json.dumps(cluster.info()), flush=True)
+        print(json.dumps(cluster.info() | ({"page": address} if address else {})), flush=True)
+    elif address and options.no_repl and script is None:
+        say(_("See it in your browser: {address}", address=address))
     bots = _start_bots(cluster, options.bots)
     try:
         if options.no_repl and script is None:
@@ -190,11 +193,8 @@ def _serve(
             name=own_routing_id,
         )
         welcome = [] if options.ready_json else [*news, *_welcome(cluster.info(), processes=options.processes)]
-        if page:
-            address = page.open(cluster, _addresses(options, options.transport), own_secret(secret_file()), say)
+        if address:
             welcome.insert(-1, _("See it in your browser: {address}", address=address))
-            if options.open_page or is_alone():
-                page.show()
         if_empty = _(
             "There is no input, so the cluster is shutting down. Start it in a terminal, or keep it running "
             "with --no-repl."
@@ -209,6 +209,18 @@ def _serve(
         for thread in threading.enumerate():
             if thread.name.startswith("coreto-bot"):
                 thread.join()
+
+
+def _open_page(page: LivePage, cluster: BaseCluster, options: argparse.Namespace) -> str:
+    """Return the address of the page; without a port for it, the cluster goes on and the address is empty."""
+    try:
+        address = page.open(cluster, _addresses(options, options.transport), own_secret(secret_file()), say)
+    except OSError as error:
+        say(_("The page cannot be opened at {host} ({reason}).", host=options.listen, reason=error.strerror or error))
+        return ""
+    if options.open_page or (is_alone() and not options.no_repl):
+        page.show()
+    return address
 
 
 def _join(folder: DataFolder, options: argparse.Namespace, script: TextIO | None) -> int:

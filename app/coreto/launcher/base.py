@@ -263,6 +263,13 @@ class BaseCluster(ABC):
     def context(self) -> Context:
         return self._context
 
+    def record_messages(self) -> None:
+        """From now on, let the roles record their messages too. May be called from any thread."""
+        if not self._plan.detailed:
+            self._plan = msgspec.structs.replace(self._plan, detailed=True)
+            for role in (*self._controlled.values(), *self._joined.values()):
+                role.tell(write_order(RecordMessages()))
+
     def info(self) -> dict[str, Any]:
         far = self._plan.addresses.far
         servers = [

@@ -48,7 +48,7 @@ _SENTENCES = {
         "{source} and {target} do not send messages to each other, so there is nothing to break between them."
     ),
     "no_page": N_(
-        "This cluster has no page. To get one, restart it with `coreto up` and leave out --no-page, --no-repl and "
+        "This cluster has no page. To get one, restart it with `coreto up` and leave out --no-page and "
         "--transport inproc."
     ),
     "page_closed": PAGE_CLOSED,

@@ -21,6 +21,10 @@ RIGHTS: tuple[Right, ...] = ("chat", "watch", "teach")
 """The access levels; each one includes those before it."""
 KEY_BYTES = 16
 KEY_HEADER = "X-Coreto-Key"
+TAB_HEADER = "X-Coreto-Tab"
+CODE_CHARACTERS = 6
+CODE_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"
+"""The characters of the short code: none that can be mistaken for another on a projector."""
 
 COMMANDS: dict[Right, frozenset[str]] = {
     "chat": frozenset(
@@ -43,9 +47,10 @@ COMMANDS: dict[Right, frozenset[str]] = {
             "search",
             "unread",
             "read",
+            "help",
         ]
     ),
-    "watch": frozenset(["servers", "status", "members", "clocks", "election", "log", "why", "trace", "faults", "help"]),
+    "watch": frozenset(["servers", "status", "members", "clocks", "election", "log", "why", "trace", "faults"]),
     "teach": frozenset(
         [
             *(fault.command() for fault in (*ROLE_FAULTS, *LINK_FAULTS, Heal)),
@@ -63,12 +68,21 @@ def _new_key() -> str:
     return secrets.token_urlsafe(KEY_BYTES)
 
 
+def _new_code() -> str:
+    return "".join(secrets.choice(CODE_LETTERS) for _place in range(CODE_CHARACTERS))
+
+
 class Keys(msgspec.Struct, frozen=True):
     """The page's keys, one for each access level."""
 
     chat: str = msgspec.field(default_factory=_new_key)
     watch: str = msgspec.field(default_factory=_new_key)
     teach: str = msgspec.field(default_factory=_new_key)
+    code: str = msgspec.field(default_factory=_new_code)
+    """The end of the address that people type. It is exchanged for the key for chatting (see `page.invitation`)."""
+
+    def is_code(self, typed: str) -> bool:
+        return hmac.compare_digest(self.code.encode(), typed.lower().encode())
 
     def key(self, right: Right) -> str:
         return str(getattr(self, right))

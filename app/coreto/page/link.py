@@ -45,6 +45,8 @@ class Setup(msgspec.Struct, frozen=True):
     """The secret that this user's programs share, or `b""` if there is none."""
     is_shared: bool = False
     """Whether to accept phones from the start."""
+    names: Sequence[str] = ()
+    """Other host names under which browsers may reach the page."""
 
 
 class Fetch(msgspec.Struct, frozen=True):

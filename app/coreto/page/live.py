@@ -15,7 +15,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from typing import Any
 
@@ -43,7 +43,9 @@ SHARE_SECONDS = 10.0
 class LivePage:
     """Collects events from the moment it is created, and offers the page from `open` to `close`."""
 
-    def __init__(self) -> None:
+    def __init__(self, names: Sequence[str] = ()) -> None:
+        """`names`: other host names under which browsers may reach the page."""
+        self._names = tuple(names)
         self._keys = Keys()
         self._queue = EventQueue()
         self._sent: deque[Event] = deque(maxlen=STATE_EVENTS_MAX)
@@ -71,6 +73,7 @@ class LivePage:
             self._listening = listen(host, 0)
         self._folder = str(cluster.folder.path)
         self._say = say
+        self._cluster = cluster
         self._setup = Setup(
             b"",
             self._keys,
@@ -80,6 +83,7 @@ class LivePage:
             reference=cluster.reference,
             join=cluster.key.code if cluster.key else "",
             owner=owner.secret if owner else b"",
+            names=self._names,
         )
         here = LOOPBACK if host in EVERY_INTERFACE else host
         self._place = f"{here}:{self._listening.getsockname()[1]}"
@@ -146,6 +150,7 @@ class LivePage:
                 if self._closed.is_set():
                     return
             self._is_wanted.clear()
+            self._cluster.record_messages()
             try:
                 error = self._run_process()
             except OSError as problem:  # it cannot be started

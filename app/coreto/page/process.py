@@ -65,6 +65,7 @@ def serve_live(folder: DataFolder, requests: IO[bytes], answers: IO[bytes]) -> N
         feed,
         setup.keys,
         people,
+        names=setup.names,
         folder=folder.path,
         refresh=lambda: events.refresh(is_shared=bool(server.phone)),
         on_first=lambda: bots.start(server),

@@ -14,6 +14,7 @@ from coreto.machines.broker.foreign import ForeignDispatch
 from coreto.machines.effects import Effect, Probe, ReplyTo, Report, SendServer
 from coreto.net.frames import UnframedError, split
 from coreto.net.machines import Machines
+from coreto.net.orders import AnyOrder, RecordMessages
 from coreto.net.reach import has_address
 from coreto.net.security import BROKER, WINDOW, ClusterKey, OwnerSecret
 from coreto.net.sockets import Socket, bound_socket, inner_socket, send
@@ -67,6 +68,7 @@ class BrokerRole(Role):
         name = secrets.token_hex(8)
         self._machine = Dispatch(name, clock, self._shared.settings, self._shared.catalogue, self._cluster)
         self._recorder = self._shared.recorder(self, lambda: self._machine.lamport)
+        self._run_name = name
         self._traffic = BrokerTraffic(name, self._recorder) if self.detailed else None
         self._machine.started_at = time.monotonic()
         frontend = bound_socket(
@@ -100,6 +102,11 @@ class BrokerRole(Role):
     def deadline(self, now: float) -> float:
         deadline = self._machine.deadline()
         return min(deadline, self._foreign.deadline(now)) if self._foreign else deadline
+
+    def ordered(self, order: AnyOrder) -> None:
+        if isinstance(order, RecordMessages) and self._traffic is None:
+            self._recorder.detailed = True
+            self._traffic = BrokerTraffic(self._run_name, self._recorder)
 
     def lost(self, name: str) -> None:
         """Send a probe to every server, because one of them may have stopped."""

@@ -11,7 +11,7 @@ from coreto.journal.sink import Sink, nowhere
 from coreto.journal.wall_clock import wall_time
 from coreto.machines.clock import ApplicationClock
 from coreto.machines.settings import DEFAULTS, Settings
-from coreto.net.orders import AnyOrder, Back, Gone, Mark, PutFaults, read_order
+from coreto.net.orders import AnyOrder, Back, Gone, Mark, PutFaults, RecordMessages, read_order
 from coreto.net.sockets import Context
 from coreto.net.worker import Worker
 from coreto.texts import Catalogue, ExplainedError, Sentence
@@ -75,6 +75,9 @@ class Role(Worker):
                 self.lost(name)
             case Mark(number):
                 self.on_mark(number)
+            case RecordMessages() as order:
+                self.detailed = True
+                self.ordered(order)
             case None:
                 return
             case order:
