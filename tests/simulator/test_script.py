@@ -63,7 +63,7 @@ def shown(text: str) -> list[str]:
         ("stage 3\npromote s4", "line 2: it is not clear which server is the coordinator"),
         ("stage 3\nremove s1 at s9", "line 2: there is no server `s9`"),
         ("stage 3\nfill s1", "line 2: this command takes two words (fill SERVER COUNT)"),
-        ('stage 3\npropose s1 "x', "line 2: No closing quotation"),
+        ('stage 3\npropose s1 "x', "line 2: a quote is not closed"),
         ("stage 3\nrepeat 0\n  run 1", "line 2: repeat NUMBER"),
         ("stage 3\n  run 1", "line 2: only what `repeat` repeats is indented"),
         ("----\nsomething", "line 1: `----` stands behind a command"),

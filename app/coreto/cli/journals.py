@@ -38,3 +38,7 @@ def journal_to(path: str | None, command: str) -> Iterator[Sink]:
         yield file.record
     finally:
         file.close()
+
+
+def say_how_to_open(path: str) -> None:
+    say(_("The journal is in {file}. To see it in the browser: coreto open {file}", file=path))

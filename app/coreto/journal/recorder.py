@@ -18,6 +18,22 @@ LIFE_BYTES = 3
 """Random bytes in the id of a run."""
 
 
+class MachineTime:
+    """The time of this computer."""
+
+    def __init__(self) -> None:
+        self._wall = time.time() - time.monotonic()
+        """Unix time minus monotonic time. It never decreases, so that no event is earlier than its cause."""
+
+    def now(self) -> tuple[float, float]:
+        """Return the monotonic time and the Unix time."""
+        now = time.monotonic()
+        wall = wall_time(now)
+        if wall is not None and wall - now > self._wall + SLEPT_FROM:
+            self._wall = wall - now
+        return now, self._wall + now
+
+
 class Recorder:
     """Records the events of one run of a role."""
 
@@ -29,25 +45,23 @@ class Recorder:
         *,
         lamport: Callable[[], int] = int,
         detailed: bool = False,
+        now: Callable[[], tuple[float, float]] | None = None,
+        life: str = "",
     ) -> None:
         """`clock` converts a monotonic time to application time. If `detailed` is true, the role also records its
-        messages."""
+        messages. A simulator passes its own `now` (like `MachineTime.now`), and the id of the run (`life`)."""
         self.detailed = detailed
         self._lane = lane
         self._sink = sink
         self._clock = clock
         self._lamport = lamport
-        self._wall = time.time() - time.monotonic()
-        """Unix time minus monotonic time. It never decreases, so that no event is earlier than its cause."""
-        self._life = secrets.token_hex(LIFE_BYTES)
+        self._now = now or MachineTime().now
+        self._life = life or secrets.token_hex(LIFE_BYTES)
         self._number = 0
 
     def note(self, event: Event) -> None:
         """Fill in the remaining fields of a new event, and pass it to the sink."""
-        now = time.monotonic()
-        wall = wall_time(now)
-        if wall is not None and wall - now > self._wall + SLEPT_FROM:
-            self._wall = wall - now
+        now, unix = self._now()
         self._number += 1
         self._sink(
             msgspec.structs.replace(
@@ -55,7 +69,7 @@ class Recorder:
                 # The clock may have advanced since the event happened.
                 clock=event.clock or self._lamport(),
                 lane=self._lane,
-                time=self._wall + now,
+                time=unix,
                 app=self._clock(now) if self._clock is not None else None,
                 id=f"{self._lane}:{self._life}:{self._number}",
             )

@@ -51,6 +51,24 @@ CORRECTIONS = {
     "slew": N_("gradually"),
 }
 
+SIMULATED = "simulated"
+"""The rule of a `Violated` event from the simulator; its first name is the invariant."""
+INVARIANTS = {
+    "I1": N_("one epoch has two coordinators"),
+    "I2": N_("two servers committed different entries at the same position in the log"),
+    "I3": N_("two logs agree on an entry and differ before it"),
+    "I4": N_("a coordinator lacks an entry that was committed"),
+    "I5": N_("an entry that was committed is removed"),
+    "I6": N_("a server forgot what it had promised"),
+    "I7": N_("a write was acknowledged, but is not stored by a majority"),
+    "I8": N_("a request took effect twice, or not at all"),
+    "I10": N_("an uncommitted message was published"),
+    "I11": N_("more than one voter was added or removed at the same time"),
+    "I12": N_("servers have different states after applying the same log"),
+    "I13": N_("the Lamport values in the log do not increase"),
+}
+"""A sentence for the violation of each invariant in replication.md §13."""
+
 
 def in_words(words: Mapping[str, str], code: str, **fields: object) -> str:
     """Convert a code to a sentence in the user's language. Return an unknown code unchanged."""

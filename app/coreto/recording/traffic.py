@@ -7,7 +7,7 @@ from typing import Any
 
 from coreto.journal.recorder import Recorder
 from coreto.journal.traffic import CLIENTS, STREAM, Item, Received, Sent
-from coreto.machines.effects import AppendStream, Publish, Route
+from coreto.machines.effects import AppendStream, AskReference, Connect, Effect, Publish, ReplyTo, Route, SendBroker
 from coreto.machines.server.node import Node
 from coreto.wire.backend import Answers, BackendMessage, Open, Ready, Work
 from coreto.wire.head import stamp_of
@@ -160,6 +160,22 @@ class ServerTraffic(_Traffic):
                 del self._names[next(iter(self._names))]
 
     # Output.
+
+    def performed(self, effect: Effect) -> None:
+        """Record an effect before the driver performs it. Messages to servers go through `to_peer`, with their size."""
+        match effect:
+            case SendBroker(message):
+                self.to_broker(message)
+            case AppendStream():
+                self.to_stream(effect)
+            case Publish():
+                self.published(effect)
+            case ReplyTo(_route, body):
+                self.to_anybody(body)
+            case AskReference(request, clock, _timestamp):
+                self.to_reference(request, clock)
+            case Connect(replica, name, _address):
+                self.met(replica, name)
 
     def to_peer(self, replica: str, message: PeerMessage, size: int) -> None:
         """Record a message to a server, and its size in bytes."""

@@ -354,7 +354,7 @@ class Serving:
 
     def _perform(self, effect: Effect, now: float) -> None:
         if self._traffic:
-            self._record(self._traffic, effect)
+            self._traffic.performed(effect)
         match effect:
             case SendPeer(to, message):
                 self._send_peer(to, message)
@@ -392,21 +392,6 @@ class Serving:
         if self._traffic:  # record before sending, or the arrival might be recorded first
             self._traffic.to_peer(to, message, len(raw))
         self._lines.peers.send(to, raw)
-
-    def _record(self, traffic: ServerTraffic, effect: Effect) -> None:
-        match effect:
-            case SendBroker(message):
-                traffic.to_broker(message)
-            case AppendStream():
-                traffic.to_stream(effect)
-            case Publish():
-                traffic.published(effect)
-            case ReplyTo(_route, body):
-                traffic.to_anybody(body)
-            case AskReference(request, clock, _timestamp):
-                traffic.to_reference(request, clock)
-            case Connect(replica, name, _address):
-                traffic.met(replica, name)
 
     def _persist(self, effect: Persist, now: float) -> None:
         self._storage_faults.before_persist(effect)

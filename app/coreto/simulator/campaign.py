@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from coreto.journal.new_file import Tell
+from coreto.journal.sink import Sink
 from coreto.simulator.run import Report, run
 from coreto.simulator.shrink import shrink, write_failure
 
@@ -40,11 +41,11 @@ class Campaign(msgspec.Struct, frozen=True):
         return self.last - self.first + 1
 
 
-def run_seeds(campaign: Campaign) -> Iterator[Report]:
-    """Run all seeds, and yield each report as soon as its run finishes."""
+def run_seeds(campaign: Campaign, sink: Sink | None = None) -> Iterator[Report]:
+    """Run all seeds, and yield each report as soon as its run finishes. `sink` receives the journal."""
     tasks = [(seed, campaign.servers, campaign.determinism) for seed in range(campaign.first, campaign.last + 1)]
-    if campaign.jobs == 1:
-        yield from map(_one, tasks)
+    if campaign.jobs == 1 or sink is not None:
+        yield from (_one(task, sink) for task in tasks)
         return
     yield from _in_processes(tasks, campaign.jobs)
 
@@ -94,9 +95,9 @@ def summarise(reports: Sequence[Report]) -> dict[str, Any]:
     }
 
 
-def _one(task: Task) -> Report:
+def _one(task: Task, sink: Sink | None = None) -> Report:
     seed, servers, determinism = task
-    report = run(seed, servers)
+    report = run(seed, servers, sink=sink)
     if determinism and msgspec.json.encode(run(seed, servers)) != msgspec.json.encode(report):
         report.violation = report.violation or DIFFERENT
     return report

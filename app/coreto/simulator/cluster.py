@@ -13,12 +13,13 @@ from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
 from random import Random
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
-from coreto.journal.events import Event
-from coreto.machines.broker.dispatch import Dispatch
+from coreto.journal.events import ClockSet, Event, Halted
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink
 from coreto.machines.clock import ApplicationClock
 from coreto.machines.consensus.context import Environment
 from coreto.machines.consensus.repair import Repair
@@ -29,29 +30,32 @@ from coreto.machines.effects import (
     Effect,
     Halt,
     Persist,
-    Probe,
     Publish,
     ReplyTo,
     Report,
     Route,
     SendBroker,
     SendPeer,
-    SendServer,
 )
 from coreto.machines.lamport import Lamport
 from coreto.machines.ports import DamageError
-from coreto.machines.reference.registry import Registry
 from coreto.machines.server.node import Node
+from coreto.recording.traffic import ServerTraffic
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.disk import Disk
+from coreto.simulator.journal import Journal
 from coreto.simulator.profile import Profile
-from coreto.simulator.world import Alarm, World
+from coreto.simulator.world import CLOCK_START, Alarm, World
 from coreto.texts import N_, Catalogue
-from coreto.wire.backend import AnswerItem, Answers, BackendMessage, Opened, Ready
+from coreto.wire.backend import AnswerItem, Answers, BackendMessage
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.log import Batch, Config
-from coreto.wire.peer import PeerMessage
+from coreto.wire.peer import PeerMessage, write_peer
 from coreto.wire.services import Request
+
+if TYPE_CHECKING:
+    from coreto.simulator.broker import Broker
+    from coreto.simulator.reference import Reference
 
 BROKER, REFERENCE, STREAM = "broker", "reference", "stream"
 """The senders and receivers that are not servers or clients."""
@@ -59,8 +63,6 @@ CLUSTER = "sim"
 """The id of the cluster that the broker and the reference serve."""
 REPLICA_PREFIX = "r-"
 """The replica id of `s1` is `r-s1`."""
-CLOCK_START = 1_700_000_000.0
-"""Unix time at the start of the virtual world."""
 CLOCK_ERROR_MAX = 5.0
 """Maximum error of a computer's clock when a server starts, in seconds."""
 DRIFT_PPM_MAX = 300.0
@@ -165,6 +167,8 @@ class Server(VirtualRole):
         """Whether a script has corrupted the server's memory or put back an old folder. Only such a server is allowed
         to halt."""
         self._starts = 0
+        self._recorder: Recorder | None = None
+        self._traffic: ServerTraffic | None = None
         self._inputs: list[Input] = []
         self._unsynced: deque[tuple[float, Persist]] = deque()
         """Unfinished writes, each with the time at which it will be on disk."""
@@ -201,6 +205,19 @@ class Server(VirtualRole):
         self.may_halt = True
         self._checkers.garbled(self.name)
 
+    def skew(self, seconds: float) -> None:
+        self.clock.skew(seconds)
+        self._note(ClockSet(role="server", name=self.name, seconds=seconds))
+
+    def set_clock(self, seconds: float) -> None:
+        """Move the application clock, as an administrator would."""
+        self.clock.adjust(seconds)
+        self._note(ClockSet(role="server", name=self.name, seconds=seconds))
+
+    def _note(self, event: Event) -> None:
+        if self._recorder is not None:
+            self._recorder.note(event)
+
     # Starting and stopping.
 
     def start(self) -> None:
@@ -209,6 +226,7 @@ class Server(VirtualRole):
         self.paused = self.disk_fails = False
         self.halted = ""
         self._cluster.give_address(self)
+        self._cluster.started(self.name)
         self._begin()
 
     def _begin(self) -> None:
@@ -219,9 +237,11 @@ class Server(VirtualRole):
         clock = self.clock = ApplicationClock(self.wall)
         clock.drift(self._world.now, self._drift)
         random = self._random if damages else self._cluster.draw_life()
+        lamport, journal = Lamport(), self._cluster.journal
+        self._recorder = None if journal is None else journal.recorder(self.name, clock.read, lambda: lamport.value)
         environment = Environment(
             clock,
-            Lamport(),
+            lamport,
             random,
             profile.settings,
             Catalogue("en"),
@@ -236,16 +256,18 @@ class Server(VirtualRole):
             )
         else:
             self.node = Node(stored, self.disk, self.disk, environment)
+            self._traffic = None if self._recorder is None else ServerTraffic(self.node, self._recorder)
             self.node.start(self._world.now)
             self._checkers.started(self.node)
             if profile.is_streamed:
                 self._inputs.append(Streamed())
         self._schedule_turn()
 
-    def crash(self, keep: int | None = None) -> None:
+    def crash(self, keep: int | None = None, reason: str = "killed") -> None:
         """Stop immediately. `keep`: how many of the unfinished writes still reach the disk, oldest first; None for a
-        random number."""
+        random number. `reason` is for the journal (see `RoleEnded`)."""
         self._end(keep)
+        self._cluster.ended(self.name, reason)
         self._cluster.crashed(self)
 
     def _end(self, keep: int | None = None) -> None:
@@ -255,7 +277,7 @@ class Server(VirtualRole):
         for _, persist in list(self._unsynced)[:keep]:
             self.disk.sync(persist)
         self._unsynced.clear()
-        self.node = self.repair = None
+        self.node = self.repair = self._traffic = None
 
     def move(self) -> None:
         """Change the address of the server's computer."""
@@ -267,10 +289,15 @@ class Server(VirtualRole):
 
     def pause(self) -> None:
         """Pause the server. Incoming messages wait."""
-        self.paused = True
+        self._set_paused(is_paused=True)
+
+    def _set_paused(self, *, is_paused: bool) -> None:
+        if self._cluster.journal is not None and self.is_up and is_paused != self.paused:
+            self._cluster.journal.fault("pause", self.name, on=is_paused)
+        self.paused = is_paused
 
     def resume(self) -> None:
-        self.paused = False
+        self._set_paused(is_paused=False)
         if self._unsynced:
             self._cluster.schedule_sync(self._unsynced[0][0], self.sync_due)
         self._schedule_turn()
@@ -316,12 +343,19 @@ class Server(VirtualRole):
             self._finish_mending(repair)
 
     def _hand_in(self, node: Node, item: Input, now: float) -> None:
+        traffic = self._traffic
         if isinstance(item, PeerMessage):
-            node.on_peer(item, now)
+            taken = node.on_peer(item, now)
+            if traffic is not None:
+                traffic.from_peer(item, taken=taken)
         elif isinstance(item, BackendMessage):
             node.on_backend(item, now)
+            if traffic is not None:
+                traffic.from_broker(item)
         elif isinstance(item, Asked):
             node.on_request(item.route, item.raw, now)
+            if traffic is not None:
+                traffic.from_anybody(item.raw)
         elif isinstance(item, Ranked):
             node.on_rank(item.rank, now)
         elif isinstance(item, Listed):
@@ -343,8 +377,14 @@ class Server(VirtualRole):
         now = self._world.now
         node.flush(now)
         self._checkers.after_turn(node)
+        traffic = self._traffic
         for effect in node.take(now):
+            # The virtual reference keeps no Lamport clock, so its messages stay out of the journal.
+            if traffic is not None and not isinstance(effect, AskReference):
+                traffic.performed(effect)
             self._perform(effect)
+        if traffic is not None:
+            traffic.report_publications()
 
     def _finish_mending(self, repair: Repair) -> None:
         for effect in repair.take(self._world.now):
@@ -379,7 +419,7 @@ class Server(VirtualRole):
         """Finish the oldest write. If the disk fails, the server stops (replication.md D4)."""
         if self.disk_fails:
             self._cluster.show(self.name, N_("{who} exits: its disk failed"))
-            self.crash()
+            self.crash(reason="crashed")
         else:
             self._unless_damaged(self._sync_oldest)
 
@@ -422,6 +462,7 @@ class Server(VirtualRole):
                 self._checkers.published(topic, body)
                 self._cluster.publish(self.name, effect)
             case Report(event):
+                self._note(event)
                 self._cluster.show(self.name, event)
             case ReplyTo(route, body):
                 self._check_reply(body)
@@ -443,6 +484,8 @@ class Server(VirtualRole):
 
     def _send_peer(self, to: str, message: PeerMessage) -> None:
         target = self._cluster.server_living_at(self._met.get(to, ""))
+        if self._traffic is not None:
+            self._traffic.to_peer(to, message, len(write_peer(message)))
         if target is not None:
             if self.node is not None:
                 self._checkers.sent(self.node, message)
@@ -450,7 +493,8 @@ class Server(VirtualRole):
 
     def _halt(self, effect: Halt) -> None:
         self._cluster.show(self.name, effect)
-        self.crash()
+        self._note(Halted(role="server", name=self.name, reason=effect.reason.code, fields=effect.reason.fields))
+        self.crash(reason="stays_down")
         self.halted = str(effect.reason)
         if not self.may_halt:
             self._checkers.halted(self.name, self.halted)
@@ -462,128 +506,13 @@ class Server(VirtualRole):
             self._checkers.answered(self.name, Answers(broker="", items=(AnswerItem(1, "ok", data["index"], body),)))
 
 
-class Broker(VirtualRole):
-    """The broker of a virtual cluster."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        super().__init__(cluster)
-        self._starts = 0
-        self._dispatch: Dispatch | None = None
-        self._waiting: list[tuple[Route, bytes]] = []
-        """Requests that were sent while the broker was down."""
-        self.start()
-
-    @property
-    def is_up(self) -> bool:
-        return self._dispatch is not None
-
-    def start(self) -> None:
-        self._starts += 1
-        clock = ApplicationClock(CLOCK_START)
-        self._dispatch = Dispatch(f"b{self._starts}", clock, self._cluster.profile.settings, Catalogue("en"), CLUSTER)
-        waiting, self._waiting = self._waiting, []
-        for route, raw in waiting:
-            self.on_request(route, raw)
-
-    def crash(self) -> None:
-        self._dispatch = None
-
-    def on_request(self, route: Route, raw: bytes) -> None:
-        if self._dispatch is None:
-            self._waiting.append((route, raw))
-        else:
-            self._dispatch.on_request(route, raw, self._world.now, self._cluster.source_of(route))
-            self._schedule_turn()
-
-    def on_message(self, link: bytes, message: BackendMessage) -> None:
-        dispatch, now = self._dispatch, self._world.now
-        if dispatch is None:
-            return
-        match message:
-            case Ready():
-                dispatch.on_ready(link, message, now)
-            case Answers():
-                dispatch.on_answers(link, message, now)
-            case Opened():
-                dispatch.on_opened(link, message, now)
-        self._schedule_turn()
-
-    def on_unsent(self, link: bytes, message: BackendMessage) -> None:
-        if self._dispatch is not None:
-            self._dispatch.on_unsent(link, message, self._world.now)
-            self._schedule_turn()
-
-    def _turn(self) -> None:
-        self._is_turn_scheduled = False
-        dispatch = self._dispatch
-        if dispatch is None:
-            return
-        dispatch.tick(self._world.now)
-        for effect in dispatch.flush(self._world.now):
-            self._perform(dispatch, effect)
-        self._alarm.set(max(dispatch.deadline(), self._world.now + TIMER_MIN))
-
-    def _perform(self, dispatch: Dispatch, effect: Effect) -> None:
-        match effect:
-            case SendServer(link, message):
-                self._cluster.send_server(link, message)
-            case ReplyTo(route, body):
-                self._cluster.answer(route, body)
-            case Probe(link):
-                if self._cluster.server_at(link) is None and self._cluster.is_noticed():
-                    dispatch.on_broken(link, self._world.now)
-                    self._schedule_turn()
-            case Report():
-                pass
-            case _:
-                raise AssertionError(f"unexpected effect {effect!r}")
-
-
-class Reference:
-    """The reference of a virtual cluster."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
-        self._world = cluster.world
-        self._registry: Registry | None = None
-        self._ranks: dict[str, tuple[int, str]] = {}
-        """The data on the disk of the reference: the rank and address of each server."""
-        self.start()
-
-    @property
-    def is_up(self) -> bool:
-        return self._registry is not None
-
-    def start(self) -> None:
-        """Start the reference with the data on its disk."""
-        clock, settings = ApplicationClock(CLOCK_START), self._cluster.profile.settings
-        self._registry = Registry(self._ranks, {}, clock, settings, Catalogue("en"), CLUSTER)
-
-    def crash(self, *, forgets: bool) -> None:
-        """Stop immediately. If `forgets` is true, also erase the disk."""
-        known = self._registry.live(float("-inf")) if self._registry is not None and not forgets else ()
-        self._ranks = {server.name: (server.rank, server.address) for server in known}
-        self._registry = None
-
-    def on_request(self, source: str, raw: bytes) -> None:
-        if self._registry is None:
-            return
-        self._registry.on_request((source.encode(),), raw, self._world.now)
-        for effect in self._registry.flush(self._world.now):
-            if isinstance(effect, ReplyTo):
-                data = read_reply(effect.body)[1]
-                answer = Listed(data["list"]) if "list" in data else Ranked(int(data.get("rank", 0)))
-                self._cluster.answer_server(source, answer)
-
-    def listed(self) -> list[str]:
-        return [row.name for row in self._registry.live(self._world.now)] if self._registry else []
-
-
 class Cluster(ABC):
     """A virtual cluster: the network, the servers, the broker, the reference and the clients."""
 
-    def __init__(self, world: World, profile: Profile) -> None:
+    def __init__(self, world: World, profile: Profile, sink: Sink | None = None) -> None:
+        """`sink` receives the journal."""
         self.world = world
+        self.journal = None if sink is None else Journal(world, sink)
         self.profile = profile
         self._random = world.stream("network")
         self.servers: dict[str, Server] = {}
@@ -646,6 +575,14 @@ class Cluster(ABC):
         self._folders[name] = count = self._folders.get(name, 0) + 1
         return Disk(name, REPLICA_PREFIX + name + (f"-{count}" if count > 1 else ""), cluster, genesis)
 
+    def started(self, name: str) -> None:
+        if self.journal is not None:
+            self.journal.started(name)
+
+    def ended(self, name: str, reason: str = "killed") -> None:
+        if self.journal is not None:
+            self.journal.ended(name, reason)
+
     def crashed(self, server: Server) -> None:
         """Report the broken connections of a crashed server to the other servers."""
         gone = Broken(server.disk.replica)
@@ -676,9 +613,14 @@ class Cluster(ABC):
     # Network.
 
     def cut(self, source: str, target: str) -> None:
+        if self.journal is not None and (source, target) not in self._cuts:
+            self.journal.cut(source, target, on=True)
         self._cuts.add((source, target))
 
     def heal(self) -> None:
+        if self.journal is not None:
+            for source, target in sorted(self._cuts):
+                self.journal.cut(source, target, on=False)
         self._cuts.clear()
 
     def is_cut(self, source: str, target: str) -> bool:

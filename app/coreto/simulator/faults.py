@@ -15,7 +15,9 @@ import msgspec
 
 from coreto.machines.consensus.replica import Role
 from coreto.machines.server.node import Node
-from coreto.simulator.cluster import BROKER, Asked, Broker, Reference, Server
+from coreto.simulator.broker import Broker
+from coreto.simulator.cluster import BROKER, Asked, Server
+from coreto.simulator.reference import Reference
 from coreto.simulator.seeded import SeededCluster
 from coreto.wire.envelope import write_request
 from coreto.wire.log import Config
@@ -304,7 +306,7 @@ class Skews:
         server = self._random.choice(list(self._cluster.servers.values()))
         seconds = self._random.choice(SKEWS) if server.name != self._liar else LIAR_SKEW
         if server.node is not None:
-            server.clock.skew(self._random.choice((-1, 1)) * seconds)
+            server.skew(self._random.choice((-1, 1)) * seconds)
         self._schedule_skew()
 
     def _sleep(self) -> None:

@@ -17,35 +17,25 @@ from pathlib import Path
 
 import msgspec
 
+from coreto.journal.event import Event
+from coreto.journal.words import INVARIANTS
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.cluster import Server
 from coreto.simulator.script import SCRIPTS, Command, Item, Run, ScriptError, parse
-from coreto.simulator.script_commands import COMMANDS, ExpectationError, UsageError
+from coreto.simulator.script_commands import COMMANDS, ExpectationError
 from coreto.simulator.script_stage import Selector
 from coreto.simulator.script_text import Line, entry_text, epoch_text, role_text
 from coreto.simulator.without import without
 from coreto.texts import N_
+from coreto.texts.written import as_typed, read_file
 
 EXPECT = "expect"
 """The command that checks a condition."""
+SCRIPT_BYTES_MAX = 1_000_000
+"""Maximum size of a script."""
 TWIN = "pt:"
 _KEY = re.compile(r"^(lesson|rule|mutation|verdict): (.+)$")
 _NUMBER = re.compile(r"^[A-Z]+\d+\. ")
-INVARIANTS = {
-    "I1": N_("one epoch has two coordinators"),
-    "I2": N_("two servers committed different entries at the same position in the log"),
-    "I3": N_("two logs agree on an entry and differ before it"),
-    "I4": N_("a coordinator lacks an entry that was committed"),
-    "I5": N_("an entry that was committed is removed"),
-    "I6": N_("a server forgot what it had promised"),
-    "I7": N_("a write was acknowledged, but is not stored by a majority"),
-    "I8": N_("a request took effect twice, or not at all"),
-    "I10": N_("an uncommitted message was published"),
-    "I11": N_("more than one voter was added or removed at the same time"),
-    "I12": N_("servers have different states after applying the same log"),
-    "I13": N_("the Lamport values in the log do not increase"),
-}
-"""A sentence for the violation of each invariant in replication.md §13."""
 
 
 class Words(msgspec.Struct, frozen=True):
@@ -97,6 +87,8 @@ class Step(msgspec.Struct, frozen=True):
     messages: tuple[Message, ...] = ()
     broken: Line | None = None
     """A sentence about the violation that ended the game; None if there was none."""
+    events: tuple[Event, ...] = ()
+    """The part of the journal that this step added."""
 
 
 class Part(msgspec.Struct, frozen=True):
@@ -116,7 +108,7 @@ class Lesson(msgspec.Struct, frozen=True):
     rule: Words
     """The protocol rule that the lesson explains."""
     removal: str
-    """The name of this rule in `without`."""
+    """The name of this rule in `without`; empty if the script names none."""
     parts: tuple[Part, ...]
     is_lesson: bool
 
@@ -124,8 +116,10 @@ class Lesson(msgspec.Struct, frozen=True):
 class PlayError(Exception):
     """Raised if a command cannot be executed. `why` is the reason, and `usage` is the syntax of the command."""
 
-    def __init__(self, why: Line, usage: str = "") -> None:
+    def __init__(self, why: Line, usage: str = "", line: int = 0) -> None:
         super().__init__(why.written)
+        self.line = line
+        """The line of the command in its script."""
         self.why = why
         self.usage = usage
 
@@ -138,8 +132,20 @@ def read_lessons() -> list[Lesson]:
     return sorted(map(_read, sorted(SCRIPTS.glob("*.txt"))), key=lambda lesson: not lesson.is_lesson)
 
 
+def read_script(file: Path) -> Lesson:
+    """Read a script that a user wrote. Raise `OSError`, `UnreadableError` or `ScriptError` if it cannot be played."""
+    lines = as_typed(read_file(file, SCRIPT_BYTES_MAX)).splitlines()
+    return _lesson(file, "\n".join("" if line.startswith("```") else line.rstrip() for line in lines))
+
+
 def _read(file: Path) -> Lesson:
-    commands = _commands(parse(file.read_text("utf-8")))
+    return _lesson(file, file.read_text("utf-8"))
+
+
+def _lesson(file: Path, text: str) -> Lesson:
+    commands = _commands(parse(text))
+    if not commands:
+        raise ScriptError(1, Line(N_("a script begins with `stage` or `genesis`")))
     keys = {found[1]: found[2] for comment in commands[0][0] for line in comment if (found := _KEY.match(line))}
     parts: list[Part] = []
     story = Words()
@@ -153,11 +159,11 @@ def _read(file: Path) -> Lesson:
     first = parts[0].story
     summary = Words(first.en.partition("\n")[0], first.pt.partition("\n")[0])
     return Lesson(
-        name=file.stem.partition("-")[2] if "lesson" in keys else file.stem,
+        name=file.stem.partition("-")[2] if "lesson" in keys and file.parent == SCRIPTS else file.stem,
         title=_pair(keys["lesson"]) if "lesson" in keys else Words(file.stem),
         summary=summary,
-        rule=_pair(keys.get("rule", keys["mutation"])),
-        removal=keys["mutation"],
+        rule=_pair(keys.get("rule", keys.get("mutation", ""))),
+        removal=keys.get("mutation", ""),
         parts=tuple(parts),
         is_lesson="lesson" in keys,
     )
@@ -211,7 +217,8 @@ class Game:
         self.lacks_rule = lacks_rule
         self.steps: list[Step] = []
         self._done: list[Part] = []
-        self._run = Run()
+        self._events: list[Event] = []
+        self._run = Run(self._events.append)
 
     @property
     def place(self) -> int:
@@ -249,7 +256,7 @@ class Game:
         if not self._done:
             raise PlayError(Line(N_("The lesson begins here.")))
         done = self._done[:-1]
-        self.steps, self._done, self._run = [], [], Run()
+        self.steps, self._done, self._run = [], [], Run(self._events.append)
         for part in done:
             self._take(part)
 
@@ -269,18 +276,22 @@ class Game:
             for command in part.checks:
                 self._run.execute(command)
         except ScriptError as error:
-            cause = error.__cause__
-            why = cause.why if isinstance(cause, UsageError) else Line("{text}", (("text", str(error)),))
-            raise PlayError(why, COMMANDS[command.words[0]][1]) from None
+            raise PlayError(error.why, error.usage, error.line) from None
         except ViolationError as error:
-            broken = Line(N_("This must never happen: {what}."), (("what", Line(INVARIANTS[error.invariant])),))
+            what = Line(INVARIANTS[error.invariant]) if error.invariant in INVARIANTS else str(error)
+            broken = Line(N_("This must never happen: {what}."), (("what", what),))
+            if self._run.stage is not None and self._run.stage.journal is not None:
+                self._run.stage.journal.violated(error.invariant, str(error))
         except ExpectationError as error:
             wanted = command.text.removeprefix(EXPECT).strip()
             broken = Line(N_("Expected `{wanted}`, but {what}."), (("wanted", wanted), ("what", error.what)))
         if broken and self._run.stage is not None:
             shown += self._run.stage.take_output()
         checks = () if broken else tuple(check.text.removeprefix(EXPECT).strip() for check in part.checks)
-        return Step(part.command.text, part.story, tuple(shown), checks, self._servers(), self._messages(), broken)
+        events = tuple(self._events)
+        self._events.clear()
+        servers, messages = self._servers(), self._messages()
+        return Step(part.command.text, part.story, tuple(shown), checks, servers, messages, broken, events)
 
     def _servers(self) -> tuple[ServerView, ...]:
         return tuple(_view(server) for server in self._run.stage.servers.values()) if self._run.stage else ()

@@ -14,17 +14,18 @@ from functools import partial
 
 import msgspec
 
+from coreto.journal.sink import Sink
 from coreto.machines.clock import PPM
 from coreto.machines.clocks.berkeley import ADJUST_MIN, TURN_ERROR
 from coreto.machines.consensus.replica import Role
 from coreto.machines.server.node import Node
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.clients import CHANNELS, USERS, Operation, PlainClient, SessionClient, Subscriber
-from coreto.simulator.cluster import CLOCK_START, DRIFT_PPM_MAX, Server
+from coreto.simulator.cluster import DRIFT_PPM_MAX, Server
 from coreto.simulator.faults import WHOLE, Faults, Skews, Variant
 from coreto.simulator.profile import Profile
 from coreto.simulator.seeded import SeededCluster
-from coreto.simulator.world import StormError
+from coreto.simulator.world import CLOCK_START, StormError
 from coreto.wire.log import Command
 from coreto.wire.services import WRITES
 
@@ -78,10 +79,10 @@ class Report(msgspec.Struct):
     virtual: float = 0.0
 
 
-def run(seed: int, servers: int, variant: Variant = WHOLE) -> Report:
-    """Run one seed and return its report, with the violation if there was one."""
+def run(seed: int, servers: int, variant: Variant = WHOLE, sink: Sink | None = None) -> Report:
+    """Run one seed and return its report, with the violation if there was one. `sink` receives the journal."""
     report = Report(seed, servers)
-    simulation = Simulation(seed, servers, variant)
+    simulation = Simulation(seed, servers, variant, sink=sink)
     report.violation = simulation.violation()
     simulation.describe(report)
     return report
@@ -90,9 +91,16 @@ def run(seed: int, servers: int, variant: Variant = WHOLE) -> Report:
 class Simulation:
     """A cluster with its clients and its faults, during both phases of a run."""
 
-    def __init__(self, seed: int, servers: int, variant: Variant = WHOLE, profile: Profile | None = None) -> None:
+    def __init__(
+        self,
+        seed: int,
+        servers: int,
+        variant: Variant = WHOLE,
+        profile: Profile | None = None,
+        sink: Sink | None = None,
+    ) -> None:
         """If `profile` is given, it replaces the profile that is drawn from the seed."""
-        self.cluster = SeededCluster(seed, servers, variant.without, profile)
+        self.cluster = SeededCluster(seed, servers, variant.without, profile, sink)
         self.faults = Faults(self.cluster, variant)
         self.skews = Skews(self.cluster)
         self.plain = [PlainClient(self.cluster, f"p{number}") for number in range(3)]
@@ -106,10 +114,14 @@ class Simulation:
         try:
             self.run()
         except (ViolationError, StormError) as error:
-            return str(error)
+            violation = str(error)
         except AssertionError as error:
-            return f"assertion at {self.cluster.world.now:.4f} s: {error!r}"
-        return ""
+            violation = f"assertion at {self.cluster.world.now:.4f} s: {error!r}"
+        else:
+            return ""
+        if self.cluster.journal is not None:
+            self.cluster.journal.violated(violation.partition(" at ")[0], violation)
+        return violation
 
     def run(self) -> None:
         """Run both phases and check the results; raise `ViolationError` if an invariant is violated."""

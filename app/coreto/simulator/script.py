@@ -23,6 +23,7 @@ from pathlib import Path
 
 import msgspec
 
+from coreto.journal.sink import Sink
 from coreto.simulator.script_commands import (
     COMMANDS,
     GENESIS_USAGE,
@@ -33,11 +34,11 @@ from coreto.simulator.script_commands import (
 )
 from coreto.simulator.script_stage import Stage
 from coreto.simulator.script_text import Line
+from coreto.texts import N_
 
 SCRIPTS = Path(__file__).parent / "scripts"
 """The folder of the built-in scripts."""
 SEPARATOR = "----"
-INDENT = "  "
 REPEAT_MAX = 1000
 """Maximum repetitions of one `repeat`."""
 TURN_MARK = "%"
@@ -47,8 +48,11 @@ TURN_MARK = "%"
 class ScriptError(Exception):
     """Raised if a script has a syntax error."""
 
-    def __init__(self, line: int, text: str) -> None:
-        super().__init__(f"line {line}: {text}")
+    def __init__(self, line: int, why: Line, usage: str = "") -> None:
+        """`usage` is the syntax of the command."""
+        super().__init__(f"line {line}: {why.written}" + (f" ({usage})" if usage else ""))
+        self.why = why
+        self.usage = usage
         self.line = line
 
 
@@ -82,7 +86,7 @@ def parse(text: str) -> list[Item]:
             items.append(Item([line.strip()]))
         elif line == SEPARATOR:
             if not items or items[-1].command is None:
-                raise ScriptError(at, f"`{SEPARATOR}` stands behind a command, and there is none")
+                raise ScriptError(at, Line(N_("`----` stands behind a command, and there is none")))
             at = _end_of_output(lines, at)
         else:
             _add(items, line.rstrip(), at)
@@ -111,13 +115,13 @@ def _end_of_output(lines: list[str], at: int) -> int:
 
 def _add(items: list[Item], line: str, number: int) -> None:
     command = Command(number, line.strip(), _split(line, number), [])
-    if not line.startswith(INDENT):
+    if not line[0].isspace():
         items.append(Item([line], command))
         _check_repeat(command)
         return
     last = items[-1] if items else None
     if last is None or last.command is None or last.command.words[0] != "repeat":
-        raise ScriptError(number, "only what `repeat` repeats is indented")
+        raise ScriptError(number, Line(N_("only what `repeat` repeats is indented")))
     last.lines.append(line)
     last.command.body.append(command)
 
@@ -125,16 +129,16 @@ def _add(items: list[Item], line: str, number: int) -> None:
 def _split(line: str, number: int) -> list[str]:
     try:
         return shlex.split(line)
-    except ValueError as error:
-        raise ScriptError(number, str(error)) from None
+    except ValueError:
+        raise ScriptError(number, Line(N_("a quote is not closed, or the line ends with a backslash"))) from None
 
 
 def _check_repeat(command: Command) -> None:
     if command.words[0] != "repeat":
         return
     times = command.words[1] if len(command.words) == 2 else ""
-    if not times.isdigit() or not 1 <= int(times) <= REPEAT_MAX:
-        raise ScriptError(command.line, f"repeat NUMBER, from 1 to {REPEAT_MAX}")
+    if not times.isdecimal() or len(times) > len(str(REPEAT_MAX)) or not 1 <= int(times) <= REPEAT_MAX:
+        raise ScriptError(command.line, Line(N_("repeat NUMBER, from 1 to {most}"), (("most", REPEAT_MAX),)))
 
 
 def run_script(text: str) -> str:
@@ -150,7 +154,9 @@ def run_script(text: str) -> str:
 class Run:
     """The state of a running script."""
 
-    def __init__(self) -> None:
+    def __init__(self, sink: Sink | None = None) -> None:
+        """`sink` receives the journal."""
+        self._sink = sink
         self.stage: Stage | None = None
 
     def written(self, command: Command) -> list[str]:
@@ -181,16 +187,16 @@ class Run:
         name, words = command.words[0], command.words[1:]
         try:
             if name == "stage":
-                self.stage = stage_in(words)
+                self.stage = stage_in(words, self._sink)
             elif name == "genesis":
-                self.stage = geneses_in(words)
+                self.stage = geneses_in(words, self._sink)
             elif name not in COMMANDS:
-                raise ScriptError(command.line, f"there is no command `{name}`")
+                raise ScriptError(command.line, Line(N_("there is no command `{name}`"), (("name", name),)))
             elif self.stage is None:
-                raise ScriptError(command.line, "a script begins with `stage` or `genesis`")
+                raise ScriptError(command.line, Line(N_("a script begins with `stage` or `genesis`")))
             else:
                 COMMANDS[name][0](self.stage, words)
                 self.stage.greet()
         except UsageError as error:
             usage = {"stage": STAGE_USAGE, "genesis": GENESIS_USAGE}.get(name) or COMMANDS[name][1]
-            raise ScriptError(command.line, f"{error} ({usage})") from error
+            raise ScriptError(command.line, error.why, usage) from error

@@ -8,6 +8,7 @@ from typing import get_args
 
 import msgspec
 
+from coreto.journal.sink import Sink
 from coreto.machines.server.node import Node
 from coreto.simulator.cluster import BROKER, REFERENCE, Broken, Ranked, Server
 from coreto.simulator.script_stage import ANY, FLAGS, Selector, Stage, Waiting, new_geneses, new_stage
@@ -200,7 +201,7 @@ def no_arguments(arguments: list[str]) -> None:
 # Creating a `Stage`.
 
 
-def stage_in(arguments: list[str]) -> Stage:
+def stage_in(arguments: list[str], sink: Sink | None = None) -> Stage:
     """Execute the command `stage N [flags]`: return a new `Stage` with N servers."""
     count = int(number_in(arguments[0], SERVERS_MAX)) if arguments else 0
     if not count or any(flag not in FLAGS for flag in arguments[1:]):
@@ -209,12 +210,12 @@ def stage_in(arguments: list[str]) -> Stage:
             most=SERVERS_MAX,
             flags=", ".join(FLAGS),
         )
-    return new_stage(count, arguments[1:])
+    return new_stage(count, arguments[1:], sink)
 
 
-def geneses_in(arguments: list[str]) -> Stage:
+def geneses_in(arguments: list[str], sink: Sink | None = None) -> Stage:
     """Execute the command `genesis NAMES | NAMES`: return a new `Stage` with one cluster for each group of names."""
-    return new_geneses(groups_in(arguments))
+    return new_geneses(groups_in(arguments), sink)
 
 
 # Messages.
@@ -384,9 +385,7 @@ def _rank(stage: Stage, arguments: list[str]) -> None:
 def _clock(stage: Stage, arguments: list[str]) -> None:
     name, seconds = two(arguments)
     sign, digits = (-1, seconds[1:]) if seconds.startswith("-") else (1, seconds)
-    node = undamaged_in(stage, name).node
-    assert node is not None
-    node.clock.adjust(sign * number_in(digits, CLOCK_JUMP_MAX))
+    undamaged_in(stage, name).set_clock(sign * number_in(digits, CLOCK_JUMP_MAX))
 
 
 # The network.

@@ -21,28 +21,20 @@ from typing import Any, NamedTuple
 import msgspec
 
 from coreto.journal.events import CallStarted, ClusterRefused, Event, LogDamaged, MembersChanged, RoleChanged
+from coreto.journal.sink import Sink
 from coreto.journal.words import CALL_REASONS, ROLE_REASONS
 from coreto.machines.consensus.birth import Genesis
 from coreto.machines.consensus.replica import Role
 from coreto.machines.effects import Halt, Persist, Publish, Route
 from coreto.machines.ports import DamageError
 from coreto.machines.settings import DEFAULTS, Settings
+from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
-from coreto.simulator.cluster import (
-    BROKER,
-    CLUSTER,
-    REFERENCE,
-    REPLICA_PREFIX,
-    Asked,
-    Broker,
-    Cluster,
-    Reference,
-    Server,
-    Synced,
-)
+from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, Asked, Cluster, Server, Synced
 from coreto.simulator.disk import Disk
 from coreto.simulator.profile import CALM
+from coreto.simulator.reference import Reference
 from coreto.simulator.script_text import (
     Line,
     answer_text,
@@ -226,8 +218,8 @@ class Clients:
 class Stage(Cluster):
     """The virtual cluster of one script."""
 
-    def __init__(self, settings: Settings = DEFAULTS) -> None:
-        super().__init__(StillWorld(0), msgspec.structs.replace(CALM, settings=settings))
+    def __init__(self, settings: Settings = DEFAULTS, sink: Sink | None = None) -> None:
+        super().__init__(StillWorld(0), msgspec.structs.replace(CALM, settings=settings), sink)
         self.judges: list[Checkers] = []
         """The checkers, one for each cluster."""
         self.links = Links()
@@ -450,13 +442,13 @@ class Stage(Cluster):
         self.clients.report()
 
 
-def new_stage(count: int, flags: Collection[str] = ()) -> Stage:
+def new_stage(count: int, flags: Collection[str] = (), sink: Sink | None = None) -> Stage:
     """Return a stage with `count` running servers; `flags` is a subset of `FLAGS`."""
     # Every follower gets each entry at once, so that a script need not wait.
     settings = msgspec.structs.replace(DEFAULTS, preempt="no-preempt" not in flags, spare_delay=0.0)
     if "small" in flags:
         settings = msgspec.structs.replace(settings, batch_bytes=ONE_BATCH)
-    stage = Stage(settings)
+    stage = Stage(settings, sink)
     names = [f"s{number}" for number in range(1, count + 1)]
     ranked = {} if {"silent", "reference"} & set(flags) else {name: at for at, name in enumerate(names, 1)}
     stage.add_cluster(CLUSTER, names, ranked)
@@ -468,9 +460,9 @@ def new_stage(count: int, flags: Collection[str] = ()) -> Stage:
     return stage
 
 
-def new_geneses(groups: list[list[str]]) -> Stage:
+def new_geneses(groups: list[list[str]], sink: Sink | None = None) -> Stage:
     """Create a new cluster from each group of server names. Return the stage that contains these clusters."""
-    stage = Stage()
+    stage = Stage(sink=sink)
     for group in groups:
         births = {name: Genesis(name, REPLICA_PREFIX + name, len(group), "") for name in group}
         for birth in births.values():

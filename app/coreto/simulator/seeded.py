@@ -8,12 +8,15 @@ from functools import partial
 import msgspec
 
 from coreto.journal.events import Event
+from coreto.journal.sink import Sink
 from coreto.machines.effects import Halt, Persist, Publish
 from coreto.machines.ports import DamageError
+from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers, StreamCheckers
 from coreto.simulator.clients import Subscriber
-from coreto.simulator.cluster import CLUSTER, REPLICA_PREFIX, Broker, Cluster, Reference, Server, Synced
+from coreto.simulator.cluster import CLUSTER, REPLICA_PREFIX, Cluster, Server, Synced
 from coreto.simulator.profile import Profile, calmed, draw_profile
+from coreto.simulator.reference import Reference
 from coreto.simulator.world import World
 from coreto.wire.backend import BackendMessage, Work
 from coreto.wire.log import Config, Voter
@@ -27,12 +30,19 @@ TURN_DELAY = 0.0001
 class SeededCluster(Cluster):
     """The cluster of one run."""
 
-    def __init__(self, seed: int, servers: int, without: tuple[str, ...] = (), profile: Profile | None = None) -> None:
+    def __init__(
+        self,
+        seed: int,
+        servers: int,
+        without: tuple[str, ...] = (),
+        profile: Profile | None = None,
+        sink: Sink | None = None,
+    ) -> None:
         """`without` names the kinds of faults to disable (fields of `Profile`). If `profile` is given, it replaces the
         profile that is drawn from the seed."""
         world = World(seed)
         drawn = profile or draw_profile(world.stream("profile"))
-        super().__init__(world, msgspec.structs.replace(drawn, **dict.fromkeys(without, 0.0)))
+        super().__init__(world, msgspec.structs.replace(drawn, **dict.fromkeys(without, 0.0)), sink)
         self.born = servers
         """Number of servers at the start."""
         self.subscribers: list[Subscriber] = []

@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.journal.new_file import Tell, write_new
+from coreto.journal.sink import Sink
 from coreto.simulator.faults import Variant
 from coreto.simulator.run import Report, Simulation, run
 from coreto.texts.written import read_file
@@ -54,11 +55,11 @@ def write_failure(failure: Failure, folder: Path, tell: Tell) -> Path:
     return path
 
 
-def replay(path: Path) -> Report:
+def replay(path: Path, sink: Sink | None = None) -> Report:
     """Replay the failure stored in a file. Raise `OSError`, `UnreadableError` or one of the errors in `MALFORMED` if
     the file cannot be used."""
     failure = msgspec.json.decode(read_file(path, FAILURE_BYTES_MAX), type=Failure)
-    return run(failure.seed, failure.servers, Variant(failure.without, failure.skipped))
+    return run(failure.seed, failure.servers, Variant(failure.without, failure.skipped), sink)
 
 
 class _Shrinker:

@@ -28,8 +28,9 @@ from coreto.machines.consensus.replica import Replica, Role
 from coreto.machines.consensus.tenure import Tenure
 from coreto.machines.server.node import Node
 from coreto.machines.server.requests import Requests, State
-from coreto.simulator.cluster import CLOCK_START, Server
+from coreto.simulator.cluster import Server
 from coreto.simulator.disk import Disk
+from coreto.simulator.world import CLOCK_START
 from coreto.wire.log import Batch, Config, Epoch, Voter
 from coreto.wire.peer import Ack, Hello, Promise
 

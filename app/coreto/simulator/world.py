@@ -7,6 +7,8 @@ from collections.abc import Callable
 from functools import partial
 from heapq import heappop, heappush
 
+CLOCK_START = 1_700_000_000.0
+"""Unix time at the start of the virtual world."""
 EVENTS_MAX = 5_000_000
 """Maximum actions in one run."""
 

@@ -29,9 +29,9 @@ from coreto.journal.events import (
     Violated,
 )
 from coreto.journal.traffic import CLIENTS
-from coreto.journal.words import in_words
+from coreto.journal.words import INVARIANTS, SIMULATED, in_words
 from coreto.machines.clock import PPM
-from coreto.texts import N_
+from coreto.texts import N_, _
 
 REPORTED_MAX = 10
 """Maximum violations of one rule that are reported."""
@@ -91,6 +91,9 @@ class Monitor:
 
 def describe_violation(event: Violated) -> str:
     who, peer, kind = (*event.names, "", "", "")[:3]
+    if event.rule == SIMULATED:
+        what = in_words(INVARIANTS, who)
+        return _("This must never happen: {what} ({detail}).", what=what, detail=event.message)
     first, second = (*(f"{value:.6g}" for value in event.values), "", "")[:2]
     fields = {"who": who, "peer": peer, "kind": kind, "first": first, "second": second, "message": event.message}
     return in_words(SENTENCES, event.rule, **fields)

@@ -1,0 +1,116 @@
+"""Drives the broker's machine in a virtual cluster."""
+
+from __future__ import annotations
+
+from coreto.journal.recorder import Recorder
+from coreto.machines.broker.dispatch import Dispatch
+from coreto.machines.clock import ApplicationClock
+from coreto.machines.effects import (
+    Effect,
+    Probe,
+    ReplyTo,
+    Report,
+    Route,
+    SendServer,
+)
+from coreto.recording.traffic import BrokerTraffic
+from coreto.simulator.cluster import BROKER, CLUSTER, TIMER_MIN, Cluster, VirtualRole
+from coreto.simulator.world import CLOCK_START
+from coreto.texts import Catalogue
+from coreto.wire.backend import Answers, BackendMessage, Opened, Ready
+
+
+class Broker(VirtualRole):
+    """The broker of a virtual cluster."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self._starts = 0
+        self._dispatch: Dispatch | None = None
+        self._recorder: Recorder | None = None
+        self._traffic: BrokerTraffic | None = None
+        self._waiting: list[tuple[Route, bytes]] = []
+        """Requests that were sent while the broker was down."""
+        self.start()
+
+    @property
+    def is_up(self) -> bool:
+        return self._dispatch is not None
+
+    def start(self) -> None:
+        self._starts += 1
+        clock = ApplicationClock(CLOCK_START)
+        name = f"b{self._starts}"
+        dispatch = self._dispatch = Dispatch(name, clock, self._cluster.profile.settings, Catalogue("en"), CLUSTER)
+        self._cluster.started(BROKER)
+        if self._cluster.journal is not None:
+            self._recorder = self._cluster.journal.recorder(BROKER, lamport=lambda: dispatch.lamport)
+            self._traffic = BrokerTraffic(name, self._recorder)
+        waiting, self._waiting = self._waiting, []
+        for route, raw in waiting:
+            self.on_request(route, raw)
+
+    def crash(self) -> None:
+        self._dispatch = None
+        self._cluster.ended(BROKER)
+
+    def on_request(self, route: Route, raw: bytes) -> None:
+        if self._dispatch is None:
+            self._waiting.append((route, raw))
+        else:
+            self._dispatch.on_request(route, raw, self._world.now, self._cluster.source_of(route))
+            if self._traffic is not None:
+                self._traffic.from_client(route, raw)
+                self._traffic.report_requests()
+            self._schedule_turn()
+
+    def on_message(self, link: bytes, message: BackendMessage) -> None:
+        dispatch, now = self._dispatch, self._world.now
+        if dispatch is None:
+            return
+        match message:
+            case Ready():
+                dispatch.on_ready(link, message, now)
+            case Answers():
+                dispatch.on_answers(link, message, now)
+            case Opened():
+                dispatch.on_opened(link, message, now)
+        if self._traffic is not None:
+            self._traffic.from_server(link, message)
+        self._schedule_turn()
+
+    def on_unsent(self, link: bytes, message: BackendMessage) -> None:
+        if self._dispatch is not None:
+            self._dispatch.on_unsent(link, message, self._world.now)
+            self._schedule_turn()
+
+    def _turn(self) -> None:
+        self._is_turn_scheduled = False
+        dispatch = self._dispatch
+        if dispatch is None:
+            return
+        dispatch.tick(self._world.now)
+        for effect in dispatch.flush(self._world.now):
+            self._perform(dispatch, effect)
+        self._alarm.set(max(dispatch.deadline(), self._world.now + TIMER_MIN))
+
+    def _perform(self, dispatch: Dispatch, effect: Effect) -> None:
+        match effect:
+            case SendServer(link, message):
+                if self._traffic is not None:
+                    self._traffic.to_server(link, message)
+                self._cluster.send_server(link, message)
+            case ReplyTo(route, body):
+                if self._traffic is not None:
+                    self._traffic.to_client(route, body)
+                    self._traffic.report_replies()
+                self._cluster.answer(route, body)
+            case Probe(link):
+                if self._cluster.server_at(link) is None and self._cluster.is_noticed():
+                    dispatch.on_broken(link, self._world.now)
+                    self._schedule_turn()
+            case Report(event):
+                if self._recorder is not None:
+                    self._recorder.note(event)
+            case _:
+                raise AssertionError(f"unexpected effect {effect!r}")

@@ -1,0 +1,65 @@
+"""Writes what happens in a virtual cluster as the same events that a real cluster reports.
+
+Recording draws no random number and schedules nothing, so a run is the same with and without a journal. Times are
+virtual and ids are counted: the same seed or script always gives the same events.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+
+from coreto.faults.links import Partition
+from coreto.journal.events import FaultChanged, RoleEnded, RoleStarted, Violated
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink
+from coreto.journal.words import SIMULATED
+from coreto.simulator.world import CLOCK_START, World
+
+CLUSTER_LANE = "cluster"
+
+
+class Journal:
+    """The journal of one virtual cluster."""
+
+    def __init__(self, world: World, sink: Sink) -> None:
+        self._world = world
+        self._sink = sink
+        self._lives: Counter[str] = Counter()
+        self._down: set[str] = set()
+        self._cluster = self.recorder(CLUSTER_LANE)
+
+    def recorder(
+        self, lane: str, clock: Callable[[float], float] | None = None, lamport: Callable[[], int] = int
+    ) -> Recorder:
+        """Return the recorder for a new run of a role."""
+        self._lives[lane] += 1
+        life = str(self._lives[lane])
+        return Recorder(lane, self._sink, clock, lamport=lamport, detailed=True, now=self._now, life=life)
+
+    def _now(self) -> tuple[float, float]:
+        return self._world.now, CLOCK_START + self._world.now
+
+    def started(self, name: str) -> None:
+        """Report a restart. Like a real cluster, report nothing for the first start."""
+        if name in self._down:
+            self._down.remove(name)
+            self.fault("restart", name)
+            self._cluster.note(RoleStarted(role=CLUSTER_LANE, name=name))
+
+    def ended(self, name: str, reason: str = "killed") -> None:
+        """`reason` is one of those of `RoleEnded`."""
+        self._down.add(name)
+        if reason == "killed":
+            self.fault("kill", name)
+        self._cluster.note(RoleEnded(role=CLUSTER_LANE, name=name, reason=reason))
+
+    def fault(self, code: str, name: str, *, on: bool = True, amount: float = 0.0) -> None:
+        self._cluster.note(FaultChanged(role=CLUSTER_LANE, fault=code, target=name, on=on, amount=amount))
+
+    def cut(self, source: str, target: str, *, on: bool) -> None:
+        self._cluster.note(Partition(source, target).event(on=on))
+
+    def violated(self, invariant: str, detail: str) -> None:
+        """Report the violation that ends the run."""
+        self._cluster.note(Violated(role="monitor", rule=SIMULATED, message=detail, names=(invariant,)))

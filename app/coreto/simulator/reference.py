@@ -1,0 +1,55 @@
+"""Drives the reference's machine in a virtual cluster."""
+
+from __future__ import annotations
+
+from coreto.machines.clock import ApplicationClock
+from coreto.machines.effects import (
+    ReplyTo,
+)
+from coreto.machines.reference.registry import Registry
+from coreto.simulator.cluster import CLUSTER, REFERENCE, Cluster, Listed, Ranked
+from coreto.simulator.world import CLOCK_START
+from coreto.texts import Catalogue
+from coreto.wire.envelope import read_reply
+
+
+class Reference:
+    """The reference of a virtual cluster."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._world = cluster.world
+        self._registry: Registry | None = None
+        self._ranks: dict[str, tuple[int, str]] = {}
+        """The data on the disk of the reference: the rank and address of each server."""
+        self.start()
+
+    @property
+    def is_up(self) -> bool:
+        return self._registry is not None
+
+    def start(self) -> None:
+        """Start the reference with the data on its disk."""
+        clock, settings = ApplicationClock(CLOCK_START), self._cluster.profile.settings
+        self._registry = Registry(self._ranks, {}, clock, settings, Catalogue("en"), CLUSTER)
+        self._cluster.started(REFERENCE)
+
+    def crash(self, *, forgets: bool) -> None:
+        """Stop immediately. If `forgets` is true, also erase the disk."""
+        known = self._registry.live(float("-inf")) if self._registry is not None and not forgets else ()
+        self._ranks = {server.name: (server.rank, server.address) for server in known}
+        self._registry = None
+        self._cluster.ended(REFERENCE)
+
+    def on_request(self, source: str, raw: bytes) -> None:
+        if self._registry is None:
+            return
+        self._registry.on_request((source.encode(),), raw, self._world.now)
+        for effect in self._registry.flush(self._world.now):
+            if isinstance(effect, ReplyTo):
+                data = read_reply(effect.body)[1]
+                answer = Listed(data["list"]) if "list" in data else Ranked(int(data.get("rank", 0)))
+                self._cluster.answer_server(source, answer)
+
+    def listed(self) -> list[str]:
+        return [row.name for row in self._registry.live(self._world.now)] if self._registry else []
