@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from coreto.check.folder import check_pairs
 from coreto.check.limits import Limits, ProcessTree
+from coreto.check.pairs import Pair, check_pairs
 from coreto.check.report import ALL_RULES, Job, Recipe
 from coreto.check.submission import SubmissionError
 from tests.check.specimens import EDITS, KINDS, SPECIMENS, WORDS, check, expected, failures, source
@@ -43,7 +43,7 @@ def test_client_of_one_group_passes_the_check_with_the_server_of_another_group(t
         (tmp_path / kind / "program.py").write_text(source(kind, "Good"), "utf-8")
         run = shlex.join([sys.executable, "program.py", *WORDS[kind]])
         (tmp_path / kind / "check.toml").write_text(f"[{kind}]\nrun = {json.dumps(run)}\n", "utf-8")
-    assert check_pairs(tmp_path, Job("client", Recipe(())), print) == {"client": {"server": ""}}
+    assert check_pairs(tmp_path, Job("client", Recipe(())), print) == {"client": {"server": Pair("ok")}}
 
 
 def test_folder_without_a_client_or_server_is_refused(tmp_path):

@@ -13,9 +13,11 @@ import msgspec
 import zmq
 
 from coreto.check.client_course import ClientCourse, Hand, RealCluster, TypingHand, world_of
-from coreto.check.copies import TooLargeError, copy_folder
+from coreto.check.copies import TooLargeError
 from coreto.check.course import take_steps
-from coreto.check.enclosure import restrict_process
+from coreto.check.enclosure import EnclosureError, restrict_process
+from coreto.check.launching import Launcher, built
+from coreto.check.network import Network
 from coreto.check.pace import TooSlowError, make_meter
 from coreto.check.program import Program
 from coreto.check.recorder import Asker, Meddling, PortForwarder, PublicationTap, Recorder, RequestTap
@@ -23,7 +25,8 @@ from coreto.check.reference_course import ReferenceCourse
 from coreto.check.report import RULES, Job, Recipe, Report, needed
 from coreto.check.rule import judge
 from coreto.check.server_course import Ear, ServerCourse
-from coreto.check.typist import Typist, fill
+from coreto.check.shell import CommandError
+from coreto.check.typist import Typist
 from coreto.check.words import propose
 from coreto.journal.sink import nowhere
 from coreto.lab.scenarios.model import ClusterPart
@@ -58,6 +61,7 @@ class Room(NamedTuple):
     exits: ExitStack
     base: int
     """The port of the broker. The ports of the other roles follow it."""
+    launcher: Launcher
 
 
 def run_check(job: Job, folder: Path, make_hand: Callable[[Recorder], Hand] | None = None) -> Report:
@@ -67,23 +71,25 @@ def run_check(job: Job, folder: Path, make_hand: Callable[[Recorder], Hand] | No
     """
     began, meter = time.monotonic(), make_meter(enclosed=job.enclosed)
     report = Report(job.kind, job.seed, began=time.time())
-    in_force = restrict_process(folder) if job.enclosed else [_("the network of this machine")]
-    limits = job.limits
-    in_force += [f"{limits.memory_mib} MiB", _("{count} processes", count=limits.processes), f"{limits.seconds:g} s"]
     meter.start()
     recorder = Recorder(meter)
-    trouble = ""
+    trouble, in_force = "", list[str]()
     try:
-        with _room(job, folder, recorder) as room:
-            _COURSES[job.kind](room, make_hand)
+        in_force = restrict_process() if job.enclosed else [_("the network of this machine")]
+        server = job.server and built(job.server, job, folder / "built-server", meter)
+        job = msgspec.structs.replace(job, program=built(job.program, job, folder / "built", meter), server=server)
+        if job.kind != "build":
+            with _room(job, folder, recorder) as room:
+                _COURSES[job.kind](room, make_hand)
     except TooSlowError:
         recorder.drop_step()
         recorder.act("stuck", why=_("The machine was too busy."))
-    except (*EXPLAINED, TooLargeError) as error:
+    except (*EXPLAINED, OSError, TooLargeError, CommandError, EnclosureError) as error:
         trouble = str(error)
     finally:
         meter.stop()
-    exchange = recorder.exchange()
+    limits, exchange = job.limits, recorder.exchange()
+    in_force += [f"{limits.memory_mib} MiB", _("{count} processes", count=limits.processes), f"{limits.seconds:g} s"]
     return msgspec.structs.replace(
         report,
         verdicts=() if trouble else judge(RULES[job.kind], exchange, job.only),
@@ -98,10 +104,11 @@ def run_check(job: Job, folder: Path, make_hand: Callable[[Recorder], Hand] | No
 
 @contextmanager
 def _room(job: Job, folder: Path, recorder: Recorder) -> Iterator[Room]:
+    network = Network() if job.enclosed else None
     context = make_context()
     with ExitStack() as exits:
         exits.callback(end_context, context)
-        yield Room(job, folder, context, recorder, exits, _base_port())
+        yield Room(job, folder, context, recorder, exits, _base_port(), Launcher(job, folder, recorder, exits, network))
 
 
 def _base_port() -> int:
@@ -127,15 +134,7 @@ def _placeholders(room: Room, number: int, offsets: Mapping[str, int]) -> dict[s
 
 
 def _start(room: Room, recipe: Recipe, name: str, number: int, offsets: Mapping[str, int]) -> Program:
-    words = _placeholders(room, number, offsets)
-    folder = room.folder / f"{name.replace(' ', '-')}"
-    if not folder.exists():
-        copy_folder(Path(recipe.folder), folder)
-    command = [fill(word, words) for word in recipe.run]
-    environment = {key: fill(value, words) for key, value in recipe.env.items()}
-    program = Program(name, command, folder, environment, room.job.limits, room.recorder)
-    room.exits.callback(program.kill)
-    return program
+    return room.launcher.start(recipe, name, f"server-{number}{name[0]}", _placeholders(room, number, offsets))
 
 
 # Clients.

@@ -1,45 +1,72 @@
-"""Copies a program's folder, so that each running server has its own files."""
+"""Copies a program's folder, so that a build and each running server have files of their own."""
 
 from __future__ import annotations
 
 import os
 import shutil
+import stat
 from pathlib import Path
 
 from coreto.texts import _
 
 HEAVY = frozenset({"node_modules", ".venv", "venv", "env", ".git", "target", "__pycache__", ".gradle", ".m2", "vendor"})
-"""Folders of libraries and of version control, which are linked instead of copied."""
-BYTES_MAX = 200_000_000
-"""Maximum size of the files that are copied."""
+"""Folders of libraries and of version control, which a running program only reads."""
+BYTES_MAX, BUILD_BYTES_MAX = 200_000_000, 2_000_000_000
+"""Maximum size of the files that are copied for a program, and for a build."""
+SCRIPT_BYTES_MAX = 1_000_000
 
 
 class TooLargeError(Exception):
     """Raised if a folder is too large to copy."""
 
 
-def copy_folder(source: Path, target: Path) -> Path:
-    """Copy a folder. The folders named in `HEAVY` are linked instead of copied.
+def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
+    """Copy a folder. The folders named in `HEAVY` are linked instead, unless a build may have to write there.
 
     Raise `TooLargeError` if the rest is too large, or `OSError` if it cannot be copied.
     """
-    left = BYTES_MAX
+    left = limit = BUILD_BYTES_MAX if for_build else BYTES_MAX
     target.mkdir(parents=True)
     for place, folders, files in os.walk(source):
         here = target / Path(place).relative_to(source)
-        for name in [name for name in folders if name in HEAVY]:
-            folders.remove(name)
-            (here / name).symlink_to(Path(place, name).resolve(), target_is_directory=True)
-        for name in folders:
-            (here / name).mkdir(exist_ok=True)
-        for name in files:
+        for name in list(folders):
             path = Path(place, name)
-            if not path.is_file():
-                continue
-            left -= path.stat().st_size
-            if left < 0:
-                raise TooLargeError(_("{folder} has more than {limit} MB of files: run the check in a folder that "
-                                      "contains only the program.", folder=source,
-                                      limit=BYTES_MAX // 1_000_000))  # fmt: skip
-            shutil.copy2(path, here / name)
+            if target.is_relative_to(path) or (for_build and name == ".git"):
+                folders.remove(name)
+            elif path.is_symlink() or (name in HEAVY and not for_build):
+                folders.remove(name)
+                (here / name).symlink_to(_link_of(path, source), target_is_directory=True)
+            else:
+                (here / name).mkdir()
+        for path in (Path(place, name) for name in files):
+            if path.is_symlink() and os.name != "nt":
+                (here / path.name).symlink_to(_link_of(path, source))
+            elif path.is_file():
+                left -= path.stat().st_size
+                if left < 0:
+                    raise TooLargeError(_("{folder} has more than {limit} MB of files: run the check in a folder that "
+                                          "contains only the program.", folder=source,
+                                          limit=limit // 1_000_000))  # fmt: skip
+                _copy_file(path, here / path.name)
     return target
+
+
+def _link_of(path: Path, source: Path) -> Path:
+    """Return where the copy of `path` leads. A relative link within the folder stays within the copy."""
+    if not path.is_symlink():
+        return path.absolute()
+    is_inner = not path.readlink().is_absolute() and Path(os.path.realpath(path)).is_relative_to(source.resolve())
+    return path.readlink() if is_inner else Path(os.path.realpath(path))
+
+
+def _copy_file(path: Path, copy: Path) -> None:
+    """Copy a file. A script that came through Windows or a zip gets its line ends and its permission to run back."""
+    shutil.copy2(path, copy)
+    with path.open("rb") as file:
+        begin = file.read(4)
+    is_script = begin.startswith(b"#!") or path.suffix == ".sh"
+    copy.chmod(copy.stat().st_mode | stat.S_IWUSR | (stat.S_IXUSR if is_script or begin == b"\x7fELF" else 0))
+    if is_script and copy.stat().st_size <= SCRIPT_BYTES_MAX:
+        raw = copy.read_bytes()
+        if raw.partition(b"\n")[0].endswith(b"\r"):
+            copy.write_bytes(raw.removeprefix(b"\xef\xbb\xbf").replace(b"\r\n", b"\n"))

@@ -1,11 +1,14 @@
 """Isolates a check from the rest of a Linux computer, if the kernel allows this without administrator rights.
 
-Theory of operation. The program `unshare` (util-linux) starts the checker in its own namespaces. In its own network
-namespace, the default ports are free. When the checker exits, the kernel kills all processes in its PID namespace.
-`restrict_process` makes all files read-only except those of the check. It also redirects some host names to this
-computer, because many programs hard-code them.
+Theory of operation. The program `unshare` (util-linux) starts the checker in its own namespaces. When the checker
+exits, the kernel kills all processes in its PID namespace. Each program then gets what it would get in a container: its
+own host name, and a root folder in which it can write. Its own folder is `/app` there. The folders of the system are
+visible, but read-only.
 
-This protects against mistakes, but not against attacks. For untrusted code, use a container.
+Linux keeps namespaces and capabilities for each thread. So a short-lived thread prepares them and starts the program,
+and the checker's other threads stay as they are.
+
+This protects against mistakes, but not against attacks. For untrusted code, use a virtual machine.
 """
 
 from __future__ import annotations
@@ -14,38 +17,66 @@ import contextlib
 import ctypes
 import os
 import platform
+import re
 import shutil
-import socket
-import struct
 import subprocess
 import sys
-import tempfile
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import NamedTuple, TypeVar
 
-from coreto.net.reach import COURSE_NAMES, LOOPBACK
 from coreto.texts import _
 
-TASKS_MAX = 1000
+TASKS_MAX = 2000
 """Maximum number of threads in the whole check, as a protection against fork bombs."""
-TRY_SECONDS = 5.0
-_FLAGS = ("--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc")
+TRY_SECONDS = 30.0
+APP, LIBRARIES = "app", ".libraries"
+"""Folders in a program's root: its own files, and the libraries that its build has installed."""
+WRITABLE = ("data", "tmp", "var/tmp", "var/log", "var/data", "usr/src/app")
+"""Folders that are the program's own even if this computer has them too."""
+MOUNTS, HOST_NAME, NETWORK = 0x20000, 0x4000000, 0x40000000
+"""The flags of unshare(2) for these namespaces."""
+
+_FLAGS = ("--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc")
+_READ_ONLY_FROM = (5, 12)
+"""The first Linux version that makes a whole tree of mounts read-only."""
 _USER_LIMIT_FROM = (5, 14)
 """The first Linux version that counts a user's processes separately in each user namespace."""
+_PID_LIMIT_FROM = (6, 14)
+"""The first Linux version with a separate `pid_max` for each namespace."""
+_BIND, _WITH_SUBMOUNTS, _PRIVATE = 0x1000, 0x4000, 0x40000
+_MOUNT_SETATTR, _HERE, _RECURSIVE, _READ_ONLY = 442, -100, 0x8000, 1
+"""Number of the system call `mount_setattr`, the same on every architecture, and its arguments."""
+_DROP_CAPABILITY, _CAPABILITIES_MAX = 24, 64
+_KEPT_CAPABILITIES = frozenset({0, 1, 3, 4, 5, 6, 7, 10})
+"""What root can still do: own, read and signal anything that it sees, change its user, and bind low ports. It cannot
+mount, and it cannot set the clock, which a student's Berkeley algorithm may try."""
 
-_BIND = 0x1000
-_RECURSIVE = 0x8000
-_READ_ONLY = 1
-_MOUNT_SETATTR = 442
-"""Number of the system call `mount_setattr`, the same on every architecture."""
-_HERE = -100
-_SET_FLAGS, _UP = 0x8914, 0x41
-"""SIOCSIFFLAGS, and the flags of a network interface that is up and running."""
+Result = TypeVar("Result")
+
+
+class EnclosureError(Exception):
+    """Raised if a program cannot be isolated. The program is then not started."""
+
+
+class Cell(NamedTuple):
+    """The place of one program in the enclosure."""
+
+    root: Path
+    """The folder that the program sees as `/`."""
+    host: str
+    files: dict[str, str]
+    """The program's own version of some files of the system, by path."""
+    libraries: Path | None = None
+    network: int | None = None
+    """A file descriptor of the program's network namespace, or None for the checker's."""
 
 
 def enclosing_command() -> list[str]:
     """Return the arguments to put before a command so that it runs in its own namespaces. If this system does not allow
     that, return an empty list."""
-    if sys.platform != "linux":
+    if sys.platform != "linux" or _kernel_version() < _READ_ONLY_FROM:
         return []
     tool = shutil.which("unshare")
     if tool is None:
@@ -53,54 +84,113 @@ def enclosing_command() -> list[str]:
     user = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
     command = [tool, *user, *_FLAGS]
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
-        tried = subprocess.run([*command, "true"], capture_output=True, timeout=TRY_SECONDS, check=False)
+        tried = subprocess.run([*command, "--net", "true"], capture_output=True, timeout=TRY_SECONDS, check=False)
         if tried.returncode == 0:
             return command
     return []
 
 
-def restrict_process(folder: Path) -> list[str]:
-    """Prepare the namespaces of this process. Afterwards, it can write only to `folder` and to the folder for temporary
-    files.
+def restrict_process() -> list[str]:
+    """Limit this process and its children; return the restrictions that now apply, for the report.
 
-    Return the restrictions that now apply, for the report.
+    Raise `EnclosureError` if the process was not started by `enclosing_command`.
     """
-    _raise_loopback()
-    in_force = [_("a separate network")]
-    if _limit_tasks():
-        in_force.append(_("{limit} threads", limit=TASKS_MAX))
-    libc = ctypes.CDLL(None, use_errno=True)
-    _name_hosts(libc, folder)
-    writable = [os.fsencode(place) for place in (tempfile.gettempdir(), folder)]
-    for place in writable:
-        libc.mount(place, place, None, _BIND | 0x4000, None)
-    if _set_mounts(libc, b"/", _RECURSIVE, read_only=True):
-        for place in writable:
-            _set_mounts(libc, place, 0, read_only=False)
-        in_force.append(_("files outside the program's folder are read-only"))
-    return in_force
+    _require_enclosure()
+    in_force = [_("a separate network"), _("files outside the program's folder are read-only")]
+    return [*in_force, _("{limit} threads", limit=TASKS_MAX)] if _limit_tasks() else in_force
 
 
-def _raise_loopback() -> None:
-    if sys.platform != "linux":
+def in_own_thread(work: Callable[[], Result]) -> Result:
+    """Call `work` in a new thread, whose namespaces it may change."""
+    with ThreadPoolExecutor(1, "coreto-enclosure") as thread:
+        return thread.submit(work).result()
+
+
+def leave_namespaces(flags: int) -> None:
+    """Move this thread into new namespaces, and verify that; raise `EnclosureError` if it is still in the old ones."""
+    _require_enclosure()
+    names = {MOUNTS: "mnt", HOST_NAME: "uts", NETWORK: "net"}
+    links = [Path("/proc/thread-self/ns", name) for flag, name in names.items() if flags & flag]
+    before = [link.readlink() for link in links]
+    _call("unshare", flags)
+    if any(link.readlink() == former for link, former in zip(links, before, strict=True)):
+        raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason="unshare"))
+
+
+def enter(cell: Cell, mentioned: Iterable[str]) -> None:
+    """Move this thread into a cell. Raise `EnclosureError` or `OSError` if that fails.
+
+    `mentioned` are the texts in which the program gets paths. If such a path is in a folder of `WRITABLE`, for example
+    an interpreter in `/tmp`, it stays visible.
+    """
+    leave_namespaces(MOUNTS | HOST_NAME)
+    if cell.network is not None:
+        _call("setns", cell.network, NETWORK)
+    _call("sethostname", cell.host.encode(), len(cell.host.encode()))
+    _call("mount", None, b"/", None, _PRIVATE | _WITH_SUBMOUNTS, None)
+    root = cell.root
+    own = {name: root / name.replace("/", "-") for name in WRITABLE} | {"usr/src/app": root / APP}
+    for folder in (*own.values(), root / LIBRARIES, root / ".etc", root / ".shm"):
+        folder.mkdir(exist_ok=True)
+    for entry in Path("/").iterdir():
+        if entry.name not in (APP, *WRITABLE):
+            _show(entry, root / entry.name)
+    for name, folder in {**own, "dev/shm": root / ".shm", LIBRARIES: cell.libraries or root / LIBRARIES}.items():
+        if (root / name).is_dir() and not (root / name).is_symlink() and folder != root / name:
+            _bind(folder, root / name)
+    for path in _hidden_paths(mentioned):
+        _show(path, root / path.relative_to("/"))
+    os.chroot(root)
+    os.chdir("/")
+    for name, text in cell.files.items():
+        ours = Path("/.etc", Path(name).name)
+        ours.write_text(text, "utf-8")
+        if Path(name).exists():
+            _bind(ours, Path(name))
+    for capability in set(range(_CAPABILITIES_MAX)) - _KEPT_CAPABILITIES:
+        ctypes.CDLL(None).prctl(_DROP_CAPABILITY, capability, 0, 0, 0)  # fails for numbers that the kernel lacks
+
+
+def _require_enclosure() -> None:
+    """Only the first process of a PID namespace has the id 1, and `/proc` shows this only if it was mounted anew."""
+    if sys.platform != "linux" or os.getpid() != 1 or Path("/proc/self").readlink() != Path("1"):
+        reason = _("the checker is not in namespaces of its own")
+        raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason=reason))
+
+
+def _hidden_paths(mentioned: Iterable[str]) -> list[Path]:
+    pattern = re.compile(rf"""(?<![\w./-])/(?:{"|".join((APP, *WRITABLE))})/[^/:\s'";]+""")
+    return sorted({path for text in mentioned for found in pattern.findall(text) if (path := Path(found)).exists()})
+
+
+def _show(source: Path, target: Path) -> None:
+    """Make a file or folder of this computer visible, but read-only."""
+    if source.is_symlink():
+        if not target.is_symlink():
+            target.symlink_to(source.readlink())
         return
-    import fcntl
-
-    with socket.socket() as any_socket:
-        fcntl.ioctl(any_socket, _SET_FLAGS, struct.pack("16sH14s", b"lo", _UP, b""))
-
-
-def _name_hosts(libc: ctypes.CDLL, folder: Path) -> None:
-    known = Path("/etc/hosts")
-    ours = folder / "hosts"
-    former = known.read_text("utf-8", "replace") if known.exists() else f"{LOOPBACK} localhost\n"
-    ours.write_text(f"{former.rstrip()}\n{LOOPBACK} {' '.join(COURSE_NAMES)} {socket.gethostname()}\n", "utf-8")
-    libc.mount(os.fsencode(ours), os.fsencode(known), None, _BIND, None)
+    if source.is_dir():
+        target.mkdir(exist_ok=True)
+    elif not target.exists():
+        target.touch()
+    _bind(source, target, _WITH_SUBMOUNTS)
+    change = (ctypes.c_uint64 * 4)(_READ_ONLY, 0, 0, 0)
+    arguments = _HERE, os.fsencode(target), _RECURSIVE, ctypes.byref(change), ctypes.c_size_t(ctypes.sizeof(change))
+    _call("syscall", _MOUNT_SETATTR, *arguments)
 
 
-def _set_mounts(libc: ctypes.CDLL, place: bytes, flags: int, *, read_only: bool) -> bool:
-    change = (ctypes.c_uint64 * 4)(_READ_ONLY if read_only else 0, 0 if read_only else _READ_ONLY, 0, 0)
-    return bool(libc.syscall(_MOUNT_SETATTR, _HERE, place, flags, ctypes.byref(change), ctypes.sizeof(change)) == 0)
+def _bind(source: Path, target: Path, flags: int = 0) -> None:
+    _call("mount", os.fsencode(source), os.fsencode(target), None, ctypes.c_ulong(_BIND | flags), None)
+
+
+def _call(name: str, *arguments: object) -> None:
+    if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) != 0:
+        reason = f"{name}: {os.strerror(ctypes.get_errno())}"
+        raise EnclosureError(_("The program cannot be isolated on this computer: {reason}", reason=reason))
+
+
+def _kernel_version() -> tuple[int, ...]:
+    return tuple(int(part) for part in platform.release().split(".")[:2] if part.isdecimal())
 
 
 def _limit_tasks() -> bool:
@@ -110,20 +200,12 @@ def _limit_tasks() -> bool:
         return False
     import resource
 
-    inside_and_outside = Path("/proc/self/uid_map").read_text().split()[:2]
-    release = tuple(int(part) for part in platform.release().split(".")[:2] if part.isdecimal())
-    if inside_and_outside[1] == "0" or release < _USER_LIMIT_FROM:
-        return _limit_process_ids()
-    resource.setrlimit(resource.RLIMIT_NPROC, (TASKS_MAX, TASKS_MAX))
-    return True
-
-
-def _limit_process_ids() -> bool:
-    """Limit the number of available process ids, if the kernel has a separate limit for each namespace (Linux 6.14 or
-    later)."""
-    if tuple(int(part) for part in platform.release().split(".")[:2] if part.isdecimal()) < (6, 14):
-        return False
-    with contextlib.suppress(OSError):
-        Path("/proc/sys/kernel/pid_max").write_text(str(TASKS_MAX))
-        return True
+    is_root = Path("/proc/self/uid_map").read_text().split()[1] == "0"
+    with contextlib.suppress(OSError, ValueError):
+        if not is_root and _kernel_version() >= _USER_LIMIT_FROM:
+            resource.setrlimit(resource.RLIMIT_NPROC, (TASKS_MAX, TASKS_MAX))
+            return True
+        if _kernel_version() >= _PID_LIMIT_FROM:
+            Path("/proc/sys/kernel/pid_max").write_text(str(TASKS_MAX))
+            return True
     return False

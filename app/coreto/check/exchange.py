@@ -63,6 +63,8 @@ class Ended(Happening, frozen=True, kw_only=True, tag="ended"):
     """The exit of a program. `reason` is empty if the checker stopped the program on purpose."""
 
     reason: str = ""
+    is_ours: bool = False
+    """Whether the check's limits or environment may be the cause. Such an exit is no fault of the program."""
 
 
 class Act(Happening, frozen=True, kw_only=True, tag="act"):

@@ -22,7 +22,7 @@ import msgspec
 
 from coreto.texts import _
 
-LOOK_SECONDS = 0.1
+LOOK_SECONDS = 0.2
 """Seconds between two checks of the processes on Linux."""
 LOOK_SECONDS_PS = 0.5
 """Seconds between two checks on systems where `ps` lists the processes."""
@@ -36,7 +36,7 @@ class Limits(msgspec.Struct, frozen=True):
 
     memory_mib: int = 512
     processes: int = 64
-    seconds: float = 120.0
+    seconds: float = 300.0
 
 
 class Process(NamedTuple):
@@ -81,6 +81,11 @@ class ProcessTree:
         self._begun.set()
         if self._job is not None:
             self._job.close()
+
+    def terminate(self) -> None:
+        """Ask all processes of the tree to exit, on systems that have a signal for that."""
+        for process in self.members() if sys.platform != "win32" else ():
+            _signal(process.pid, signal.SIGTERM)
 
     def kill(self) -> None:
         """Kill all processes of the tree. They are paused first, so that they cannot start new ones."""

@@ -16,11 +16,14 @@ import threading
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, NamedTuple
 
+from coreto.check.enclosure import APP, Cell, enter, in_own_thread
 from coreto.check.exchange import Ended, Printed, Typed
 from coreto.check.limits import Limits, ProcessTree
 from coreto.check.recorder import Recorder
+from coreto.check.shell import ON_WINDOWS, CommandError
+from coreto.launcher.child import apart
 from coreto.texts import _
 
 READ_BYTES = 65536
@@ -28,47 +31,74 @@ END_SECONDS = 2.0
 """Maximum wait until a killed process has exited."""
 ROWS, COLUMNS = 50, 200
 """Size of the terminal."""
-ON_WINDOWS = sys.platform == "win32"
 
 _ESCAPE = re.compile(r"\x1b(?:\[[0-9;?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])|[\x00\x07\x08]|\r(?=\n)")
 """Escape sequences for a terminal, and invisible control characters."""
 
 
-_ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:")
+_ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:|.*\berror( \w+)?: ")
 """Matches a line that names an error. Node.js, Java and Go print other lines after it."""
+_LACKING = re.compile(
+    r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
+    r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|not found|start new thread|No space left"
+)
+"""Matches an error that the check's environment may have caused."""
+
+
+class Launch(NamedTuple):
+    """Everything that is needed to start a process."""
+
+    command: Sequence[str]
+    root: Path
+    """The folder with all files that the program can write. The program runs in its subfolder `APP`."""
+    environment: Mapping[str, str]
+    cell: Cell | None = None
+    mentioned: Sequence[str] = ()
+    """See `enclosure.enter`."""
 
 
 class Program:
     """One process with its children."""
 
     def __init__(
-        self,
-        name: str,
-        command: Sequence[str],
-        folder: Path,
-        environment: Mapping[str, str],
-        limits: Limits,
-        recorder: Recorder,
+        self, name: str, launch: Launch, limits: Limits, recorder: Recorder, *, has_terminal: bool = True
     ) -> None:
-        """Start the program in `folder`; raise `OSError` if the command cannot be run."""
+        """Start the program; raise `CommandError` or `EnclosureError` if it cannot be run. Without a terminal, the
+        program's input is empty."""
         self.name = name
-        self.folder = folder
+        self.root = launch.root
         self.screen = ""
         """What the program has printed since the latest line was typed."""
         self.printed_at = time.monotonic()
         """The time of the latest output, in monotonic seconds."""
+        self.exceeded = ""
+        """The limit for which the program was killed."""
         self._recorder = recorder
-        self._reason = ""
         self._wanted = False
         """Whether the checker killed the program on purpose."""
         self._begun = threading.Event()
         self._tree = ProcessTree(limits, self._stop_for, lambda: recorder.machine_time)
         self._reader = threading.Thread(target=self._read, name=f"coreto-read-{name}", daemon=True)
         self._reader.start()
-        surroundings = {**os.environ, **usual_environment(), **environment}
-        self._process, self._input, self._output = _start(command, folder, surroundings)
+        try:
+            self._process, self._input, self._output = in_own_thread(lambda: _start(launch, has_terminal=has_terminal))
+        except (OSError, ValueError) as error:
+            self._tree.close()
+            reason = error.strerror if isinstance(error, OSError) else error
+            raise CommandError(
+                _("{program} cannot be started: {reason}", program=launch.command[0], reason=reason)
+            ) from None
         self._tree.follow(self._process)
         self._begun.set()
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    @property
+    def status(self) -> int | None:
+        """The exit status, or None while the program is running."""
+        return self._process.poll()
 
     @property
     def is_alive(self) -> bool:
@@ -87,9 +117,20 @@ class Program:
             self._input.write(text.encode() + (b"\n" if ON_WINDOWS else b"\r"))
             self._input.flush()
 
+    def wait(self) -> None:
+        """Wait until the program has exited, or was killed for exceeding a limit."""
+        self._process.wait()
+
+    def terminate(self) -> None:
+        """Ask the program to exit, as `docker stop` does, and kill it if it does not."""
+        self._wanted = True
+        self._tree.terminate()
+        self._recorder.wait(END_SECONDS, lambda _seen: not self.is_alive)
+        self.kill()
+
     def kill(self) -> None:
         """Kill the program and all its children."""
-        self._wanted = True
+        self._wanted = self._wanted or self.is_alive
         self._tree.kill()
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(END_SECONDS)
@@ -100,8 +141,8 @@ class Program:
                 end.close()
 
     def _stop_for(self, reason: str) -> None:
-        self._reason = reason
-        self._recorder.note(Ended(time=0.0, program=self.name, reason=reason))
+        self.exceeded = reason
+        self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=True))
         self._tree.kill()
 
     def _read(self) -> None:
@@ -114,8 +155,10 @@ class Program:
             self._recorder.note(Printed(time=0.0, program=self.name, text=text))
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(END_SECONDS)
-        if not self._reason:
-            self._recorder.note(Ended(time=0.0, program=self.name, reason="" if self._wanted else self._why_ended()))
+        if not self.exceeded:
+            reason = "" if self._wanted else self._why_ended()
+            is_ours = bool(_LACKING.search(reason))
+            self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=is_ours))
 
     def _why_ended(self) -> str:
         said = last_error(self.screen)[:COLUMNS] or _("it printed nothing")
@@ -129,30 +172,19 @@ def last_error(screen: str) -> str:
     return (errors or lines or [""])[-1]
 
 
-def usual_environment() -> dict[str, str]:
-    """Return environment variables that make programs print without delay, in UTF-8 and without colours."""
-    variables = {"PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8", "TERM": "dumb", "NO_COLOR": "1"}
-    if not ON_WINDOWS and "UTF-8" not in os.environ.get("LC_ALL", os.environ.get("LANG", "")).upper():
-        variables["LC_ALL"] = "C.UTF-8"
-    return variables
-
-
-def _start(
-    command: Sequence[str], folder: Path, environment: Mapping[str, str]
-) -> tuple[subprocess.Popen[bytes], BinaryIO, BinaryIO]:
-    """Start the process; return it with the streams for its input and its output."""
-    shared: dict[str, Any] = {"cwd": folder, "env": environment}
-    if sys.platform == "win32":
-        process = subprocess.Popen(
-            command,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            creationflags=subprocess.CREATE_NEW_PROCESS_GROUP,
-            **shared,
-        )
+def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[bytes], BinaryIO, BinaryIO]:
+    """Start the process from this thread; return it with the streams for its input and its output."""
+    if launch.cell is not None:
+        enter(launch.cell, launch.mentioned)
+    command = launch.command
+    shared: dict[str, Any] = {"cwd": f"/{APP}" if launch.cell else launch.root / APP, "env": launch.environment}
+    if sys.platform == "win32" or not has_terminal:
+        pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process: subprocess.Popen[bytes] = subprocess.Popen(command, **pipes, **shared, **apart())
         assert process.stdin is not None
         assert process.stdout is not None
+        if not has_terminal:
+            process.stdin.close()
         return process, process.stdin, process.stdout  # type: ignore[return-value]  # both are binary
     import termios
 

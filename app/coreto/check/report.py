@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
 import msgspec
 
 from coreto.check.client_rules import CLIENT_RULES
+from coreto.check.editions import Edition, read_edition
 from coreto.check.exchange import Exchange
 from coreto.check.limits import Limits
 from coreto.check.reference_rules import REFERENCE_RULES
 from coreto.check.rule import Rule, Verdict
 from coreto.check.server_rules import SERVER_RULES
+from coreto.wire.dialect import PLAIN, Dialect
 
-Kind = Literal["client", "server", "reference", "pair"]
+Kind = Literal["client", "server", "reference", "pair", "build"]
+"""A job of the kind `build` only builds its program."""
+DEFAULT_EDITION = "2025"
 RULES: dict[Kind, tuple[Rule, ...]] = {
     "client": CLIENT_RULES,
     "server": SERVER_RULES,
     "reference": REFERENCE_RULES,
     "pair": CLIENT_RULES,
+    "build": (),
 }
 ALL_RULES = {rule.number: rule for rule in (*CLIENT_RULES, *SERVER_RULES, *REFERENCE_RULES)}
 """Every rule by its number."""
@@ -33,6 +39,10 @@ class Recipe(msgspec.Struct, frozen=True):
     env: dict[str, str] = {}
     type: tuple[tuple[str, ...], ...] = ()
     """What to type: the questions that the program asks, each with its answers in order."""
+    build: tuple[str, ...] = ()
+    """The command that prepares the program."""
+    built: str = ""
+    """A folder for the result of the build, which several checks can share. Without it, each check builds anew."""
 
 
 class Job(msgspec.Struct, frozen=True):
@@ -50,6 +60,11 @@ class Job(msgspec.Struct, frozen=True):
     limits: Limits = Limits()
     enclosed: bool = False
     """Whether the checker runs in its own namespaces (see `enclosure`)."""
+    edition: Edition = msgspec.field(default_factory=lambda: read_edition(DEFAULT_EDITION))
+    dialect: Dialect = PLAIN
+    """The dialect in which the checker talks to the program."""
+    patience: float = 1.0
+    """The factor for all waits whose length the assignment leaves open."""
 
 
 class Report(msgspec.Struct, frozen=True):
@@ -76,6 +91,15 @@ class Report(msgspec.Struct, frozen=True):
     def count(self, result: str) -> int:
         """Return the number of rules with this result."""
         return sum(verdict.result == result for verdict in self.verdicts)
+
+
+def exit_status(reports: Iterable[Report]) -> int:
+    """Return 1 if a rule is broken; else 3 if a program or a rule has no verdict, or there is no report; else 0."""
+    reports = list(reports)
+    if any(report.count("wrong") for report in reports):
+        return 1
+    is_judged = all(report.verdicts and not report.trouble and not report.count("no verdict") for report in reports)
+    return 0 if reports and is_judged else 3
 
 
 def needed(kind: Kind, only: tuple[str, ...]) -> frozenset[str]:

@@ -302,7 +302,7 @@ class ServerCourse:
             copy.program.kill()
         have_started = [self._start(number) for number in self._copies]
         if all(have_started):
-            line, folder = self._copies[1].line, self._copies[1].program.folder
+            line, folder = self._copies[1].line, self._copies[1].program.root
             is_stored = _is_stored(folder, "caju-1")
             moment = self._recorder.now
             line.ask("users")

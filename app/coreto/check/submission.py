@@ -3,16 +3,16 @@ programs ask."""
 
 from __future__ import annotations
 
-import shlex
-import sys
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal, get_args
 
 import msgspec
 
 from coreto.check.report import Recipe
+from coreto.check.shell import CommandError, words_of
 from coreto.texts import _
-from coreto.texts.written import UnreadableError, read_file, read_toml
+from coreto.texts.toml_file import TomlError, read_toml_file
 
 FILE = "check.toml"
 BYTES_MAX = 100_000
@@ -28,14 +28,16 @@ class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One program of a group."""
 
     run: str | tuple[str, ...]
-    build: str = ""
+    build: str | tuple[str, ...] = ""
     """A command that is run once to prepare the program."""
-    env: dict[str, str] = {}
-    type: tuple[tuple[str, ...], ...] = ()
+    env: dict[str, str | int] = {}
+    type: tuple[tuple[str | int, ...], ...] = ()
 
     def recipe(self, folder: Path) -> Recipe:
         """Return how to run this program."""
-        return Recipe(words_of(self.run), str(folder), self.env, self.type)
+        env = {name: str(value) for name, value in self.env.items()}
+        answers = tuple(tuple(map(str, row)) for row in self.type)
+        return Recipe(words_of(self.run), str(folder), env, answers, words_of(self.build))
 
 
 class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -44,6 +46,8 @@ class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     client: Part | None = None
     server: Part | None = None
     reference: Part | None = None
+    tap: dict[str, Any] = {}
+    """Corrections for `coreto tap`, which reads this table itself."""
 
     def part(self, sort: Sort) -> Part | None:
         """Return the program of this kind, or None if the group has none."""
@@ -57,13 +61,22 @@ def read_submission(folder: Path) -> Submission | None:
     if not path.is_file():
         return None
     try:
-        return msgspec.convert(read_toml(read_file(path, BYTES_MAX)), Submission)
-    except (OSError, UnreadableError, msgspec.ValidationError) as error:
-        raise SubmissionError(_("{file} cannot be used: {reason}", file=path, reason=error)) from None
+        file = read_toml_file(path, BYTES_MAX)
+        submission: Submission = file.convert(Submission)
+        parts = {sort: part for sort in get_args(Sort) if (part := submission.part(sort))}
+        file.refuse([((sort, key), text) for sort, part in parts.items() for key, text in _problems(part)])
+    except TomlError as error:
+        raise SubmissionError(str(error)) from None
+    return submission
 
 
-def words_of(command: str | tuple[str, ...]) -> tuple[str, ...]:
-    """Split a command into words."""
-    if not isinstance(command, str):
-        return command
-    return tuple(shlex.split(command.replace("\\", "\\\\") if sys.platform == "win32" else command))
+def _problems(part: Part) -> Iterator[tuple[str, str]]:
+    """Yield each key of a program that cannot be used, with the reason."""
+    for key, command in (("run", part.run), ("build", part.build)):
+        try:
+            if not any(words_of(command)) and key == "run":
+                yield key, _("write the command that starts the program")
+        except CommandError as error:
+            yield key, str(error)
+    if any(len(row) < 2 or row[0] == "" for row in part.type):
+        yield "type", _('each row needs a question and at least one answer, such as ["Nome", "ana"]')

@@ -51,11 +51,26 @@ SYNONYMS = {
     "user": ("username", "usuario", "autor", "author", "sender", "nome", "name"),
 }
 """Other names for Coreto's keys, which clients may look for in a publication."""
+_REFUSAL = "err|fail|falh|inv|nok|recus|refus|neg|not|n[aã]o"
 _BARE = re.compile(r"[\w-]+", re.ASCII)
 
 
 def _fits(pattern: str, word: str) -> bool:
     return re.search(pattern, word, re.IGNORECASE) is not None
+
+
+def outcome_of(reply: Content) -> bool | None:
+    """Return whether a reply reports success, in whatever words; None if it does not say."""
+    fields = {**reply.fields, **reply.data}
+    status = fields.get("status")
+    if isinstance(status, str):
+        return not _fits(_REFUSAL, status)
+    flag = next(
+        (fields[key] for key in ("status", "success", "sucesso", "ok") if isinstance(fields.get(key), bool)), None
+    )
+    if flag is not None:
+        return bool(flag)
+    return False if fields.get("error") or fields.get("erro") or _fits("err", reply.service) else None
 
 
 # Requests of clients.

@@ -12,9 +12,10 @@ from pathlib import Path
 import msgspec
 
 from coreto.check.drawing import events_of
+from coreto.check.editions import Edition, EditionError, read_edition
 from coreto.check.formats import FormatError, junit, read_weights, report_data, write_file, write_files
 from coreto.check.limits import Limits
-from coreto.check.report import ALL_RULES, RULES, Job, Recipe, Report
+from coreto.check.report import ALL_RULES, DEFAULT_EDITION, RULES, Job, Recipe, Report, exit_status
 from coreto.check.rule import Rule
 from coreto.check.runner import run_enclosed, run_prepared
 from coreto.check.submission import SubmissionError, read_submission
@@ -23,9 +24,11 @@ from coreto.cli.journals import header
 from coreto.cli.printing import fail, say
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
 from coreto.journal.file import JournalFile
+from coreto.launcher.dialects import join_dialects
 from coreto.output.data import as_json
 from coreto.output.visible import visible, write_lines
 from coreto.texts import _, choose_language
+from coreto.wire.dialect import PLAIN, DialectError
 
 
 def run_one(options: argparse.Namespace) -> int:
@@ -35,6 +38,7 @@ def run_one(options: argparse.Namespace) -> int:
         return DONE
     try:
         job = _job(options)
+        read_weights(options.weights)  # an error in the file must not cost a whole check
         report = _checked(job, options)
         journal = _keep_journal(report)
         write_files(report, options, say)
@@ -44,7 +48,7 @@ def run_one(options: argparse.Namespace) -> int:
         write_lines(sys.stdout, [as_json(report_data(report))])
     else:
         write_lines(sys.stdout, [visible(line) for line in report_lines(report, journal)])
-    return status_of(report)
+    return exit_status([report])
 
 
 def run_folder(options: argparse.Namespace) -> int:
@@ -53,7 +57,7 @@ def run_folder(options: argparse.Namespace) -> int:
 
     try:
         weights = read_weights(options.weights)
-        groups = classes.check_folder(Path(options.folder).resolve(), _shared_job(options), _progress(options))
+        groups = classes.check_folder(Path(options.folder).resolve(), shared_job(options), _progress(options))
         files: dict[str | None, Callable[[], str]] = {
             options.csv: lambda: classes.folder_csv(groups, weights),
             options.html: lambda: classes.folder_page(groups),
@@ -70,36 +74,49 @@ def run_folder(options: argparse.Namespace) -> int:
 
 
 def run_pairs(options: argparse.Namespace) -> int:
-    """Try every client with every server; return 1 if any pair does not work together."""
-    from coreto.check import folder as classes
+    """Try every client with every server. Return 1 if a pair does not work together, else 3 if one has no verdict."""
+    from coreto.check.pairs import check_pairs, pair_lines
 
     try:
-        pairs = classes.check_pairs(Path(options.folder).resolve(), _shared_job(options), _progress(options))
+        pairs = check_pairs(Path(options.folder).resolve(), shared_job(options), _progress(options))
     except SubmissionError as error:
         return fail(str(error), USAGE, as_json=options.json)
-    write_lines(sys.stdout, [as_json({"pairs": pairs})] if options.json else map(visible, classes.pair_lines(pairs)))
-    return FAILED if any(problem for row in pairs.values() for problem in row.values()) else DONE
+    data = {
+        key: {client: {server: getattr(pair, field) for server, pair in row.items()} for client, row in pairs.items()}
+        for key, field in (("pairs", "problem"), ("results", "result"))
+    }
+    write_lines(sys.stdout, [as_json(data)] if options.json else map(visible, pair_lines(pairs)))
+    results = {pair.result for row in pairs.values() for pair in row.values()}
+    return FAILED if "wrong" in results else UNKNOWN if "no verdict" in results else DONE
 
 
-def _shared_job(options: argparse.Namespace) -> Job:
+def shared_job(options: argparse.Namespace) -> Job:
+    """Return a job with the settings that all programs share. Raise `SubmissionError` if one of them is invalid."""
+    try:
+        dialect = join_dialects(getattr(options, "dialect", None) or (), None) or PLAIN
+    except DialectError as error:
+        raise SubmissionError(str(error)) from None
     return Job(
         kind="client",
         program=Recipe(()),
         seed=options.seed,
         language=choose_language(options.lang, os.environ),
-        limits=Limits(memory_mib=options.memory),
+        limits=Limits(memory_mib=options.memory, seconds=Limits().seconds * max(1, getattr(options, "patience", 1))),
+        edition=_edition(options),
+        dialect=dialect,
+        patience=getattr(options, "patience", 1.0),
     )
+
+
+def _edition(options: argparse.Namespace) -> Edition:
+    try:
+        return read_edition(getattr(options, "edition", None) or DEFAULT_EDITION, getattr(options, "part", None))
+    except EditionError as error:
+        raise SubmissionError(str(error)) from None
 
 
 def _progress(options: argparse.Namespace) -> Callable[[str], None]:
     return (lambda _line: None) if options.json else (lambda line: say(f"… {line}"))
-
-
-def status_of(report: Report) -> int:
-    """Return the exit status for a report."""
-    if report.count("wrong"):
-        return FAILED
-    return UNKNOWN if report.trouble or report.count("no verdict") else DONE
 
 
 def run_list(options: argparse.Namespace) -> int:
@@ -123,7 +140,7 @@ def run_list(options: argparse.Namespace) -> int:
 
 def _listed() -> Iterator[str]:
     for kind, rules in RULES.items():
-        if kind == "pair":
+        if kind in ("pair", "build"):
             continue
         yield {"client": _("Clients"), "server": _("Servers"), "reference": _("References")}[kind]
         for rule in rules:
@@ -158,15 +175,9 @@ def _job(options: argparse.Namespace) -> Job:
         example = _("Give the command that starts your program, for example: coreto check {kind} -- python program.py",
                     kind=options.action)  # fmt: skip
         raise SubmissionError(example)
-    return Job(
-        kind=options.action,
-        program=recipe,
-        copies=getattr(options, "copies", 1),
-        seed=options.seed,
-        only=tuple(rule.upper() for rule in options.only),
-        language=choose_language(options.lang, os.environ),
-        limits=Limits(memory_mib=options.memory),
-    )
+    only = tuple(rule.upper() for rule in options.only)
+    copies = getattr(options, "copies", 1)
+    return msgspec.structs.replace(shared_job(options), kind=options.action, program=recipe, copies=copies, only=only)
 
 
 def _checked(job: Job, options: argparse.Namespace) -> Report:

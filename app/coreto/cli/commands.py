@@ -456,10 +456,18 @@ _REPORTS = (
     value("--html", "FILE", None, N_("also write an HTML page with a picture of each failure")),
     value("--weights", "FILE", None, N_("file with the points for each rule (for example: C6 = 2)")),
 )
+EDITION = (
+    value("--edition", "YEAR|FILE", None, N_("the edition of the assignment: 2025, 2026, or a file of your own")),
+    value("--part", "N", kinds.positive, N_("judge only what is due up to this part of the assignment")),
+)
+_PATIENCE = value(
+    "--patience", "FACTOR", kinds.seconds,
+    N_("multiply the waits for a start, a heartbeat or an election by this (default: 1)"), default=1.0,
+)  # fmt: skip
 _CHECKED = (
     value("words", "COMMAND", None, N_("the command that starts the program, after --"), nargs="*"),
     value("--only", "LIST", kinds.words, N_("only these rules (for example: C6,C7)"), default=()),
-    _SEED, _MEMORY, *_REPORTS,
+    *EDITION, _PATIENCE, _SEED, _MEMORY, *_REPORTS,
     value("--gradescope", "FILE", None, N_("also write the results for Gradescope")),
     value("--prepared", None, None, argparse.SUPPRESS),
 )  # fmt: skip
@@ -467,10 +475,12 @@ _CHECKED = (
 CLASS = value("folder", "FOLDER", kinds.folder, N_("the folder with a subfolder for each group"))
 CHECK = Command("check", N_("check a client, server or reference that you wrote"), "", (JSON,), (
     Command("client", N_("start a client, type commands into it, and check it"), "check:run_one", (
-        switch("--by-hand", N_("you use the client yourself, and the checker shows the next step")), *_CHECKED,
+        switch("--by-hand", N_("you use the client yourself, and the checker shows the next step")),
+        DIALECT[0], *_CHECKED,
     )),
     Command("server", N_("start several copies of a server behind Coreto's broker, and check them"), "check:run_one", (
-        value("--copies", "N", kinds.servers, N_("number of copies to start (default: 3)"), default=3), *_CHECKED,
+        value("--copies", "N", kinds.servers, N_("number of copies to start (default: 3)"), default=3),
+        DIALECT[0], *_CHECKED,
     )),
     Command("reference", N_("check a reference"), "check:run_one", _CHECKED),
     Command("folder", N_("check the programs of a whole class"), "check:run_folder", (
@@ -478,10 +488,10 @@ CHECK = Command("check", N_("check a client, server or reference that you wrote"
         _SEED, _MEMORY, *_REPORTS,
     )),
     Command("pairs", N_("try the client of each group with the server of each group"), "check:run_pairs", (
-        CLASS, _SEED, _MEMORY,
+        CLASS, _PATIENCE, _SEED, _MEMORY,
     )),
     Command("list", N_("show the rules, or explain one"), "check:run_list", (
-        value("rule", "RULE", None, N_("number of the rule (for example: C6)"), nargs="?"),
+        value("rule", "RULE", None, N_("number of the rule (for example: C6)"), nargs="?"), *EDITION,
     )),
 ))  # fmt: skip
 

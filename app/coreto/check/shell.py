@@ -1,0 +1,118 @@
+"""Turns a command, as a student writes it in a terminal, into the arguments and the environment of a process."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from coreto.texts import _
+
+ON_WINDOWS = sys.platform == "win32"
+
+_FOR_A_SHELL = re.compile(r"[&|;<>*?$`\n(~]|^\s*(\w+=|(cd|export|source|\.|set)\s)")
+_QUOTED = re.compile(r"""("(?:\\.|[^"\\])*"|'[^']*')""")
+_APOSTROPHE = re.compile(r"(?<=\w)'(?=\w)")
+_WINDOWS_SEPARATOR = re.compile(r"(?<=[\w.])\\(?=[\w.*])")
+_CLASS_PATH = re.compile(r"""(\s(?:-cp|-classpath|--class-path)\s+)("[^"]*"|'[^']*'|\S+)""")
+_PYTHON = re.compile(r"(^|&&|;|\|\|)(\s*)(?:py(?:\.exe)?(?: -3[\d.]*)?|python(?:\.exe)?)(?=\s)")
+_WINDOWS_ONLY = (".bat", ".cmd", ".ps1", ".exe")
+_CACHES = ("XDG_CACHE_HOME", "npm_config_cache", "GOCACHE", "DOTNET_CLI_HOME", "TMPDIR")
+"""Variables that name a folder in which tools write while they run."""
+_INSTALLED = ("PIP_TARGET", "GOMODCACHE", "GRADLE_USER_HOME", "NUGET_PACKAGES", "CARGO_HOME")
+"""Variables that name a folder in which a build installs libraries."""
+
+
+class CommandError(Exception):
+    """Raised if a command cannot be run; the message names the cause and the cure."""
+
+
+def words_of(command: str | tuple[str, ...]) -> tuple[str, ...]:
+    """Return the arguments that run a command line. Raise `CommandError` if its quotes do not match.
+
+    A line with `&&`, `*` or the like is given to the system's shell. Paths and class paths from Windows are converted.
+    """
+    if not isinstance(command, str):
+        return command
+    line = command.strip() if ON_WINDOWS else _from_windows(command.strip())
+    if line.count("'") % 2:
+        line = _APOSTROPHE.sub('"\'"', line)
+    try:
+        words = shlex.split(line.replace("\\", "\\\\") if ON_WINDOWS else line)
+    except ValueError:
+        raise CommandError(_("a quotation mark in this command is not closed: {command}", command=command)) from None
+    if not _FOR_A_SHELL.search(_QUOTED.sub("", line)) and "$" not in line:
+        return tuple(words)
+    return ("cmd", "/c", command) if ON_WINDOWS else ("bash" if shutil.which("bash") else "sh", "-c", line)
+
+
+def _from_windows(line: str) -> str:
+    def class_path(found: re.Match[str]) -> str:
+        paths = found[2].strip("\"'").replace(";", ":").replace("\\", "/")
+        return f'{found[1]}"{paths}"'  # Java expands `lib/*` itself
+
+    pieces = _QUOTED.split(_CLASS_PATH.sub(class_path, line))
+    pieces[::2] = [_WINDOWS_SEPARATOR.sub("/", piece) for piece in pieces[::2]]
+    python = "python" if shutil.which("python") else "python3"
+    return _PYTHON.sub(rf"\1\2{python}", "".join(pieces))
+
+
+def runnable(words: Sequence[str], folder: Path, environment: Mapping[str, str]) -> list[str]:
+    """Return the arguments for a program in `folder`. Raise `CommandError` if there is no such program."""
+    first, *rest = words
+    if not ON_WINDOWS and first.lower().endswith(_WINDOWS_ONLY):
+        first = first.rpartition(".")[0]  # `gcc -o chat` makes chat.exe only on Windows; mvnw.cmd comes with mvnw
+        if not (folder / first).is_file() and not shutil.which(first, path=environment.get("PATH")):
+            raise CommandError(
+                _("{program} runs only on Windows. Write the commands that it runs into check.toml.", program=words[0])
+            )
+    is_path = "/" in first or "\\" in first
+    if not is_path and (found := shutil.which(first, path=environment.get("PATH"))):
+        return [found if ON_WINDOWS else first, *rest]  # Windows does not find npm.cmd as `npm`
+    path = folder / first
+    if ON_WINDOWS and (found := shutil.which(str(path))):
+        return [found, *rest]
+    if not path.is_file():
+        if is_path:
+            raise CommandError(_("There is no file {program}. If it must be compiled first, add a line `build` to "
+                                 "check.toml.", program=first))  # fmt: skip
+        raise CommandError(_("{program} is not installed on this computer, or is not in the PATH.", program=first))
+    with path.open("rb") as file:
+        is_bare_script = first.endswith(".sh") and file.read(2) != b"#!"
+    return ["sh", first, *rest] if is_bare_script else [first if is_path else f"./{first}", *rest]
+
+
+def system_environment() -> dict[str, str]:
+    """Return the environment for other people's programs.
+
+    The packaged Coreto puts its own libraries first in the search path, and Node.js does not start with them.
+    """
+    ours = getattr(sys, "_MEIPASS", None)
+    variables = {name: value for name, value in os.environ.items() if not name.startswith(("_PYI_", "_MEIPASS"))}
+    for name in ("LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH") if ours else ():
+        variables.pop(f"{name}_ORIG", None)
+        paths = [path for path in variables.pop(name, "").split(os.pathsep) if path and not path.startswith(str(ours))]
+        variables |= {name: os.pathsep.join(paths)} if paths else {}
+    return variables
+
+
+def program_environment(temporary: str, libraries: str) -> dict[str, str]:
+    """Return the environment in which a program prints without delay, in UTF-8 and without colours.
+
+    Tools write their caches to the folder `temporary`. If there is a folder `libraries`, builds install there.
+    """
+    variables = system_environment()
+    variables |= {"PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8", "TERM": "dumb", "NO_COLOR": "1"}
+    if not ON_WINDOWS and "UTF-8" not in variables.get("LC_ALL", variables.get("LANG", "")).upper():
+        variables["LC_ALL"] = "C.UTF-8"
+    variables |= {name: temporary if name == "TMPDIR" else f"{temporary}/.cache" for name in _CACHES}
+    variables |= {"TMP": temporary, "TEMP": temporary}
+    if libraries:
+        variables |= {name: f"{libraries}/{name}" for name in _INSTALLED}
+        variables["PYTHONPATH"] = os.pathsep.join(filter(None, [variables["PIP_TARGET"], variables.get("PYTHONPATH")]))
+        variables["MAVEN_OPTS"] = f"{variables.get('MAVEN_OPTS', '')} -Dmaven.repo.local={libraries}/maven".strip()
+    return variables
