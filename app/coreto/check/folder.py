@@ -5,7 +5,6 @@ from __future__ import annotations
 import csv
 import io
 import os
-import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from html import escape
@@ -15,22 +14,18 @@ from typing import Any, get_args
 import msgspec
 
 from coreto.check.enclosure import enclosing_command
-from coreto.check.exchange import body_of
 from coreto.check.formats import PASSED, page, report_data
 from coreto.check.report import ALL_RULES, Job, Report
 from coreto.check.rule import Result
 from coreto.check.runner import run_enclosed
-from coreto.check.submission import FILE, Part, Sort, Submission, SubmissionError, read_submission, words_of
+from coreto.check.submission import FILE, Sort, Submission, SubmissionError, read_submission
 from coreto.check.text_report import MARKS
 from coreto.texts import _
 
-BUILD_SECONDS = 300.0
 SUBJECT_SHARE = 1 / 3
 """A rule is a subject for a lesson if at least this share of the groups broke it."""
 SUBJECT_GROUPS = 2
 NAME_COLUMNS = 24
-PAIR_RULES = ("C8", "C9", "C10")
-"""Rules that a client must follow with the server of another group."""
 
 Tell = Callable[[str], None]
 
@@ -72,56 +67,6 @@ def check_folder(folder: Path, job: Job, tell: Tell) -> list[Group]:
         return list(workers.map(check, places))
 
 
-def check_pairs(folder: Path, job: Job, tell: Tell) -> dict[str, dict[str, str]]:
-    """Try the client of every group with the server of every group.
-
-    In the result, `[client][server]` is the problem of that pair, or an empty string if the two programs work together.
-    Raise `SubmissionError` if there is no pair to try.
-    """
-    groups = {place.name: _prepared(place) for place in _places(folder)}
-    for name, (_found, notes) in groups.items():
-        for note in notes:
-            tell(f"{name}: {note}")
-    clients = {name: found.client.recipe(folder / name) for name, (found, _n) in groups.items() if found.client}
-    servers = {name: found.server.recipe(folder / name) for name, (found, _n) in groups.items() if found.server}
-    wanted = [(client, server) for client in clients for server in servers]
-    if not wanted:
-        raise SubmissionError(
-            _(
-                "There is nothing to check: at least one {file} needs a [client] section, and at "
-                "least one needs [server].",
-                file=FILE,
-            )
-        )
-
-    def check(pair: tuple[str, str]) -> str:
-        both = msgspec.structs.replace(
-            job, kind="pair", program=clients[pair[0]], server=servers[pair[1]], only=PAIR_RULES
-        )
-        problem = problem_of(run_enclosed(both))
-        result = problem or _("the client and the server work together")
-        tell(f"{pair[0]} → {pair[1]}: {result}")
-        return problem
-
-    with _workers(tell) as workers:
-        problems = dict(zip(wanted, workers.map(check, wanted), strict=True))
-    return {client: {server: problems[client, server] for server in servers} for client in clients}
-
-
-def problem_of(report: Report) -> str:
-    """Return the reason why a client and a server do not work together, or an empty string if they do."""
-    if report.trouble:
-        return report.trouble
-    for call in report.exchange.calls("broker"):
-        service = body_of(call.asked).service
-        if service not in ("login", "publish", "message"):
-            continue
-        status = body_of(call.answer).data.get("status") if call.answer else None
-        if status not in ("sucesso", "OK"):
-            return _("The reply to '{service}' was {status}.", service=service, status=repr(status))
-    return next((f"{v.rule}: {v.sentence}" for v in report.verdicts if v.result not in ("ok", "differs")), "")
-
-
 # One group.
 
 
@@ -156,40 +101,12 @@ def _check_group(place: Path, job: Job) -> Group:
 
 
 def _prepared(place: Path) -> tuple[Submission, list[str]]:
-    """Build the programs of a group; return those that can be run, and a description of each problem."""
+    """Return the programs of a group, and a description of each problem."""
     try:
         found = read_submission(place)
     except SubmissionError as error:
         return Submission(), [str(error)]
-    if found is None:
-        return Submission(), [_("there is no {file} in this folder", file=FILE)]
-    notes: list[str] = []
-    ready: dict[str, Part | None] = {}
-    for sort in get_args(Sort):
-        part = found.part(sort)
-        problem = _build(part, place) if part and part.build else ""
-        if problem:
-            notes.append(_("{program} did not build: {reason}", program=sort, reason=problem))
-        ready[sort] = None if problem else part
-    return Submission(**ready), notes
-
-
-def _build(part: Part, place: Path) -> str:
-    """Build a program. If the build fails, return the last line of its output; otherwise, return an empty string."""
-    try:
-        done = subprocess.run(
-            words_of(part.build),
-            cwd=place,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            timeout=BUILD_SECONDS,
-            check=False,
-        )
-    except (OSError, subprocess.TimeoutExpired) as error:
-        return str(error)
-    lines = done.stdout.decode("utf-8", "replace").strip().splitlines()
-    return "" if done.returncode == 0 else (lines or [_("status {status}", status=done.returncode)])[-1]
+    return (Submission(), [_("there is no {file} in this folder", file=FILE)]) if found is None else (found, [])
 
 
 # Tables.
@@ -250,19 +167,6 @@ def folder_page(groups: Sequence[Group]) -> str:
 def folder_data(groups: Sequence[Group]) -> dict[str, Any]:
     rows = [{"group": g.name, "notes": list(g.notes), "reports": [report_data(r) for r in g.reports]} for g in groups]
     return {"groups": rows, "subjects": [{"rule": rule, "groups": count} for rule, count in subjects(groups)]}
-
-
-def pair_lines(pairs: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
-    """Yield the table of clients and servers, then the problems."""
-    servers = list(next(iter(pairs.values()), {}))
-    corner = _("client ↓  server →")
-    yield f"{corner:<{NAME_COLUMNS}} {' '.join(servers)}"
-    for client, row in pairs.items():
-        marks = " ".join(f"{MARKS['wrong' if row[server] else 'ok']:<{len(server)}}" for server in servers)
-        yield f"{client:<{NAME_COLUMNS}} {marks}".rstrip()
-    yield ""
-    for client, row in pairs.items():
-        yield from (f"{client} → {server}: {problem}" for server, problem in row.items() if problem)
 
 
 def _rules(groups: Sequence[Group]) -> list[str]:
