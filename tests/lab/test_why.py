@@ -287,3 +287,20 @@ def test_why_command_for_the_coordinator_explains_why_a_server_of_higher_rank_wa
     waits = happened(2, HandoverChanged(role="server", name="s4", asker="s4", epoch=1, step=step, seconds=20.0))
     assert why_coordinator([ELECTED, waits])[1] == [ELECTED, waits]
     assert "s4 has a higher rank" in say(waits)
+
+
+@pytest.mark.parametrize("is_replaced", [True, False])
+def test_explanation_after_earlier_trouble_begins_with_the_latest_cause(is_replaced):
+    follows = {"role": "server", "name": "s1", "state": "follower", "reason": "heard_coordinator"}
+    earlier = [
+        happened(2, FaultChanged(role="cluster", fault="drop", source="s3", target="s1", amount=0.3)),
+        happened(3, FaultChanged(role="cluster", fault="pause", target="s3")),
+        happened(4, Suspected(role="server", name="s1", suspect="s3", reason="silence")),
+        happened(5, FaultChanged(role="cluster", fault="pause", target="s3", on=False)),
+        happened(6, RoleChanged(**follows, epoch=1, coordinator="s3")),
+    ]
+    kill = happened(60, FaultChanged(role="cluster", fault="kill", target="s3"))
+    ended = happened(61, RoleEnded(role="cluster", name="s3", reason="killed"))
+    won = happened(62, RoleChanged(role="server", name="s2", state="coordinator", epoch=2, reason="established"))
+    latest = [kill, ended, won] if is_replaced else [kill, ended]
+    assert why_coordinator([ELECTED, *earlier, *latest])[1] == latest

@@ -8,7 +8,8 @@ coordinator was down.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from coreto.faults.in_force import State, fault_of
 from coreto.journal import events as ev
@@ -21,28 +22,66 @@ Chain = list[Event]
 LIFE = (ev.RoleEnded, ev.RoleStarted, ev.Halted, ev.ServerLost, ev.FaultChanged, ev.LogDamaged, ev.LogMended)
 
 
+class Election(NamedTuple):
+    """The explanation of the latest election."""
+
+    last: ev.RoleChanged
+    """The event with which the latest coordinator was established."""
+    is_vacant: bool
+    """Whether that coordinator is gone. Then `chain` has the events since, and otherwise those that led to it."""
+    chain: Chain
+
+
 def why_coordinator(events: Sequence[Event]) -> tuple[str, Chain]:
     """Return a sentence that names the coordinator, and the events that led to its election."""
-    established = [e for e in events if isinstance(e, ev.RoleChanged) and e.state == "coordinator"]
-    if not established:
+    election = latest_election(events)
+    if election is None:
         return _("The journal contains no election: no server has become coordinator since the journal began."), []
-    final = max(established, key=lambda event: (event.epoch, event.time))
-    if since_its_end := _after_its_end(events, final):
+    final = election.last
+    if election.is_vacant:
         sentence = _(
             "There is no coordinator now. The last one was {who}, in epoch {epoch}. What has happened since then:",
             who=final.name,
             epoch=final.epoch,
         )
-        return sentence, since_its_end
+    else:
+        sentence = _("{who} is the coordinator, in epoch {epoch}. What led to this:", who=final.name, epoch=final.epoch)
+    return sentence, election.chain
+
+
+def latest_election(events: Sequence[Event]) -> Election | None:
+    """Explain the latest election, for `/why` and for the page. Return None if nobody has been elected."""
+    established = [e for e in events if isinstance(e, ev.RoleChanged) and e.state == "coordinator"]
+    if not established:
+        return None
+    final = max(established, key=lambda event: (event.epoch, event.time))
+    if since_its_end := _after_its_end(events, final):
+        return Election(final, is_vacant=True, chain=since_its_end)
     before = [event for event in established if event.time < final.time and event is not final]
     former = before[-1].name if before else ""
     since = before[-1].time if before else 0.0
-    noticed = _time_of_first(events, since, final, lambda event: _shows_end(event, former))
-    events = without_past_faults(events, noticed if noticed > since else final.time)
-    begun = _time_of_first(events, since, final, lambda event: _shows_end(event, former) or _harms(event, former))
-    chain = [event for event in events if event.time >= begun and _led_to(event, final, former)]
-    sentence = _("{who} is the coordinator, in epoch {epoch}. What led to this:", who=final.name, epoch=final.epoch)
-    return sentence, chain
+    begun = _latest_cause([event for event in events if since < event.time < final.time], former) or since
+    noticed = next((e.time for e in events if begun <= e.time < final.time and _shows_end(e, former)), final.time)
+    chain = [e for e in without_past_faults(events, noticed) if e.time >= begun and _led_to(e, final, former)]
+    return Election(final, is_vacant=False, chain=chain)
+
+
+def _latest_cause(events: Sequence[Event], former: str) -> float:
+    """Return the time of the trouble that cost `former` its role, or 0 if there is no sign of any.
+
+    Trouble from which the coordinator recovered is no cause, and neither is a fault before the latest one.
+    """
+    recovered = max((event.time for event in events if _shows_recovery(event, former)), default=-math.inf)
+    signs = [event for event in events if event.time > recovered and _shows_end(event, former)]
+    sign = next((event for event in signs if not _waits_for_handover(event)), None)
+    if isinstance(sign, ev.HandoverChanged):
+        return max((event.time for event in signs if event.time < sign.time), default=sign.time)
+    noticed = sign.time if sign is not None else math.inf
+    harms = [e for e in without_past_faults(events, noticed) if e.time <= noticed and _harms(e, former)]
+    if isinstance(sign, ev.RoleEnded | ev.Halted):
+        harms = [e for e in harms if isinstance(e, ev.FaultChanged) and e.fault in ("kill", "fill_disk")]
+    latest = [harm.time for harm in harms if harm.time > harms[-1].time - _ONE_COMMAND_SECONDS]
+    return min(latest, default=sign.time if sign is not None else 0.0)
 
 
 def _after_its_end(events: Sequence[Event], final: ev.RoleChanged) -> Chain:
@@ -51,7 +90,7 @@ def _after_its_end(events: Sequence[Event], final: ev.RoleChanged) -> Chain:
     pauses = [event.on for event in later if isinstance(event, ev.FaultChanged) and _pauses(event, final.name)]
     if not (pauses and pauses[-1]) and not any(_ends(event, final.name) for event in later):
         return []
-    begun = next(event.time for event in later if _ends(event, final.name) or _harms(event, final.name))
+    begun = _latest_cause(later, final.name)
     return [
         event for event in later if event.time >= begun and (isinstance(event, CHOOSING) or _harms(event, final.name))
     ]
@@ -107,6 +146,8 @@ def why_order(events: Sequence[Event], index: int) -> tuple[str, list[tuple[Even
 
 
 CHOOSING = (ev.RoleEnded, ev.Halted, ev.Suspected, ev.CallStarted, ev.CallEnded, ev.Promised, ev.RoleChanged)
+_ONE_COMMAND_SECONDS = 1.0
+"""Faults that begin within this time count as one cause, like the cuts of one partition."""
 _TOLD_MAX = 20
 """Maximum events in the story of one role."""
 _HOW: dict[State, tuple[str, str]] = {
@@ -117,8 +158,16 @@ _HOW: dict[State, tuple[str, str]] = {
 }
 
 
-def _time_of_first(events: Iterable[Event], since: float, final: Event, matters: Callable[[Event], bool]) -> float:
-    return next((event.time for event in events if since < event.time < final.time and matters(event)), since)
+def _shows_recovery(event: Event, former: str) -> bool:
+    match event:
+        case ev.RoleChanged(state="follower", coordinator=name) | ev.HandoverChanged(step="in_vain", name=name):
+            return name == former
+        case _:
+            return False
+
+
+def _waits_for_handover(event: Event) -> bool:
+    return isinstance(event, ev.HandoverChanged) and event.step in ("waits", "waits_longer")
 
 
 def _shows_end(event: Event, former: str) -> bool:
