@@ -12,6 +12,7 @@ import zmq
 
 from tests.support.browser import chromium
 from tests.support.cluster import RUNNING, Cluster
+from tests.support.engine import require_engine
 from tests.support.plain import Context, PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import END_SECONDS, within
@@ -74,6 +75,12 @@ def browser():
     """Chromium, for one file only: while Playwright runs, its event loop keeps other tests from starting one."""
     with chromium() as started:
         yield started
+
+
+@pytest.fixture(scope="session")
+def engine():
+    """A real Docker engine."""
+    return require_engine()
 
 
 @pytest.fixture(scope="module")

@@ -1,0 +1,63 @@
+"""Cuts and loss between containers, as firewall rules inside the sender.
+
+A packet that is dropped there never crosses the bridge, so the capture has only what arrives. The rules act on packets,
+not on messages: TCP sends a lost packet again, and a cut in one direction also stops the acknowledgements of the other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+from coreto.compose import helper
+from coreto.compose.engine import Engine
+from coreto.compose.plan import Plan
+from coreto.faults.links import AnyLinkFault
+
+AT_ONCE = 4
+"""Containers whose rules are changed together."""
+STEPS = 10_000
+"""A share of packets is a whole number of these."""
+
+
+def write_rules(source: str, faults: Iterable[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> list[str]:
+    """Return the rules of `nft` for what one container sends."""
+    return [
+        f"ip daddr {address} {_chance(fault.share)}drop"
+        for fault in faults
+        if fault.source == source
+        for address in addresses.get(fault.target, ())
+    ]
+
+
+class Firewalls:
+    """Keeps the rules in the containers equal to the active faults."""
+
+    def __init__(self, engine: Engine, plan: Plan, run: str) -> None:
+        self._engine = engine
+        self._plan = plan
+        self._run = run
+        self._rules: dict[str, list[str]] = {}
+
+    def forget(self, name: str) -> None:
+        """Note that a container starts anew, without rules."""
+        self._rules.pop(name, None)
+
+    def apply(self, faults: Sequence[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> None:
+        """`addresses`: those of the containers that are running or paused."""
+        wanted = {name: write_rules(name, faults, addresses) for name in addresses}
+        changed = {name: rules for name, rules in wanted.items() if rules != self._rules.get(name, [])}
+        with ThreadPoolExecutor(AT_ONCE, "coreto-rules") as pool:
+            list(pool.map(self._put, changed, changed.values()))
+
+    def _put(self, name: str, rules: list[str]) -> None:
+        """One transaction replaces the table; declaring it first lets `delete` succeed if there is none."""
+        chain = ["chain out {", "type filter hook output priority 0;", *rules, "}"]
+        script = "\n".join(["table ip coreto", "delete table ip coreto", "table ip coreto {", *chain, "}", ""])
+        start = helper.helper_arguments(self._run, f"container:{self._plan.docker_name(name)}", "NET_ADMIN")
+        self._engine.run(*start, "--interactive", helper.IMAGE, "nft", "-f", "-", feed=script.encode())
+        self._rules[name] = rules
+
+
+def _chance(share: float) -> str:
+    return "" if share >= 1 else f"numgen random mod {STEPS} < {min(STEPS - 1, round(share * STEPS))} "

@@ -1,0 +1,265 @@
+"""Reports what happens in a running project: packets, lines of the logs, starts and exits.
+
+Theory of operation. One thread reads each `tcpdump`, and one follows the log of each container until it exits. They put
+their news into one queue, and one thread delivers it. A container gets its address when it starts, and sends at once.
+So while any container is starting, the engine is asked for the addresses *after* news was taken from the queue and
+*before* it is delivered: the observer knows the name of every sender.
+"""
+
+from __future__ import annotations
+
+import os
+import queue
+import subprocess
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from datetime import datetime
+from functools import partial
+from typing import Any, Literal, Protocol
+
+from coreto.compose import helper
+from coreto.compose.builds import read_line
+from coreto.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
+from coreto.compose.plan import Plan
+from coreto.texts import _
+
+NEWS_MAX = 2_000
+"""Maximum pieces of capture and lines that wait. Then the readers wait, and `tcpdump` may lose packets."""
+CHUNK_BYTES = 64 * 1024
+BUFFER_KIB = 64 * 1024
+"""The kernel's buffer for each `tcpdump`: about a thousand packets."""
+SLICE_SECONDS = 0.25
+"""Maximum time between two ticks."""
+LINES_PER_SECOND_MAX = 200
+"""More lines of one container are counted and left out, so that a loop that prints cannot drown the others."""
+LINES_KEPT = 200
+
+State = Literal["created", "running", "paused", "killed", "down"]
+
+
+class Observer(Protocol):
+    """Receives what happens, always under the watch's lock. Times are Unix seconds."""
+
+    def feed(self, data: bytes, source: int = 0) -> None:
+        """Take the next piece of the pcap stream of network number `source`."""
+
+    def name(self, address: str, name: str) -> None: ...
+
+    def started(self, name: str, time: float) -> None: ...
+
+    def logged(self, name: str, text: str, time: float) -> None: ...
+
+    def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None: ...
+
+    def tick(self, now: float) -> None: ...
+
+    def finish(self) -> None: ...
+
+
+class Watch:
+    """Follows the containers of a plan from `begin` to `finish`."""
+
+    def __init__(
+        self, engine: Engine, plan: Plan, observer: Observer, lock: threading.Condition, lost: Callable[[str], None]
+    ) -> None:
+        """`lock` guards the observer and the fields below, and is notified of every change. `lost` gets the reason if
+        nothing more can be seen."""
+        self._engine = engine
+        self._plan = plan
+        self._observer = observer
+        self._lock = lock
+        self._lost = lost
+        self.states: dict[str, State] = {}
+        """The containers that exist."""
+        self.addresses: dict[str, list[str]] = {}
+        """The addresses of the containers that are running or paused."""
+        self.logs: dict[str, deque[str]] = {}
+        self.doomed: set[str] = set()
+        """The containers that are being ended on purpose."""
+        self._lives: dict[str, str] = {}
+        self._ends: dict[str, str] = {}
+        """When each container last started and ended, as the engine writes it."""
+        self._starts = self._starts_seen = self._starting = 0
+        """How many starts are over, how many of them before the last look at the engine, and how many go on."""
+        self._news: queue.Queue[Callable[[], None]] = queue.Queue(NEWS_MAX)
+        self._readers: dict[subprocess.Popen[bytes], threading.Thread] = {}
+        self._finished = threading.Event()
+        self._thread = threading.Thread(target=self._deliver, name="coreto-watch", daemon=True)
+
+    def begin(self, run: str, bridges: list[str]) -> None:
+        """Start a capture on each bridge, and wait until it listens."""
+        for source, bridge in enumerate(bridges):
+            options = f"-n -U --immediate-mode -B {BUFFER_KIB} -s 0 -i {bridge} -w -".split()
+            start = [*helper.helper_arguments(run, "host", "NET_RAW", "SETUID", "SETGID"), helper.IMAGE]
+            process = self._engine.spawn(*start, "tcpdump", *options, "tcp or udp port 53", stderr=subprocess.PIPE)
+            heard: queue.Queue[str] = queue.Queue()
+            self._read(process, partial(self._capture, process, source, heard))
+            try:
+                problem = heard.get(timeout=COMMAND_SECONDS)
+            except queue.Empty:
+                problem = _("Docker did not finish within {seconds} s.", seconds=round(COMMAND_SECONDS))
+            if problem:
+                raise ComposeError(_("The project's traffic cannot be captured: {reason}", reason=problem))
+        self._thread.start()
+
+    @contextmanager
+    def starting(self) -> Iterator[None]:
+        """Start containers only inside this block. After it, `states` and `addresses` have them."""
+        with self._lock:
+            self._starting += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._starting -= 1
+                self._starts = starts = self._starts + 1
+        self.wait_until(lambda: self._starts_seen >= starts)
+
+    def wait_until(self, holds: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + COMMAND_SECONDS
+        with self._lock:
+            while not holds():
+                if time.monotonic() > deadline or self._finished.is_set():
+                    raise ComposeError(_("The project is no longer running."))
+                self._lock.wait(SLICE_SECONDS)
+
+    def finish(self) -> None:
+        """Deliver what has arrived, and then nothing more."""
+        self._finished.set()
+        if self._thread.is_alive() and self._thread is not threading.current_thread():
+            self._thread.join(COMMAND_SECONDS)
+        with self._lock:
+            readers, self._readers = self._readers, {}
+        for process in readers:
+            end(process)
+        for thread in readers.values():
+            thread.join(COMMAND_SECONDS)
+
+    # The thread that delivers.
+
+    def _deliver(self) -> None:
+        try:
+            while not self._finished.is_set():
+                self._deliver_waiting()
+            self._deliver_waiting()
+            with self._lock:
+                self._observer.finish()
+        except Exception as error:  # of any kind: a page that stands still would be wrong
+            self._finished.set()
+            self._lost(str(error) if isinstance(error, ComposeError) else repr(error))
+
+    def _deliver_waiting(self) -> None:
+        batch = []
+        with suppress(queue.Empty):
+            batch.append(self._news.get(timeout=SLICE_SECONDS))
+            batch += [self._news.get_nowait() for _waiting in range(self._news.qsize())]
+        with self._lock:
+            starts, must_look = self._starts, self._starting or self._starts > self._starts_seen
+            names = list(self.states)
+        seen = self._engine.inspect(*map(self._plan.docker_name, names)) if must_look else []
+        with self._lock:
+            for name, details in zip(names, seen, strict=False):
+                self._note_start(name, details)
+            self._starts_seen = starts
+            for deliver in batch:
+                deliver()
+            if self._news.empty():  # else a reply that waits in the queue would count as missing
+                self._observer.tick(time.time())
+            self._lock.notify_all()
+
+    def _note_start(self, name: str, details: dict[str, Any]) -> None:
+        life = details["State"]["StartedAt"]
+        if life.startswith("0001") or life == self._lives.get(name):
+            return
+        since = [f"--since={self._ends[name]}"] if name in self._ends else []
+        self._lives[name], self.states[name] = life, "running"
+        networks = details["NetworkSettings"]["Networks"] or {}
+        self.addresses[name] = [one["IPAddress"] for one in networks.values() if one["IPAddress"]]
+        for address in self.addresses[name]:
+            self._observer.name(address, name)
+        self._observer.started(name, _unix_time(life))
+        process = self._engine.spawn("logs", "--follow", "--timestamps", *since, details["Id"])
+        self._read(process, partial(self._follow, process, name))
+
+    def _note_line(self, name: str, text: str, moment: float) -> None:
+        self.logs.setdefault(name, deque(maxlen=LINES_KEPT)).append(text)
+        self._observer.logged(name, text, moment)
+
+    def _note_exit(self, name: str, state: dict[str, Any]) -> None:
+        is_killed, moment = name in self.doomed, _unix_time(state["FinishedAt"])
+        self.doomed.discard(name)
+        self.states[name] = "killed" if is_killed else "down"
+        self._ends[name] = state["FinishedAt"]
+        self.addresses.pop(name, None)
+        if state.get("OOMKilled"):
+            self._note_line(name, _("[Coreto] The container used more memory than it may."), moment)
+        self._observer.exited(name, state["ExitCode"], moment, killed=is_killed)
+
+    # The threads that read.
+
+    def _read(self, process: subprocess.Popen[bytes], read: Callable[[], None]) -> None:
+        def run() -> None:
+            try:
+                with process:
+                    read()
+            except ComposeError as error:
+                if not self._finished.is_set():
+                    self._lost(str(error))
+            with self._lock:
+                self._readers.pop(process, None)
+
+        with self._lock:
+            thread = self._readers[process] = threading.Thread(target=run, name="coreto-watch-read", daemon=True)
+            thread.start()
+
+    def _put(self, deliver: Callable[[], None]) -> None:
+        while not self._finished.is_set():
+            with suppress(queue.Full):
+                return self._news.put(deliver, timeout=SLICE_SECONDS)
+        return None
+
+    def _capture(self, process: subprocess.Popen[bytes], source: int, heard: queue.Queue[str]) -> None:
+        assert process.stdout is not None
+        assert process.stderr is not None
+        last = "tcpdump"
+        while (line := read_line(process.stderr)) is not None and "listening on" not in line:
+            last = line if line and "--help" not in line else last
+        heard.put(last if line is None else "")
+        while data := os.read(process.stdout.fileno(), CHUNK_BYTES):
+            self._put(partial(self._observer.feed, data, source))
+        raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
+
+    def _follow(self, process: subprocess.Popen[bytes], name: str) -> None:
+        assert process.stdout is not None
+        second, count, moment = 0, 0, 0.0
+        while (line := read_line(process.stdout)) is not None:
+            stamp, _space, text = line.partition(" ")
+            moment = _unix_time(stamp)
+            if int(moment) > second:
+                self._report_left_out(name, count, moment)
+                second, count = int(moment), 0
+            count += 1
+            if count <= LINES_PER_SECOND_MAX:
+                self._put(partial(self._note_line, name, text, moment))
+        self._report_left_out(name, count, moment)
+        while not self._finished.is_set():  # the log can end a moment before the container does
+            state = self._engine.inspect(self._plan.docker_name(name))[0]["State"]
+            if not state["Running"]:
+                self._put(partial(self._note_exit, name, state))
+                return
+            self._finished.wait(SLICE_SECONDS)
+
+    def _report_left_out(self, name: str, count: int, moment: float) -> None:
+        if count > LINES_PER_SECOND_MAX:
+            text = _("[Coreto] {count} more lines of this second were left out.", count=count - LINES_PER_SECOND_MAX)
+            self._put(partial(self._note_line, name, text, moment))
+
+
+def _unix_time(stamp: str) -> float:
+    try:
+        return datetime.fromisoformat(stamp).timestamp()
+    except ValueError:
+        return time.time()

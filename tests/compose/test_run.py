@@ -1,0 +1,205 @@
+"""A project on a real engine: what is seen of it, the faults, the walls around it, and what is left afterwards."""
+
+import shutil
+import textwrap
+from collections import defaultdict
+
+import msgpack
+import pytest
+import zmq
+
+from coreto.compose.builds import BuildError
+from coreto.compose.engine import ComposeError
+from coreto.compose.plan import Limits
+from coreto.compose.run import Run
+from coreto.faults.links import Delay, Drop, Partition
+from tests.support.engine import PROJECT, left_behind
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.timeout(600)
+SECONDS = 120
+"""Maximum wait for a state, on a busy machine."""
+
+
+class Seen:
+    """Keeps what a run reports."""
+
+    def __init__(self):
+        self.captured = defaultdict(bytearray)
+        self.names, self.lives, self.lines = {}, defaultdict(list), defaultdict(list)
+        self.is_finished = False
+
+    def feed(self, data, source=0):
+        self.captured[source] += data
+
+    def name(self, address, name):
+        self.names[address] = name
+
+    def started(self, name, time):
+        self.lives[name].append("started")
+
+    def logged(self, name, text, time):
+        self.lines[name].append(text)
+
+    def exited(self, name, status, time, killed=False):
+        self.lives[name].append("killed" if killed else status)
+
+    def tick(self, now):
+        pass
+
+    def finish(self):
+        self.is_finished = True
+
+
+def files_of(folder):
+    return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
+
+
+def name_of(run):
+    return run.folder.parents[1].name
+
+
+def small_project(folder, services):
+    (folder / "compose.yaml").write_text("services:\n" + textwrap.indent(textwrap.dedent(services), "  "))
+    return folder
+
+
+def wait_for_line(run, name, text, count=1):
+    wait_until(lambda: sum(text in line for line in run.observer.lines[name]) >= count, f"{name}: {text}", SECONDS)
+
+
+def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
+    folder = shutil.copytree(PROJECT, tmp_path / "Trabalho $1 ção")
+    before, seen, events, progress = files_of(folder), Seen(), [], []
+    with Run(engine, folder, seen, sink=events.append) as run:
+        assert sorted(run.containers) == ["alfa", "beta", "bot-1", "bot-2", "broker", "proxy", "reference"]
+        run.build(progress.append)
+        assert ("beta", "bot", "broker", "first", "proxy", "reference") in [
+            one.services for one in progress if one.state == "built"
+        ]
+        run.start(hold=["bot-2"])
+        assert run.state("bot-2") == "created"
+        wait_for_line(run, "alfa", "alfa leads")
+        wait_for_line(run, "bot-1", "by beta")
+        assert b"READY\x0bSocket-Type\x00\x00\x00\x04XPUB" in seen.captured[0]
+        assert run.addresses().items() <= seen.names.items()
+
+        with context.socket(zmq.REQ) as socket:
+            socket.connect(run.forward("broker", 5555))
+            socket.send(msgpack.packb({"text": "from outside"}))
+            assert socket.poll(SECONDS * 1000)
+            server = msgpack.unpackb(socket.recv())["by"]
+        assert b"from outside\n" in run.read_files(server, "/data")["/data/texts"]
+        assert run.read_files(server, "/nothing") == {}
+
+        times = seen.lines["beta"].count("beta leads")
+        run.inject(Partition.read("alfa | beta"))
+        wait_for_line(run, "beta", "beta leads", times + 1)
+        run.restart("beta")
+        wait_for_line(run, "beta", "beta is ready", 2)
+        wait_for_line(run, "beta", "beta leads", times + 2)
+        run.heal()
+        assert run.faults().links == ()
+
+        run.inject(Drop.read("bot-1 -> broker 30%"))
+        with pytest.raises(ComposeError, match="only /partition and /drop"):
+            run.inject(Delay.read("alfa beta 1s"))
+        run.pause("alfa")
+        assert run.state("alfa") == "paused"
+        run.resume("alfa")
+        run.kill("alfa")
+        with pytest.raises(ComposeError, match="alfa is down"):
+            run.pause("alfa")
+        run.restart("bot-2")
+        assert run.join("bot") == "bot-3"
+        wait_for_line(run, "bot-2", "by beta")
+        wait_for_line(run, "bot-3", "by beta")
+        assert run.state("alfa") == "killed"
+        assert seen.lines["beta"].count("beta is ready") == 2
+        assert len(left_behind(engine, name_of(run))) >= 11
+
+    assert (seen.lives["alfa"], seen.lives["beta"]) == (["started", "killed"], ["started", "killed", "started"])
+    assert seen.is_finished
+    assert [(event.fault, event.on) for event in events if event.target == "alfa"] == [
+        ("cut", True), ("cut", False), ("pause", True), ("pause", False), ("kill", True)
+    ]  # fmt: skip
+    assert left_behind(engine, name_of(run)) == []
+    assert not run.folder.parents[1].exists()
+    assert files_of(folder) == before
+
+
+WALLS = """
+walls:
+  image: python:3.11-slim
+  environment: [TEACHER, "SEEN=${TEACHER}${HOME}${PATH}${DOCKER_HOST}", "OWN=${OWN}", "PRICE=$$5"]
+  volumes: ["./:/all"]
+  command: [python, /all/walls.py]
+inner:
+  image: python:3.11-slim
+  volumes: ["./deep/data:/data"]
+  command: [python, -c, "bytearray(b'x') * (300 << 20)"]
+flood:
+  image: python:3.11-slim
+  command: [python, -c, "print('x' * 100_000); print('line\\\\n' * 5000); raise SystemExit(3)"]
+"""
+WALLS_PROGRAM = """
+import os, pathlib, threading, time
+print(*(repr(os.environ.get(name)) for name in ("TEACHER", "SEEN", "OWN", "PRICE")))
+for path in ("/all/deep/data", "/all/deep"):
+    try:
+        os.rename(path, "/all/moved")
+    except OSError:
+        print("fixed", path)
+pathlib.Path("/outside").write_text("x")
+try:
+    for count in range(200):
+        threading.Thread(target=time.sleep, args=(600,), daemon=True).start()
+except RuntimeError:
+    print("threads", count < 50)
+"""
+
+
+def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
+    monkeypatch.setenv("TEACHER", "secret")
+    (tmp_path / ".env").write_text("OWN=theirs\r\n", "utf-16")
+    (tmp_path / "walls.py").write_text(WALLS_PROGRAM)
+    seen = Seen()
+    with Run(engine, small_project(tmp_path, WALLS), seen, limits=Limits(memory_mib=100, processes=50)) as run:
+        run.build()
+        run.start()
+        wait_until(lambda: {run.state(name) for name in run.containers} == {"down"}, "all have exited", SECONDS)
+        assert "/outside" in run.changed_files("walls")
+        network = engine.run("network", "inspect", "--format={{.Internal}} {{.Options}}", f"{name_of(run)}-default")
+    assert network.startswith("true ")
+    assert "inhibit_ipv4:true" in network
+    assert seen.lines["walls"] == [
+        "None '' 'theirs' '$5'", "fixed /all/deep/data", "fixed /all/deep", "threads True"
+    ]  # fmt: skip
+    assert seen.lives == {"walls": ["started", 0], "inner": ["started", 137], "flood": ["started", 3]}
+    assert max(map(len, seen.lines["flood"])) <= 2000
+    assert any("were left out" in line for line in seen.lines["flood"])
+    assert not run.folder.exists()
+
+
+def test_failing_build_names_the_service_and_its_last_lines(engine, tmp_path):
+    (tmp_path / "Dockerfile").write_text("FROM python:3.11-slim\nRUN echo missing-$((6 * 7)) && false\n")
+    with Run(engine, small_project(tmp_path, "server: {build: .}")) as run, pytest.raises(BuildError) as failure:
+        run.build()
+    assert str(failure.value) == "The image of server could not be built or downloaded."
+    assert any("missing-42" in line for line in failure.value.lines)
+    assert left_behind(engine, name_of(run)) == []
+
+
+def test_bad_command_leaves_the_others_running_until_the_time_is_up(engine, tmp_path):
+    services = """
+    good: {image: "python:3.11-slim", command: sleep 600}
+    bad: {image: "python:3.11-slim", command: no-such-program, depends_on: [good]}
+    """
+    with Run(engine, small_project(tmp_path, services), Seen(), limits=Limits(run_seconds=1)) as run:
+        run.build()
+        with pytest.raises(ComposeError, match=r"Not every container has started.*no-such-program"):
+            run.start()
+        assert (run.state("good"), run.state("bad")) == ("running", "created")
+        assert run.ended.wait(SECONDS)
+        assert run.end_reason == "The project was stopped, because it has run for 1 s."
+        assert not engine.inspect(f"{name_of(run)}-good")[0]["State"]["Running"]
