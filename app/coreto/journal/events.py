@@ -16,7 +16,8 @@ from coreto.journal.elections import (
     Suspected,
 )
 from coreto.journal.event import Event
-from coreto.journal.traffic import Applied, LogChanged, Received, Sent, TimerSet
+from coreto.journal.tapped import CoordinatorNamed, Found, HostSeen, Inferred
+from coreto.journal.traffic import Applied, LogChanged, Logged, Received, Sent, TimerSet
 from coreto.texts import NO_FIELDS, Sentence
 
 __all__ = [
@@ -33,19 +34,24 @@ __all__ = [
     "ClockRound",
     "ClockSet",
     "ClusterRefused",
+    "CoordinatorNamed",
     "DiskRoom",
     "Event",
     "Explained",
     "FaultChanged",
     "FilesScarce",
     "FirstAcknowledged",
+    "Found",
     "Halted",
     "HandoverChanged",
     "Heard",
+    "HostSeen",
+    "Inferred",
     "JournalFull",
     "LogChanged",
     "LogDamaged",
     "LogMended",
+    "Logged",
     "MembersChanged",
     "PromiseRefused",
     "Promised",
@@ -267,8 +273,8 @@ class RoleStarted(Event, frozen=True, kw_only=True, tag="role_started"):
 
 
 class RoleEnded(Event, frozen=True, kw_only=True, tag="role_ended"):
-    """Reports that a role stopped. `reason`: killed (on purpose), crashed, or stays_down (after a restart, the role
-    would only halt again)."""
+    """Reports that a role stopped. `reason`: killed (on purpose), crashed, exited (a container, with status 0), or
+    stays_down (after a restart, the role would only halt again)."""
 
     name: str
     reason: str
@@ -341,4 +347,9 @@ AnyEvent = (
     | DiskRoom
     | ClockSet
     | Halted
+    | HostSeen
+    | Inferred
+    | CoordinatorNamed
+    | Found
+    | Logged
 )

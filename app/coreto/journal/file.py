@@ -21,7 +21,7 @@ from coreto.texts import ExplainedError, _
 from coreto.texts.written import open_as_utf8
 from coreto.wire.codec import MALFORMED, typed_decoder
 
-VERSION = 1
+VERSION = 2
 """Version of the file format; readers refuse a higher one."""
 FILE_BYTES_MAX = 1 << 30
 """Maximum size of a journal, in bytes."""

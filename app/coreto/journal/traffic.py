@@ -53,10 +53,24 @@ class Message(Traffic, frozen=True, kw_only=True):
     items: tuple[Item, ...] = ()
     count: int = 1
     """The number of messages that this event represents."""
+    pattern: str = ""
+    """Only in a tapped system: request, reply, publication, subscription, or message (any other)."""
+    topic: str = ""
+    """Only in a tapped system: the topic of a publication or a subscription."""
 
 
 class Sent(Message, frozen=True, kw_only=True, tag="sent"):
-    """Reports that a message was sent."""
+    """Reports that a message was sent. Only a tapped system has the following fields."""
+
+    socket: str = ""
+    """The type of the sender's ZeroMQ socket."""
+    format: str = ""
+    payload: str = ""
+    """The decoded message as JSON, shortened if it is long."""
+    stamp_field: str = ""
+    """The keys that lead to the Lamport value in `payload`, joined by dots."""
+    forwarded: bool = False
+    """Whether the sender only passes the message on."""
 
 
 class Received(Message, frozen=True, kw_only=True, tag="received"):
@@ -137,4 +151,11 @@ class TimerSet(Snapshot, frozen=True, kw_only=True, tag="timer_set"):
     rank: int = 0
 
 
-AnyTraffic = Sent | Received | Applied | LogChanged | TimerSet
+class Logged(Traffic, frozen=True, kw_only=True, tag="logged"):
+    """Reports a line that a container of a tapped system printed."""
+
+    name: str
+    text: str
+
+
+AnyTraffic = Logged | Sent | Received | Applied | LogChanged | TimerSet

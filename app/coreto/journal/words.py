@@ -37,6 +37,7 @@ LOSS_REASONS = {
 END_REASONS = {
     "killed": N_("it was killed on purpose"),
     "crashed": N_("it crashed"),
+    "exited": N_("its program ended"),
     "stays_down": N_("it stopped by itself; type /restart to start it again"),
 }
 LEFT_OUT_REASONS = {

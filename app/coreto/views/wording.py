@@ -7,6 +7,7 @@ from typing import Any
 from coreto.faults.in_force import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
+from coreto.journal.tapped_words import GUESSES, ROLE_GUESSES, ROLE_NAMES, describe_finding
 from coreto.journal.traffic import Message
 from coreto.journal.words import (
     CALL_REASONS,
@@ -22,6 +23,9 @@ from coreto.journal.words import (
 from coreto.texts import N_, Sentence, _
 from coreto.texts.quantities import write_duration, write_shift
 from coreto.views.monitor import describe_violation
+
+EXCERPT_CHARACTERS = 24
+"""How much of a printed line a label has."""
 
 Variant = tuple[type[Event], str]
 """The class of an event, and a code for its variant (see `_variant`)."""
@@ -103,6 +107,17 @@ SENTENCES: dict[Variant, str] = {
     (ev.ClockSet, ""): N_("somebody changes the clock of {who} by {shift}"),
     (ev.Sent, ""): N_("{who} sends to {peer}: {cargo}"),
     (ev.Received, ""): N_("{who} receives from {peer}: {cargo}"),
+    (ev.HostSeen, ""): N_("{who} seems to have the role {its_role}: {why}"),
+    (ev.HostSeen, "corrected"): N_("{who} has the role {its_role}: {why}"),
+    (ev.HostSeen, "unknown"): N_("the role of {who} is unknown: {why}"),
+    (ev.Inferred, "lamport"): N_("the field {value} is taken as the Lamport value: {why}"),
+    (ev.Inferred, "unknown"): N_("the Lamport field is unknown: {why}"),
+    (ev.Inferred, "format"): N_("the format is taken to be {value}: {why}"),
+    (ev.CoordinatorNamed, ""): N_("{who} announces itself on the topic {topic}, and seems to be the coordinator"),
+    (ev.CoordinatorNamed, "more"): N_(
+        "{who} names {coordinator} on the topic {topic}, which seems to be the coordinator"
+    ),
+    (ev.Logged, ""): N_("{who} prints: {text}"),
     (ev.Applied, ""): N_("{who} applies entries {first} to {last}"),
     (ev.LogChanged, ""): N_("{who} has entries up to {last}: on disk up to {durable}, committed up to {commit}"),
     (ev.TimerSet, ""): N_("{who} sets its election timer to {time}"),
@@ -155,6 +170,12 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.ClockJumped, "more"): (N_("clock jumps"), "{shift}"),
     (ev.ClockSet, ""): (N_("clock changed"), "{ms}"),
     (ev.Applied, ""): (N_("applies {span}"),),
+    (ev.HostSeen, ""): ("≈ {its_role}",),
+    (ev.HostSeen, "corrected"): ("{its_role}",),
+    (ev.HostSeen, "unknown"): (N_("role unknown"),),
+    (ev.CoordinatorNamed, ""): (N_("announces itself"), N_("≈ coordinator")),
+    (ev.CoordinatorNamed, "more"): (N_("names {coordinator}"), N_("≈ coordinator")),
+    (ev.Logged, ""): (N_("prints"), "{excerpt}"),
 }
 """The labels of events, with at most two lines each."""
 
@@ -164,6 +185,8 @@ REASONS = {
     ev.RoleChanged: ROLE_REASONS,
     ev.RoleEnded: END_REASONS,
     ev.ServerLost: LOSS_REASONS,
+    ev.HostSeen: ROLE_GUESSES,
+    ev.Inferred: GUESSES,
 }
 """The meaning of the codes in `reason`."""
 
@@ -177,6 +200,8 @@ def say(event: Event) -> str:
             return _clock_round(event)
         case ev.Explained(title=title, text=text):
             return text or title
+        case ev.Found():
+            return describe_finding(event)
         case _:
             variant = _variant(event)
             return _(SENTENCES[variant], **_fields(event)) if variant in SENTENCES else _kind(event)
@@ -194,6 +219,8 @@ def label_of(event: Event) -> tuple[str, ...]:
 
 def cargo_of(message: Message) -> str:
     """Return the label of a message: its kind and a detail, such as its log entries."""
+    if message.pattern:
+        return _tapped_cargo(message)
     if message.kind in ("promise", "prepare", "refuse") and message.epoch:
         return _("{service} · epoch {epoch}", service=message.kind, epoch=message.epoch)
     if message.kind == "announcement":
@@ -203,6 +230,13 @@ def cargo_of(message: Message) -> str:
     if message.kind == "ack" and message.last:
         return f"{message.kind} {message.last}"
     return f"{message.kind} x{message.count}" if message.count > 1 else message.kind
+
+
+def _tapped_cargo(message: Message) -> str:
+    kind = message.kind
+    if message.pattern == "reply" and kind != "reply":
+        return _("{service} · reply", service=kind)
+    return f"{kind} “{message.topic}”" if message.topic or message.pattern == "subscription" else kind
 
 
 def _kind(event: Event) -> str:
@@ -232,8 +266,22 @@ def _variant(event: Event) -> Variant:
         case ev.Heard(first=first, last=last):
             code = "more" if last > first else ""
         case _:
-            code = ""
+            code = _tapped_variant(event)
     return type(event), code
+
+
+def _tapped_variant(event: Event) -> str:
+    match event:
+        case ev.HostSeen(role="unknown") | ev.Inferred(value=""):
+            return "unknown"
+        case ev.HostSeen(corrected=True):
+            return "corrected"
+        case ev.Inferred(what=what):
+            return what
+        case ev.CoordinatorNamed(name=name, coordinator=coordinator) if coordinator != name:
+            return "more"
+        case _:
+            return ""
 
 
 def _fields(event: Event) -> dict[str, Any]:
@@ -242,6 +290,8 @@ def _fields(event: Event) -> dict[str, Any]:
         if isinstance(fields.get(name), list | tuple):
             fields[name] = ", ".join(fields[name]) or _("nobody")
     fields["who"] = fields.get("name") or event.lane
+    fields["its_role"] = in_words(ROLE_NAMES, event.role)
+    fields["excerpt"] = fields.get("text", "")[:EXCERPT_CHARACTERS]
     match event:
         case ev.Halted(reason=reason, fields=more):
             fields["why"] = str(Sentence(reason, more)).removesuffix(".")
@@ -288,6 +338,8 @@ def _clock_round(event: ev.ClockRound) -> str:
 
 
 def _cargo(event: ev.Sent | ev.Received) -> str:
+    if event.pattern:
+        return f"{_tapped_cargo(event)} {getattr(event, 'payload', '')}".rstrip()
     entries = f" {event.first}..{event.last}" if event.first else f" ..{event.last}" if event.last else ""
     times = f" (x{event.count})" if event.count > 1 else ""
     return f"{event.kind}{entries}{times}"

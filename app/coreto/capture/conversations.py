@@ -1,0 +1,269 @@
+"""Turns the frames on connections into messages with a sender, a receiver and a place in a conversation.
+
+Theory of operation. The two socket types say whether a message is a publication, a request or a reply (ZeroMQ RFC 28
+and RFC 29). A reply answers the oldest open request on its connection that has the same envelope. A host *passes a
+message on* if it sends the very bytes that it has just received on another connection, as brokers and proxies do.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Callable
+from typing import Protocol
+
+from coreto.capture.hosts import Hosts
+from coreto.capture.message import Host, Link, WireMessage
+from coreto.capture.network import Way, write_address
+from coreto.capture.payloads import Payload, is_word, read_payload, split_topic, write_word
+from coreto.capture.protobuf import Protobuf
+from coreto.capture.tcp import Stream, trouble_of
+
+OPEN_MAX, OPEN_BYTES_MAX = 10_000, 8 << 20
+"""Maximum requests that wait for a reply; beyond this, the oldest are forgotten."""
+RECENT_MAX, RECENT_BYTES_MAX = 4096, 2 << 20
+"""At least this many of the latest messages are recognised when they are passed on."""
+PASSED_SECONDS = 60.0
+HOPS_MAX = 4
+EARLY_MAX, EARLY_BYTES_MAX = 1000, 4 << 20
+"""Maximum messages that wait for the handshake of the other direction, if it was captured late or not at all."""
+
+_PUBLISHING, _SUBSCRIBING = ("PUB", "XPUB"), ("SUB", "XSUB")
+_ROUTED = ("REQ", "REP", "DEALER", "ROUTER")
+_NO_PAYLOAD = Payload("empty", "")
+_SUBSCRIPTIONS = {b"\x01": Payload("empty", "", "subscribe"), b"\x00": Payload("empty", "", "cancel")}
+
+
+class Observer(Protocol):
+    """Gets the messages, and what happens to connections."""
+
+    def on_message(self, message: WireMessage, side: Side) -> None: ...
+
+    def on_connection(self, side: Side) -> None: ...
+
+    def on_refused(self, host: Host, peer: Host, port: int) -> None: ...
+
+
+class Side:
+    """One direction of a connection between two hosts."""
+
+    __slots__ = ("back", "is_lost", "last_reply", "listens", "open", "port", "receiver", "sender", "socket", "stamp",
+                 "stream", "way")  # fmt: skip
+    back: Side
+
+    def __init__(self, stream: Stream, hosts: Hosts) -> None:
+        source, source_port, target, target_port = stream.way
+        self.stream = stream
+        self.sender = hosts.at(write_address(source), source_port)
+        self.receiver = hosts.at(write_address(target), target_port)
+        self.socket = stream.zmtp.socket
+        # Without the SYN: systems take the ports of outgoing connections from the top of the range.
+        self.listens = source_port < target_port if stream.connects is None else not stream.connects
+        self.port = source_port if self.listens else target_port
+        self.way = f"{self.socket}:{self.port}"
+        self.open: dict[tuple[bytes, ...], deque[WireMessage]] = {}
+        """The requests in this direction that have no reply yet, by envelope."""
+        self.last_reply: Payload | None = None
+        """The reply that the sender received last, if its socket is REQ."""
+        self.stamp = 0
+        """The latest Lamport value that the sender itself sent."""
+        self.is_lost: bool | None = None
+        """Whether bytes of the connection could not be read; None as long as more may come."""
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether all that crossed the connection has been read."""
+        is_lost = bool(trouble_of(self.stream)) if self.is_lost is None else self.is_lost
+        return not is_lost and bool(self.socket and self.back.socket)
+
+
+class Conversations:
+    """Listens to the TCP connections, and passes messages to the observer."""
+
+    def __init__(
+        self, hosts: Hosts, protobuf: Protobuf, only_format: str, observer: Observer, now: Callable[[], float]
+    ) -> None:
+        self.waiting: OrderedDict[int, tuple[WireMessage, Side]] = OrderedDict()
+        """The requests without a reply, by their number."""
+        self._hosts = hosts
+        self._protobuf = protobuf
+        self._only_format = only_format
+        self._observer = observer
+        self._now = now
+        self._sides: dict[Stream, Side] = {}
+        self._early: dict[Stream, list[tuple[float, list[bytes], int]]] = {}
+        self._early_bytes = 0
+        self._waiting_bytes = 0
+        self._recent: dict[tuple[object, bytes], WireMessage] = {}
+        self._older: dict[tuple[object, bytes], WireMessage] = {}
+        self._recent_bytes = 0
+        self._count = 0
+
+    # What happens on connections.
+
+    def on_socket(self, stream: Stream) -> None:
+        if stream.back.zmtp.socket and stream not in self._sides:
+            self._open(stream)
+
+    def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None:
+        side = self._sides.get(stream)
+        if side is not None:
+            self._take(side, self._now(), frames, size)
+            return
+        early = self._early.setdefault(stream, [])
+        early.append((self._now(), frames, size))
+        self._early_bytes += size + 200
+        if len(early) > EARLY_MAX or self._early_bytes > EARLY_BYTES_MAX:
+            self._open(stream)
+
+    def on_refused(self, way: Way) -> None:
+        host, peer = self._hosts.known(write_address(way[0])), self._hosts.known(write_address(way[2]))
+        if host is not None and peer is not None:
+            self._observer.on_refused(host, peer, way[3])
+
+    def on_end(self, stream: Stream) -> None:
+        if side := self._sides.get(stream):
+            side.sender.connections -= 1
+            side.receiver.connections -= 1
+
+    def on_forgotten(self, stream: Stream, trouble: str) -> None:
+        if stream in self._early or stream.back in self._early:
+            self._open(stream)
+        if not stream.is_ended:
+            self.on_end(stream)
+        for one in (stream, stream.back):
+            if side := self._sides.pop(one, None):
+                side.is_lost = bool(trouble)
+
+    def finish(self) -> None:
+        while self._early:
+            self._open(next(iter(self._early)))
+
+    def _open(self, stream: Stream) -> None:
+        side, back = Side(stream, self._hosts), Side(stream.back, self._hosts)
+        side.back, back.back = back, side
+        self._sides[stream], self._sides[stream.back] = side, back
+        for one in (side, back):
+            one.sender.connections += not stream.is_ended
+            one.sender.first_time = one.sender.first_time or self._now()
+            if one.socket:
+                self._hosts.link(one.sender, Link(one.socket, one.listens, one.port, one.receiver, one.back.socket))
+        self._observer.on_connection(side)
+        for one in (side, back):
+            for time, frames, size in self._early.pop(one.stream, ()):
+                self._early_bytes -= size + 200
+                self._take(one, time, frames, size)
+
+    # Messages.
+
+    def _take(self, side: Side, time: float, frames: list[bytes], size: int) -> None:
+        self._count += 1
+        message = WireMessage(
+            self._count, time, side.sender, side.receiver, side.socket, side.back.socket, side.port,
+            side.stream.number, frames, size, "message", frames[-1], _NO_PAYLOAD,
+        )  # fmt: skip
+        if side.socket in _ROUTED:
+            self._route(message, side)
+        elif side.socket in _PUBLISHING:
+            self._publish(message, side)
+        elif side.socket in _SUBSCRIBING and len(frames) == 1 and frames[0][:1] in _SUBSCRIPTIONS:
+            message.pattern, message.body, message.topic = "subscription", b"", write_word(frames[0][1:])
+            message.payload = _SUBSCRIPTIONS[frames[0][:1]]
+        if message.origin is not None:
+            message.payload, message.origin.passed = message.origin.payload, True
+        elif message.pattern != "subscription":
+            self._decode(message, side)
+        self._observer.on_message(message, side)
+        if message.receiver_socket == "REQ":
+            side.back.last_reply = message.payload
+
+    def _decode(self, message: WireMessage, side: Side) -> None:
+        payload = message.payload = read_payload(message.body, self._protobuf, self._only_format)
+        payload.way = side.way
+        if not payload.kind and message.pattern == "request":
+            frames = message.frames[len(message.envelope) :]
+            # The first of several frames, or the first field of a message without names, usually says what it is for.
+            first = (
+                write_word(frames[0]) if len(frames) > 1 else payload.format == "protobuf" and payload.value.get("1")
+            )
+            payload.kind = str(first) if is_word(first) else ""
+
+    def _publish(self, message: WireMessage, side: Side) -> None:
+        frames = message.frames
+        topic, message.body = (frames[0], frames[-1]) if len(frames) > 1 else split_topic(frames[0])
+        message.pattern, message.topic = "publication", write_word(topic)
+        whole = topic + message.body
+        if side.listens or side.socket == "XPUB":
+            message.origin = self._origin(message, whole)
+        if not side.listens or message.receiver_socket == "XSUB":
+            self._remember(message, whole)
+
+    def _route(self, message: WireMessage, side: Side) -> None:
+        frames, socket, peer_socket = message.frames, side.socket, message.receiver_socket
+        if b"" in frames[:-1]:
+            message.envelope = tuple(frames[: frames.index(b"") + 1])
+        origin = self._origin(message, message.body)
+        # Also if the receiver is a worker whose REQ socket has asked for work: it gets a request in reply.
+        is_work = origin is not None and origin.pattern == "request" and not origin.passed and socket != "REP"
+        is_work = is_work and (socket != "ROUTER" or message.envelope not in side.back.open)
+        request = None if is_work else self._settle(side.back, message.envelope)
+        if is_work:
+            message.pattern, message.origin = "request", origin
+            while peer_socket == "REQ" and side.back.open:
+                self._settle(side.back, next(iter(side.back.open)))
+        elif request is not None or socket == "REP" or peer_socket == "REQ":
+            message.pattern, message.request = "reply", request
+            if origin is not None and origin.pattern == "reply" and request is not None and request.passed:
+                message.origin = origin
+        elif socket == "REQ" or peer_socket == "REP" or message.envelope:
+            message.pattern = "request"
+        if message.pattern == "request":
+            self._await(message, side)
+        self._remember(message, message.body)
+
+    def _await(self, request: WireMessage, side: Side) -> None:
+        side.open.setdefault(request.envelope, deque()).append(request)
+        self.waiting[request.number] = request, side
+        self._waiting_bytes += min(request.size, OPEN_BYTES_MAX // 4)
+        while len(self.waiting) > OPEN_MAX or self._waiting_bytes > OPEN_BYTES_MAX:
+            oldest, its_side = next(iter(self.waiting.values()))
+            self._settle(its_side, oldest.envelope)
+            oldest.answered, its_side.is_lost = False, True
+
+    def _settle(self, side: Side, envelope: tuple[bytes, ...]) -> WireMessage | None:
+        """Remove the oldest open request with this envelope, and return it."""
+        requests = side.open.get(envelope)
+        if requests is None:
+            return None
+        request = requests.popleft()
+        if not requests:
+            del side.open[envelope]
+        del self.waiting[request.number]
+        self._waiting_bytes -= min(request.size, OPEN_BYTES_MAX // 4)
+        request.answered = True
+        return request
+
+    def _origin(self, message: WireMessage, content: bytes) -> WireMessage | None:
+        if message.sender.is_socket and message.sender_socket in ("REQ", "REP"):
+            return None
+        key = (_program(message.sender), content)
+        origin = self._recent.get(key) or self._older.get(key)
+        if origin is None or origin.connection == message.connection or message.time - origin.time > PASSED_SECONDS:
+            return None
+        is_alike = (origin.pattern == "publication") == (message.pattern == "publication")
+        return origin if is_alike and origin.author is not message.sender and origin.hops < HOPS_MAX else None
+
+    def _remember(self, message: WireMessage, content: bytes) -> None:
+        if message.receiver.is_socket and message.receiver_socket in ("REQ", "REP", "SUB"):
+            return
+        key = (_program(message.receiver), content)
+        if message.pattern == "publication" and (twin := self._recent.get(key) or self._older.get(key)):
+            twin.passed = True  # which of two equal messages is passed on cannot be seen
+        self._recent[key] = message
+        self._recent_bytes += len(content) + min(message.size, RECENT_BYTES_MAX)
+        if len(self._recent) > RECENT_MAX or self._recent_bytes > RECENT_BYTES_MAX * 2:
+            self._older, self._recent, self._recent_bytes = self._recent, {}, 0
+
+
+def _program(host: Host) -> Host | None:
+    """All sockets on the loopback address may belong to one program."""
+    return None if host.is_socket else host

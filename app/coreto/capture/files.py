@@ -1,0 +1,174 @@
+"""Reads the files of the tap: captures, `.proto` files, and the corrections in a `check.toml`."""
+
+from __future__ import annotations
+
+import gzip
+import os
+import zlib
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from io import BufferedIOBase
+from pathlib import Path
+
+import msgspec
+
+from coreto.capture.corrections import Corrections
+from coreto.capture.message import WireMessage
+from coreto.capture.packets import begins_capture
+from coreto.capture.schema import Schema, SchemaError
+from coreto.capture.tap import Tap
+from coreto.journal.sink import Sink
+from coreto.texts import ExplainedError, _
+from coreto.texts.toml_file import read_toml_file
+from coreto.texts.written import encoding_of, reason_of
+
+PIECE_BYTES = 64 << 10
+PREVIEW_MESSAGES, PREVIEW_BYTES = 5000, 16 << 20
+"""This much of a capture is read twice: first to infer who is who, so that this holds from the first message on."""
+CORRECTIONS_FILE = "check.toml"
+TEXT_BYTES_MAX = 1_000_000
+"""Maximum size of a `.proto` file or a `check.toml`."""
+PROTOS_MAX, FOLDERS_MAX = 200, 5000
+"""Maximum `.proto` files that are read, and folders in which they are looked for."""
+
+_GZIP = b"\x1f\x8b"
+_SUFFIXES = (".pcap", ".pcapng", ".cap")
+_NOT_THE_PROJECT = frozenset({"node_modules", "site-packages", "venv", "vendor", "google"})
+
+
+class CaptureError(ExplainedError):
+    """Raised if a file of the tap cannot be used at all."""
+
+
+def is_capture(path: Path) -> bool:
+    """Whether a file is a capture, by its first bytes or else by its name. A pipe is not read."""
+    try:
+        if path.is_file():
+            with _opened(path) as file:
+                begin = file.read(4)
+            if begins_capture(begin) or begin.startswith(b"{"):
+                return begins_capture(begin)
+    except (OSError, EOFError, zlib.error):
+        pass
+    return path.suffix.lower() in _SUFFIXES
+
+
+def read_capture(
+    paths: Path | Sequence[Path],
+    sink: Sink | None = None,
+    on_message: Callable[[WireMessage], None] | None = None,
+    names: Mapping[str, str] | None = None,
+    protos: Schema | None = None,
+    corrections: Corrections | None = None,
+    progress: Callable[[int], None] | None = None,
+) -> Tap:
+    """Read a capture, or the consecutive files of one; return the finished tap. A file may be compressed with gzip, or
+    be a pipe. `progress` gets the number of messages so far. Raise `CaptureError` if a file cannot be read at all."""
+    pieces = _all_pieces([paths] if isinstance(paths, Path) else paths)
+    preview, begin, size = Tap(None, None, names, protos, corrections), deque[tuple[bytes, int]](), 0
+    for piece in pieces:
+        begin.append(piece)
+        preview.feed(*piece)
+        size += len(piece[0])
+        if preview.messages >= PREVIEW_MESSAGES or size >= PREVIEW_BYTES:
+            break
+    tap = Tap(sink, on_message, None, protos, corrections, after=preview)
+    del preview
+    while begin:
+        tap.feed(*begin.popleft())
+    for piece in pieces:
+        tap.feed(*piece)
+        if progress:
+            progress(tap.messages)
+    tap.finish()
+    return tap
+
+
+def read_protos(places: Iterable[Path]) -> Schema:
+    """Read `.proto` files, and all of them in folders. What cannot be read is listed in the schema's `problems`."""
+    schema = Schema()
+    for place in places:
+        for path in _protos_in(place) if place.is_dir() else [place]:
+            try:
+                with path.open("rb") as file:
+                    raw = file.read(TEXT_BYTES_MAX)
+                # Names are ASCII, so a comment in an old Windows encoding does no harm.
+                schema.add(raw.decode(encoding_of(raw), "replace").replace("\r\n", "\n").replace("\r", "\n"))
+            except OSError as error:
+                reason = reason_of(error)
+                schema.problems.append(_("{file} cannot be used: {reason}", file=path, reason=reason))
+            except SchemaError as error:
+                schema.problems.append(
+                    _("Line {number} of {file} is not valid Protobuf; the fields after it keep their numbers.",
+                      number=error.line, file=path)
+                )  # fmt: skip
+    return schema
+
+
+def read_corrections(place: Path) -> Corrections:
+    """Read the table `[tap]` of a file, or of the `check.toml` in a folder if it has one. Raise `TomlError` if it
+    cannot be used."""
+    path = place / CORRECTIONS_FILE if place.is_dir() else place
+    if path is not place and not path.is_file():
+        return Corrections()
+    file = read_toml_file(path, TEXT_BYTES_MAX)
+    file.values = {key: value for key, value in file.values.items() if key == "tap"}
+    return file.convert(_CheckFile).tap
+
+
+class _CheckFile(msgspec.Struct):
+    tap: Corrections = Corrections()
+
+
+@contextmanager
+def _opened(path: Path) -> Iterator[BufferedIOBase]:
+    with path.open("rb") as file:
+        yield gzip.GzipFile(fileobj=file) if file.peek(2).startswith(_GZIP) else file
+
+
+def _all_pieces(paths: Sequence[Path]) -> Iterator[tuple[bytes, int]]:
+    """Yield the pieces of the files, each with the number of its file."""
+    for number, path in enumerate(paths):
+        try:
+            with _opened(path) as file:
+                pieces = _pieces(file)
+                first = next(pieces)
+                _refuse_other_files(path, first)
+                yield first, number
+                yield from ((piece, number) for piece in pieces)
+        except OSError as error:
+            sentence = _("The capture {file} cannot be read: {reason}", file=path, reason=reason_of(error))
+            raise CaptureError(sentence) from None
+
+
+def _pieces(file: BufferedIOBase) -> Iterator[bytes]:
+    try:
+        yield file.read(4) + file.read1(PIECE_BYTES)
+        yield from iter(lambda: file.read1(PIECE_BYTES), b"")
+    except (EOFError, zlib.error, gzip.BadGzipFile):
+        yield b"\0"  # so that the capture counts as cut off, even if it ends between two packets
+
+
+def _refuse_other_files(path: Path, begin: bytes) -> None:
+    if not begin:
+        raise CaptureError(_("The capture {file} is empty.", file=path))
+    if begin.lstrip().startswith(b'{"journal"'):
+        raise CaptureError(_("{file} is a journal, not a capture: see it with `coreto open`.", file=path))
+    if not begins_capture(begin):
+        raise CaptureError(
+            _("{file} is not a capture in the format pcap or pcapng: save one with Wireshark, or with tcpdump -w FILE.",
+              file=path)
+        )  # fmt: skip
+
+
+def _protos_in(folder: Path) -> list[Path]:
+    """Links are not followed, because they may lead out of a stranger's project."""
+    found: list[Path] = []
+    for count, (parent, folders, names) in enumerate(os.walk(folder)):
+        folders[:] = sorted(name for name in folders if name not in _NOT_THE_PROJECT and not name.startswith("."))
+        paths = (Path(parent, name) for name in sorted(names) if name.endswith(".proto") and not name.startswith("."))
+        found += [path for path in paths if path.is_file() and not path.is_symlink()]
+        if count >= FOLDERS_MAX or len(found) >= PROTOS_MAX:
+            break
+    return found[:PROTOS_MAX]

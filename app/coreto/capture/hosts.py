@@ -1,0 +1,288 @@
+"""Knows the hosts of a capture, and infers their roles and the names that they give themselves.
+
+Theory of operation. Every handshake names the types of both sockets. Brokers and proxies are recognised first, by their
+sockets or by passing messages on unchanged. Servers are the hosts that answer behind a broker or, without one, answer
+clients. The reference answers servers and asks nobody. Clients ask and answer nobody. A host that fits none of this, or
+several, is `unknown`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+
+from coreto.capture.corrections import Corrections
+from coreto.capture.message import Host, Link, WireMessage
+from coreto.capture.payloads import WORD_MAX, is_numbered, is_word, leaves
+
+HOSTS_MAX = 256
+"""Maximum hosts; all further ones count as one."""
+LINKS_MAX = 256
+"""Maximum links of a host that are used to infer its role."""
+NAMES_MAX = 4096
+FIRST_REQUESTS_MAX = 8
+"""Maximum hosts for which the first request of a host is kept."""
+OTHERS = "…"
+LOOPBACK = ("127.0.0.1", "::1")
+
+_ASKING, _ANSWERING = ("REQ", "DEALER"), ("REP", "ROUTER")
+_OWN_NAME = re.compile(r"(?i)(server|servidor|user|usuario|bot|client|node|sender)?_?(name|nome|id)?|from|origem")
+_REFERENCE_WORDS = re.compile(r"(?i)rank|heart")
+_REPLICA = re.compile(r"[-_]\d+$")
+
+Guess = tuple[str, str]
+"""A role, and the code of the reason."""
+
+
+class Hosts:
+    """The hosts, by address and by name."""
+
+    def __init__(self, corrections: Corrections) -> None:
+        self.all: list[Host] = []
+        self.is_stale = False
+        """Whether something was learnt since the roles were inferred."""
+        self._corrections = corrections
+        self._names = dict(corrections.names)
+        self._by_place: dict[str, Host] = {}
+        self._by_name: dict[str, Host] = {}
+
+    def at(self, address: str, port: int = 0) -> Host:
+        """Return the host that has an address now."""
+        is_socket = address in LOOPBACK and bool(port)
+        place = (f"[{address}]:{port}" if ":" in address else f"{address}:{port}") if is_socket else address
+        host = self._by_place.get(place)
+        if host is None:
+            host = self.called(self._names.get(place, place), is_named=place in self._names)
+            if host.name != OTHERS:
+                host.address, host.is_socket, self._by_place[place] = place, is_socket, host
+        return host
+
+    def known(self, address: str) -> Host | None:
+        return self._by_place.get(address)
+
+    def called(self, name: str, *, is_named: bool = True) -> Host:
+        """Return the host with a name; make it if it is new."""
+        name = name if name in self._by_name or len(self.all) < HOSTS_MAX else OTHERS
+        if name not in self._by_name:
+            self._by_name[name] = Host(name, "", is_named)
+            self.all.append(self._by_name[name])
+            self.is_stale = True
+        return self._by_name[name]
+
+    def name(self, address: str, name: str, *, is_hint: bool = False) -> None:
+        """Name an address. A hint, such as a DNS answer, replaces no name, and never joins two addresses."""
+        name = name[:WORD_MAX]
+        if not name or address in self._corrections.names or len(self._names) >= NAMES_MAX:
+            return
+        if is_hint and (
+            address in self._names or address in LOOPBACK or name in {*self._names.values(), *self._by_name}
+        ):
+            return
+        self._names[address] = name
+        host = self._by_place.pop(address, None)
+        if host is not None and not host.is_named and name not in self._by_name:
+            self._rename(host, name)
+            host.is_named = True
+        if not is_hint or host is not None:
+            self.at(address)
+        self.is_stale = True
+
+    def link(self, host: Host, link: Link) -> None:
+        if link not in host.links and len(host.links) < LINKS_MAX:
+            host.links.add(link)
+            self.is_stale = True
+
+    def count(self, message: WireMessage) -> None:
+        sender, receiver = message.sender, message.receiver
+        sender.sent += 1
+        receiver.received += 1
+        sender.last_time = message.time
+        if message.origin is not None:
+            sender.passed += 1
+            if not sender.passes and sender.passed * 2 > sender.sent:
+                sender.passes, self.is_stale = "publication" if message.pattern == "publication" else "request", True
+            if message.pattern == "request" and not receiver.works and sender.passes:
+                receiver.works = self.is_stale = True
+            return
+        if sender.passes and sender.passed * 4 < sender.sent:
+            sender.passes, self.is_stale = "", True
+        if message.pattern == "reply":
+            sender.replies += 1
+            if not sender.answers:
+                sender.answers = self.is_stale = True
+        elif (
+            receiver not in sender.first_words
+            and message.pattern != "publication"
+            and len(sender.first_words) < FIRST_REQUESTS_MAX
+        ):
+            sender.first_words[receiver] = list(_words(message))
+            self.is_stale = True
+
+    def infer(self) -> None:
+        """Bring roles and aliases up to date."""
+        self.is_stale = False
+        roles = _Roles(self.all).guesses
+        for host in self.all:
+            host.role, host.reason = roles[host]
+        for host in self.all:
+            names = (host.name, host.address, _REPLICA.sub("", host.name))
+            told = next((self._corrections.roles[name] for name in names if name in self._corrections.roles), None)
+            if told is not None:
+                host.role, host.reason = told, "corrected"
+        for host in self.all:
+            host.alias = _alias(host, self.all) if host.role in ("server", "client") else ""
+
+    def find(self, name: str, sender: Host) -> Host | None:
+        """Return the host that a message of `sender` calls `name`."""
+        hosts = [sender, *reversed(self.all)]
+        by_alias = (host for host in hosts if host.alias == name and host.role != "client")
+        return next(by_alias, None) or next((host for host in hosts if name in (host.name, host.address)), None)
+
+    def rewind(self) -> None:
+        """Prepare to read the same capture again, and give the hosts that have only an address a better name."""
+        self.infer()
+        roles = Counter(host.role for host in self.all)
+        for host in self.all:
+            is_only = host.role in ("broker", "proxy", "reference") and roles[host.role] == 1
+            name = host.role if is_only else host.alias if is_word(host.alias) else ""
+            if name and not host.is_named and name not in self._by_name and host.reason != "corrected":
+                self._rename(host, name)
+            host.sent = host.received = host.passed = host.replies = host.connections = 0
+            host.first_time = host.last_time = 0.0
+        self.is_stale = True
+
+    def unused_corrections(self) -> list[str]:
+        known = {name for host in self.all for name in (host.name, host.address, _REPLICA.sub("", host.name))}
+        return [name for name in self._corrections.roles if name not in known]
+
+    def _rename(self, host: Host, name: str) -> None:
+        del self._by_name[host.name]
+        host.name, self._by_name[name] = name, host
+
+
+def _words(message: WireMessage) -> Iterator[tuple[str, str]]:
+    for key, value in leaves(message.value):
+        if is_word(value) or (type(value) is int and abs(value) < 1 << 64 and key and _OWN_NAME.fullmatch(key)):
+            yield key, str(value)
+
+
+def _alias(host: Host, hosts: list[Host]) -> str:
+    """Return the name in a host's first request: of a server to the reference, of a client to anybody."""
+    for receiver, words in host.first_words.items():
+        if host.role == "server" and receiver.role != "reference":
+            continue
+        others = [other.first_words[receiver] for other in hosts if receiver in other.first_words and other is not host]
+        common = {word for word in words if others and all(word in theirs for theirs in others)}
+        named = [(key, word) for key, word in words if key and _OWN_NAME.fullmatch(key) and key.lower() != "id"]
+        if named:
+            return min(named, key=lambda word: word in common)[1]
+        own = {word for key, word in words if is_numbered(key) and (key, word) not in common}
+        if others and len(own) == 1:
+            return own.pop()
+    return ""
+
+
+class _Roles:
+    def __init__(self, hosts: list[Host]) -> None:
+        self.guesses: dict[Host, Guess] = {}
+        for step in (self._middle, self._behind_broker, self._answering, self._like_servers, self._asking):
+            # Each step sees only the results of the steps before it, so the order of the hosts does not matter.
+            found = {host: step(host) for host in hosts if host not in self.guesses}
+            self.guesses |= {host: guess for host, guess in found.items() if guess is not None}
+        references = [host for host in hosts if self._role(host) == "reference"]
+        if len(references) > 1:
+            self.guesses |= {host: ("unknown", "unclear") for host in references if not _is_asked_for_ranks(host)}
+
+    def _role(self, host: Host) -> str:
+        return self.guesses.get(host, ("", ""))[0]
+
+    def _middle(self, host: Host) -> Guess | None:
+        if not host.links:
+            return "unknown", "silent"
+        if host.name == OTHERS:
+            return "unknown", "several"
+        listening = {link.socket for link in host.links if link.listens}
+        only_listens = all(link.listens for link in host.links)
+        is_broker = host.passes == "request" or (
+            only_listens
+            and (
+                {"ROUTER", "DEALER"} <= listening
+                or any(link[:2] == ("DEALER", True) and link.peer_socket == "REP" for link in host.links)
+                or _has_two_sides(host)
+            )
+        )
+        if is_broker and not (host.works and not only_listens):
+            return ("unknown", "several") if _is_also_an_end(host) else ("broker", "passes_requests")
+        if (host.passes == "publication" or listening & {"XSUB", "XPUB"}) and not _has(host, *_ANSWERING, "REQ"):
+            return "proxy", "passes_publications"
+        return None
+
+    def _behind_broker(self, host: Host) -> Guess | None:
+        for link in host.links:
+            if self._role(link.peer) != "broker":
+                continue
+            is_worker = link.socket == "DEALER" and _has(host, "ROUTER", "REP", "PUB") and len(_asked(host)) > 1
+            if link.socket in _ANSWERING or link.peer_socket == "DEALER" or host.works or is_worker:
+                return "server", "behind_broker"
+        return None
+
+    def _answering(self, host: Host) -> Guess | None:
+        askers = _askers(host)
+        if not askers:
+            return None
+        servers = [asker for asker in askers if self._role(asker) == "server" or _askers(asker)]
+        has_broker = any(guess[0] == "broker" for guess in self.guesses.values())
+        if host.is_socket:
+            # The sockets of one program cannot be told from those of several.
+            if _is_asked_for_ranks(host):
+                return "reference", "answers_servers"
+            return ("unknown", "unclear") if has_broker else ("server", "answers_clients")
+        if servers and not _asked(host) and (len(servers) == len(askers) or has_broker or _is_asked_for_ranks(host)):
+            return "reference", "answers_servers"
+        if len(servers) < len(askers) and (host.answers or _has(host, "REP")):
+            return "server", "answers_clients"
+        return None
+
+    def _like_servers(self, host: Host) -> Guess | None:
+        if _has(host, "REP", "ROUTER", "PUB") and any(self._role(peer) == "reference" for peer in _asked(host)):
+            return "server", "like_servers"
+        return None
+
+    def _asking(self, host: Host) -> Guess:
+        if not _has(host, *_ANSWERING) and any(self._role(peer) in ("broker", "server") for peer in _asked(host)):
+            return "client", "only_asks"
+        if not host.is_socket and all(link.socket == "SUB" for link in host.links):
+            return "client", "only_subscribes"
+        return "unknown", "unclear"
+
+
+def _has(host: Host, *sockets: str) -> bool:
+    return any(link.socket in sockets for link in host.links)
+
+
+def _asked(host: Host) -> set[Host]:
+    return {link.peer for link in host.links if link.socket in _ASKING and link.peer_socket in _ANSWERING} - {host}
+
+
+def _askers(host: Host) -> set[Host]:
+    return {link.peer for link in host.links if link.socket in _ANSWERING and link.peer_socket in _ASKING} - {host}
+
+
+def _has_two_sides(host: Host) -> bool:
+    """Whether it has two ROUTER sockets, and no host uses both."""
+    sides: dict[int, set[Host]] = {}
+    for link in host.links:
+        if link.socket == "ROUTER":
+            sides.setdefault(link.port, set()).add(link.peer)
+    return len(sides) == 2 and not set.intersection(*sides.values()) and not _has(host, "PUB", "REP")
+
+
+def _is_also_an_end(host: Host) -> bool:
+    """Whether a broker shares its address with its own clients or servers."""
+    return any(link.peer is host for link in host.links)
+
+
+def _is_asked_for_ranks(host: Host) -> bool:
+    words = (word for link in host.links for _key, word in link.peer.first_words.get(host, ()))
+    return any(_REFERENCE_WORDS.search(word) for word in words)

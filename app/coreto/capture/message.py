@@ -1,0 +1,113 @@
+"""A host, and a message on its way from one host to the next."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from coreto.capture.payloads import Payload
+
+
+class Link(NamedTuple):
+    """A socket of a host, and what it is connected to."""
+
+    socket: str
+    listens: bool
+    port: int
+    """The port of the end that listens."""
+    peer: Host
+    peer_socket: str
+
+
+@dataclass(eq=False, slots=True)
+class Host:
+    """A container or a machine. On the loopback address, where all programs look alike, it is one socket."""
+
+    name: str
+    address: str
+    is_named: bool = False
+    """Whether its name was given, and not made from its address or its messages."""
+    is_socket: bool = False
+    role: str = "unknown"
+    reason: str = "silent"
+    alias: str = ""
+    """The name that it gives itself in its messages."""
+    links: set[Link] = field(default_factory=set, repr=False)
+    first_words: dict[Host, list[tuple[str, str]]] = field(default_factory=dict, repr=False)
+    """The keys and words in its first request to each host."""
+    passes: str = ""
+    """What most of its messages are, if it only passes them on: request (and replies) or publication."""
+    works: bool = False
+    """Whether it gets requests that a broker passed on."""
+    answers: bool = False
+    """Whether it has answered a request itself."""
+    sent: int = 0
+    received: int = 0
+    passed: int = 0
+    """How many of the messages that it sent it only passed on."""
+    replies: int = 0
+    first_time: float = 0.0
+    last_time: float = 0.0
+    """When it first connected, and when it last sent a message."""
+    connections: int = 0
+    """Number of its open connections."""
+
+    @property
+    def sockets(self) -> tuple[str, ...]:
+        return tuple(sorted({f"{link.socket} :{link.port}" if link.listens else link.socket for link in self.links}))
+
+
+@dataclass(eq=False, slots=True)
+class WireMessage:
+    """One hop of a message: through a broker, a request is two of these."""
+
+    number: int
+    time: float
+    sender: Host
+    receiver: Host
+    sender_socket: str
+    receiver_socket: str
+    port: int
+    """The port of the end that listens."""
+    connection: int
+    frames: list[bytes]
+    size: int
+    pattern: str
+    """request, reply, publication, subscription, or message (any other)."""
+    body: bytes
+    payload: Payload
+    envelope: tuple[bytes, ...] = ()
+    topic: str = ""
+    request: WireMessage | None = None
+    """The request that a reply answers."""
+    origin: WireMessage | None = None
+    """The message that the sender had received, if it only passes it on."""
+    answered: bool = False
+    passed: bool = False
+    """Whether the receiver has passed it on."""
+
+    @property
+    def id(self) -> str:
+        return f"m{self.number}"
+
+    @property
+    def format(self) -> str:
+        return self.payload.format
+
+    @property
+    def value(self) -> Any:  # noqa: ANN401 -- any value may come in
+        return self.payload.value
+
+    @property
+    def kind(self) -> str:
+        """The word that says what the message is for; a reply without one has that of its request."""
+        return self.payload.kind or (self.request.payload.kind if self.request else "")
+
+    @property
+    def author(self) -> Host:
+        """The host that first sent the message."""
+        return self.origin.author if self.origin else self.sender
+
+    @property
+    def hops(self) -> int:
+        return self.origin.hops + 1 if self.origin else 1

@@ -1,0 +1,95 @@
+"""Finds the TCP segment or the DNS answer in a packet: link headers, IPv4 (RFC 791) and IPv6 (RFC 8200)."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections import Counter
+from collections.abc import Callable
+from functools import lru_cache
+from struct import Struct
+
+Way = tuple[bytes, int, bytes, int]
+"""The address and port of the sender, and those of the receiver."""
+OnSegment = Callable[[float, Way, int, int, int, bytes], None]
+"""Gets the time, the way, the sequence number, the acknowledgment number, the flags and the data."""
+OnAnswer = Callable[[float, bytes, bytes], None]
+"""Gets the time, the address of the host that asked, and the DNS message."""
+
+FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
+
+_WITH_TYPE = {1: (12, 14), 113: (14, 16), 276: (0, 20)}
+"""Ethernet, and Linux cooked headers 1 and 2: where the EtherType is, and where the header ends."""
+_WITHOUT_TYPE = {0: 4, 108: 4, 12: 0, 14: 0, 101: 0, 228: 0, 229: 0}
+"""The loopback of BSD, macOS and Windows, and raw IP: the length of the header."""
+_IP = (b"\x08\x00", b"\x86\xdd")
+_VLAN = (b"\x81\x00", b"\x88\xa8")
+_TCP, _UDP, _FRAGMENT = 6, 17, 44
+_EXTENSIONS = (0, 43, 60)
+_DNS_PORT = b"\x00\x35"
+_ipv4 = Struct("!BxHxxHxBxx4s4s").unpack_from
+_ipv6 = Struct("!4xHBx16s16s").unpack_from
+_tcp = Struct("!HHIIBB").unpack_from
+
+
+@lru_cache(maxsize=1024)
+def write_address(address: bytes) -> str:
+    return str(ipaddress.ip_address(address))
+
+
+class Network:
+    """Passes on what packets carry, and counts in `unread` those that it cannot read."""
+
+    def __init__(self, on_segment: OnSegment, on_answer: OnAnswer, unread: Counter[str]) -> None:
+        self.now = 0.0
+        """The time of the latest packet."""
+        self.began = 0.0
+        self._on_segment = on_segment
+        self._on_answer = on_answer
+        self._unread = unread
+
+    def take(self, time: float, link: int, packet: bytes) -> None:
+        self.now, self.began = time, self.began or time
+        if link in _WITH_TYPE:
+            where, at = _WITH_TYPE[link]
+            kind = packet[where : where + 2]
+            while kind in _VLAN:
+                kind, at = packet[at + 2 : at + 4], at + 4
+            if kind not in _IP:
+                return
+        elif link in _WITHOUT_TYPE:
+            at = _WITHOUT_TYPE[link]
+        else:
+            self._unread["link"] += 1
+            return
+        size = len(packet)
+        if size >= at + 20 and packet[at] >> 4 == 4:
+            first, length, fragment, protocol, source, target = _ipv4(packet, at)
+            # A network card that cuts large segments itself leaves the length at 0.
+            end = at + length if length else size
+            at += (first & 15) * 4
+            protocol = _FRAGMENT if fragment & 0x3FFF and protocol == _TCP else protocol
+        elif size >= at + 40 and packet[at] >> 4 == 6:
+            length, protocol, source, target = _ipv6(packet, at)
+            at += 40
+            end = at + length if length else size
+            while protocol in _EXTENSIONS and at + 2 <= size:
+                protocol, at = packet[at], at + 8 + packet[at + 1] * 8
+        else:
+            return
+        self._carry(time, protocol, source, target, packet[at:end], is_whole=end <= size)
+
+    def _carry(self, time: float, protocol: int, source: bytes, target: bytes, data: bytes, *, is_whole: bool) -> None:
+        if protocol == _TCP:
+            if not is_whole:
+                self._unread["shortened"] += 1
+            if len(data) >= 20:
+                source_port, target_port, sequence, acknowledged, words, flags = _tcp(data)
+                data = data[(words >> 4) * 4 :]
+                if data or flags & (FIN | SYN | RST):
+                    self._on_segment(
+                        time, (source, source_port, target, target_port), sequence, acknowledged, flags, data
+                    )
+        elif protocol == _FRAGMENT:
+            self._unread["fragment"] += 1
+        elif protocol == _UDP and data.startswith(_DNS_PORT):
+            self._on_answer(time, target, data[8:])

@@ -1,0 +1,178 @@
+"""Splits a pcap or pcapng stream into packets (IETF drafts draft-ietf-opsawg-pcap and draft-ietf-opsawg-pcapng)."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable
+from struct import Struct, unpack_from
+from struct import error as StructError  # noqa: N812
+from typing import NamedTuple
+
+PACKET_BYTES_MAX = 1 << 20
+"""Maximum size of a packet; four times the most that tcpdump writes."""
+BLOCK_BYTES_MAX = 16 << 20
+"""Maximum size of a block of pcapng."""
+INTERFACES_MAX = 4096
+TIME_MAX = float(1 << 33)
+"""A later time, in Unix seconds, is damaged."""
+JITTER_SECONDS = 1.0
+"""Packets from several processors are stamped a little out of order; up to this much is evened out."""
+
+_PCAP = {
+    b"\xd4\xc3\xb2\xa1": ("<", 1e-6),
+    b"\xa1\xb2\xc3\xd4": (">", 1e-6),
+    b"\x4d\x3c\xb2\xa1": ("<", 1e-9),
+    b"\xa1\xb2\x3c\x4d": (">", 1e-9),
+}
+"""The byte order and the unit of time for each magic number."""
+_PCAPNG = b"\x0a\x0d\x0d\x0a"
+_ORDERS = {b"\x4d\x3c\x2b\x1a": "<", b"\x1a\x2b\x3c\x4d": ">"}
+_INTERFACE, _OLD_PACKET, _SIMPLE_PACKET, _NAMES, _PACKET = 1, 2, 3, 4, 6
+_RESOLUTION, _OFFSET = 9, 14
+_FAMILIES = {1: (socket.AF_INET, 4), 2: (socket.AF_INET6, 16)}
+
+
+def begins_capture(begin: bytes) -> bool:
+    """Whether a file that starts with these bytes is a pcap or pcapng file."""
+    return begin[:4] in _PCAP or begin[:4] == _PCAPNG
+
+
+class _Interface(NamedTuple):
+    link: int
+    per_second: int
+    offset: int
+
+
+class _DamagedError(Exception):
+    pass
+
+
+class Packets:
+    """Reads one stream. After damage it reads no more, because neither format marks where a packet begins."""
+
+    def __init__(self, on_packet: Callable[[float, int, bytes], None], on_name: Callable[[str, str], None]) -> None:
+        """`on_packet` gets the time, the link type and the bytes; `on_name` an address and its host name."""
+        self.count = 0
+        self.trouble = ""
+        """no_capture, damaged or cut_off; or an empty string."""
+        self.place = 0
+        """Number of bytes that were understood."""
+        self._on_packet = on_packet
+        self._on_name = on_name
+        self._buffer = bytearray()
+        self._needed = 4
+        self._read: Callable[[bytes], int] = self._read_magic
+        self._order = "<"
+        self._unit = 1e-6
+        self._link = 0
+        self._interfaces: list[_Interface] = []
+        self._time = 0.0
+
+    def feed(self, data: bytes) -> None:
+        if self.trouble:
+            return
+        self._buffer += data
+        while len(self._buffer) >= self._needed and not self.trouble:
+            used = self._read(bytes(self._buffer))
+            del self._buffer[:used]
+            self.place += used
+
+    def finish(self) -> None:
+        """End the stream."""
+        if not self.trouble and self._read == self._read_magic:
+            self.trouble = "no_capture"
+        elif not self.trouble and self._buffer:
+            self.trouble = "cut_off"
+
+    # Each of these methods returns the number of bytes that it used, and sets `_needed`.
+
+    def _read_magic(self, data: bytes) -> int:
+        if data[:4] == _PCAPNG:
+            self._read, self._needed = self._read_blocks, 12
+        elif data[:4] in _PCAP:
+            self._order, self._unit = _PCAP[data[:4]]
+            self._read, self._needed = self._read_header, 24
+        else:
+            self.trouble = "no_capture"
+        return 0
+
+    def _read_header(self, data: bytes) -> int:
+        self._link = unpack_from(self._order + "I", data, 20)[0] & 0xFFFF
+        self._read, self._needed = self._read_records, 16
+        return 24
+
+    def _read_records(self, data: bytes) -> int:
+        unpack, at, size = Struct(self._order + "IIII").unpack_from, 0, len(data)
+        self._needed = 16
+        while at + 16 <= size:
+            seconds, fraction, length, on_wire = unpack(data, at)
+            if not 0 < length <= PACKET_BYTES_MAX or not on_wire:
+                self.trouble = "damaged"
+                break
+            end = at + 16 + length
+            if end > size:
+                self._needed = end - at
+                break
+            self._deliver(seconds + fraction * self._unit, self._link, data[at + 16 : end])
+            at = end
+        return at
+
+    def _read_blocks(self, data: bytes) -> int:
+        at, self._needed = 0, 12
+        try:
+            while at + 12 <= len(data):
+                if data.startswith(_PCAPNG, at):
+                    self._order, self._interfaces = _ORDERS[data[at + 8 : at + 12]], []
+                kind, length = unpack_from(self._order + "II", data, at)
+                if not 12 <= length <= BLOCK_BYTES_MAX or length % 4:
+                    raise _DamagedError
+                if at + length > len(data):
+                    self._needed = length
+                    break
+                if data[at + 4 : at + 8] != data[at + length - 4 : at + length]:
+                    raise _DamagedError
+                packet = self._read_block(kind, data[at + 8 : at + length - 4])
+                if packet is not None:
+                    self._deliver(*packet)
+                at += length
+        except (_DamagedError, StructError, KeyError, IndexError):
+            self.trouble = "damaged"
+        return at
+
+    def _read_block(self, kind: int, body: bytes) -> tuple[float, int, bytes] | None:
+        if kind in (_PACKET, _OLD_PACKET):
+            number, high, low, length = unpack_from(self._order + ("IIII" if kind == _PACKET else "H2xIII"), body)
+            if 20 + length > len(body):
+                raise _DamagedError
+            link, per_second, offset = self._interfaces[number]
+            return (high << 32 | low) / per_second + offset, link, body[20 : 20 + length]
+        if kind == _SIMPLE_PACKET:
+            return self._time, self._interfaces[0].link, body[4 : 4 + unpack_from(self._order + "I", body)[0]]
+        if kind == _INTERFACE and len(self._interfaces) < INTERFACES_MAX:
+            options = dict(self._options(body, 8))
+            power = options.get(_RESOLUTION, b"\x06")[0]
+            offset = unpack_from(self._order + "q", options.get(_OFFSET, bytes(8)))[0]
+            per_second = 2 ** (power & 0x7F) if power & 0x80 else 10**power
+            self._interfaces.append(_Interface(unpack_from(self._order + "H", body)[0], per_second, offset))
+        elif kind == _NAMES:
+            for code, record in self._options(body, 0):
+                if code in _FAMILIES and len(record) > (size := _FAMILIES[code][1]):
+                    name = record[size:].partition(b"\0")[0].decode("utf-8", "replace")
+                    self._on_name(socket.inet_ntop(_FAMILIES[code][0], record[:size]), name)
+        return None
+
+    def _options(self, body: bytes, at: int) -> list[tuple[int, bytes]]:
+        found = []
+        while at + 4 <= len(body):
+            code, length = unpack_from(self._order + "HH", body, at)
+            if not code:
+                break
+            found.append((code, body[at + 4 : at + 4 + length]))
+            at += 4 + length + -length % 4
+        return found
+
+    def _deliver(self, time: float, link: int, packet: bytes) -> None:
+        if 0 <= time < TIME_MAX and not 0 < self._time - time < JITTER_SECONDS:
+            self._time = time
+        self.count += 1
+        self._on_packet(self._time, link, packet)

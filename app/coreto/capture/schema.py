@@ -1,0 +1,159 @@
+"""Reads the names in `.proto` files: messages, fields and enums (protobuf.dev/reference/protobuf/proto3-spec).
+
+It reads proto2, proto3 and editions, and skips what does not name a field: options, services, imports, extensions.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+NESTING_MAX = 32
+
+_TOKEN = re.compile(r"""//[^\n]*|/\*.*?(?:\*/|\Z)|"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|-?[\w.]+|\S""", re.DOTALL)
+_LABELS = ("optional", "required", "repeated")
+_NO_FIELDS = ("option", "reserved", "extensions")
+
+
+class SchemaError(ValueError):
+    """Raised if a `.proto` file cannot be read from `line` on."""
+
+    def __init__(self, line: int) -> None:
+        super().__init__(line)
+        self.line = line
+
+
+class Field(NamedTuple):
+    """A field of a message. `type` is as written; `Schema.find` resolves it."""
+
+    name: str
+    type: str
+    repeated: bool
+
+
+class Schema:
+    """The messages and enums of some files, by their full names."""
+
+    def __init__(self) -> None:
+        self.messages: dict[str, dict[int, Field]] = {}
+        self.enums: dict[str, dict[int, str]] = {}
+        self.problems: list[str] = []
+        """Sentences about files that could not be read."""
+        self._found: dict[tuple[str, str], str] = {}
+
+    def add(self, text: str) -> None:
+        """Add a file. Raise `SchemaError` if it is malformed; what came before the error is kept."""
+        self._found.clear()
+        _Parser(self, text).block("", None, 0)
+
+    def find(self, name: str, scope: str) -> str:
+        """Return the full name of the type that is called `name` inside the message `scope`, or an empty string."""
+        if (name, scope) not in self._found:
+            parts = [] if name.startswith(".") else scope.split(".")
+            names = (".".join([*parts[:count], name.lstrip(".")]) for count in range(len(parts), -1, -1))
+            self._found[name, scope] = next((full for full in names if full in self.messages or full in self.enums), "")
+        return self._found[name, scope]
+
+    def parts(self) -> set[str]:
+        """Return the messages that are fields of other messages."""
+        return {
+            found
+            for scope, fields in self.messages.items()
+            for field in fields.values()
+            if (found := self.find(field.type, scope)) != scope
+        }
+
+
+class _Parser:
+    def __init__(self, schema: Schema, text: str) -> None:
+        self._schema = schema
+        self._text = text
+        self._tokens: Iterator[re.Match[str]] = (
+            token for token in _TOKEN.finditer(text) if not token[0].startswith(("//", "/*"))
+        )
+        self._at = 0
+
+    def block(self, scope: str, fields: dict[int, Field] | None, depth: int) -> None:
+        """Read statements up to the closing brace, or to the end of the file if `depth` is 0."""
+        while True:
+            words, end = self._statement()
+            if end in ("", "}"):
+                if words or bool(end) != bool(depth):
+                    raise self._error()
+                return
+            if end == "{":
+                self._inner(words, scope, fields, depth + 1)
+            elif len(words) == 2 and words[0] == "package":
+                scope = words[1]
+            elif fields is not None and words and words[0] not in _NO_FIELDS:
+                self._field(words, scope, fields)
+
+    def _inner(self, words: list[str], scope: str, fields: dict[int, Field] | None, depth: int) -> None:
+        if depth > NESTING_MAX:
+            raise self._error()
+        words = words[1:] if words[:1] in (["export"], ["local"]) else words
+        kind, name = (words[0], f"{scope}.{words[1]}".lstrip(".")) if len(words) == 2 else ("", "")
+        if kind == "message":
+            self.block(name, self._schema.messages.setdefault(name, {}), depth)
+        elif kind == "oneof":
+            self.block(scope, fields, depth)
+        elif kind == "enum":
+            self._enum(self._schema.enums.setdefault(name, {}))
+        else:
+            self._skip("{", "}")
+
+    def _enum(self, values: dict[int, str]) -> None:
+        while True:
+            words, end = self._statement()
+            if end == "}":
+                return
+            if not end:
+                raise self._error()
+            if end == "{":
+                self._skip("{", "}")
+            elif len(words) == 3 and words[1] == "=":
+                values.setdefault(self._number(words[2]), words[0])
+
+    def _field(self, words: list[str], scope: str, fields: dict[int, Field]) -> None:
+        match words:
+            case ["map", "<", key, ",", value, ">", name, "=", number]:
+                entry = f"{scope}.{name}Entry"
+                self._schema.messages[entry] = {1: Field("key", key, False), 2: Field("value", value, False)}
+                fields[self._number(number)] = Field(name, f".{entry}", True)
+            case [kind, name, "=", number]:
+                fields[self._number(number)] = Field(name, kind, False)
+            case [label, kind, name, "=", number] if label in _LABELS:
+                fields[self._number(number)] = Field(name, kind, label == "repeated")
+            case _:
+                raise self._error()
+
+    def _statement(self) -> tuple[list[str], str]:
+        """Return the words of a statement without its options, and what ends it: an empty string for the file's end."""
+        words: list[str] = []
+        for token in self._tokens:
+            self._at = token.start()
+            if token[0] in (";", "{", "}"):
+                return words, token[0]
+            if token[0] == "[":
+                self._skip("[", "]")
+            else:
+                words.append(token[0])
+        return words, ""
+
+    def _skip(self, opening: str, closing: str) -> None:
+        depth = 1
+        for token in self._tokens:
+            depth += (token[0] == opening) - (token[0] == closing)
+            if not depth:
+                return
+        raise self._error()
+
+    def _number(self, word: str) -> int:
+        try:
+            return int(word, 8 if re.fullmatch(r"-?0\d+", word) else 0)
+        except ValueError:
+            raise self._error() from None
+
+    def _error(self) -> SchemaError:
+        return SchemaError(self._text.count("\n", 0, self._at) + 1)

@@ -1,0 +1,359 @@
+"""Joins the steps from packets to findings. A `Tap` is fed from one thread at a time."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Hashable, Mapping
+
+from coreto.capture.conversations import Conversations, Side
+from coreto.capture.coordinator import Announcement, Coordinators
+from coreto.capture.corrections import Corrections
+from coreto.capture.dns import read_answer
+from coreto.capture.findings import Findings, Watch
+from coreto.capture.hosts import NAMES_MAX, Hosts
+from coreto.capture.journaling import OUTSIDE, Journaling
+from coreto.capture.lamport import Lamport
+from coreto.capture.message import Host, WireMessage
+from coreto.capture.network import Network, write_address
+from coreto.capture.packets import Packets
+from coreto.capture.protobuf import Protobuf
+from coreto.capture.schema import Schema
+from coreto.capture.summary import (
+    AnnouncementSummary,
+    FindingSummary,
+    HostSummary,
+    Summary,
+    describe_trouble,
+    describe_unread,
+)
+from coreto.capture.tcp import Connections, trouble_of
+from coreto.journal.event import Event
+from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, RoleStarted
+from coreto.journal.sink import Sink
+from coreto.journal.tapped_words import describe_finding
+from coreto.texts import _
+
+LOOK_SECONDS = 0.5
+"""Seconds of the capture between two looks at what has not happened."""
+EAGER_HOSTS = 40
+"""With more hosts than this, roles are inferred only at each look, and not with each new connection."""
+ANNOUNCEMENTS_MAX = 1000
+"""The latest announcements that a summary lists."""
+LINE_CHARACTERS_MAX, LAST_LINES = 2000, 10
+FORMAT_SHARE = 0.02
+"""Protobuf in a smaller share of the messages, beside more that stay bytes, is chance."""
+
+_UNRESOLVED = re.compile(
+    r"(?:ENOTFOUND|EAI_AGAIN|UnknownHostException:|Could not resolve host:?|Failed to resolve) '?([\w.-]{1,253})"
+    r"|lookup ([\w.-]{1,253})(?: on \S+)?: (?:no such host|server misbehaving)"
+)
+
+
+class Tap:
+    """Reads the packets of one system, and what is known about its containers."""
+
+    def __init__(
+        self,
+        sink: Sink | None = None,
+        on_message: Callable[[WireMessage], None] | None = None,
+        names: Mapping[str, str] | None = None,
+        protos: Schema | None = None,
+        corrections: Corrections | None = None,
+        *,
+        after: Tap | None = None,
+    ) -> None:
+        """`sink` gets the events of a journal. `names` are by address. `after` is a tap that has read the beginning of
+        the same capture; what it has inferred holds from the first message on."""
+        self.messages = 0
+        self._corrections = corrections = corrections or Corrections()
+        self._hosts: Hosts = after._hosts if after else Hosts(corrections)
+        self._lamport: Lamport = after._lamport if after else Lamport(corrections.lamport)
+        if after:
+            self._hosts.rewind()
+            self._lamport.infer()
+            self._lamport.skip, self._lamport.offered = self._lamport.offered, 0
+        self._journal = Journaling(sink) if sink else None
+        self._on_message = on_message
+        self._problems = list(protos.problems) if protos else []
+        self._unread: Counter[str] = Counter()
+        self._conversations = Conversations(self._hosts, Protobuf(protos), corrections.format, self, self._packet_time)
+        self._connections = Connections(self._conversations)
+        self._network = Network(self._connections.take, self._on_answer, self._unread)
+        self._sources: dict[Hashable, Packets] = {}
+        self._coordinators = Coordinators(self._hosts, corrections)
+        self._announcements: deque[Announcement] = deque(maxlen=ANNOUNCEMENTS_MAX)
+        self._findings = Findings(self._on_finding)
+        self._watch = Watch(self._findings, self._hosts, self._has_unread)
+        self._formats: Counter[str] = Counter()
+        self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
+        self._down: set[Host] = set()
+        self._resolved: set[str] = set()
+        self._failed: dict[str, set[Host]] = {}
+        self._with_unread: set[Host] | None = None
+        self._looked = 0.0
+        self._now = 0.0
+        self._is_over = False
+        for address, name in (names or {}).items():
+            self._hosts.name(address, name)
+
+    # Input.
+
+    def feed(self, data: bytes, source: Hashable = 0) -> None:
+        """Read the next bytes of a pcap or pcapng stream. Each stream has its own `source`."""
+        if source not in self._sources:
+            self._sources[source] = Packets(self._network.take, self._on_name)
+        self._sources[source].feed(data)
+
+    def name(self, address: str, name: str) -> None:
+        """Say which host has an address from now on."""
+        self._hosts.name(address, name)
+
+    def tick(self, now: float) -> None:
+        """Report what has not happened until `now`, in Unix seconds."""
+        if not self._is_over:
+            self._look(now)
+
+    def started(self, name: str, time: float) -> None:
+        host = self._hosts.called(name)
+        self._update(time)
+        if host in self._down:
+            self._down.remove(host)
+            self._note(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
+
+    def logged(self, name: str, text: str, time: float) -> None:
+        host = self._hosts.called(name)
+        text = text[:LINE_CHARACTERS_MAX].encode("utf-8", "replace").decode()
+        self._lines[host].append(text)
+        self._note(Logged(role=host.role, name=name, text=text), name, time)
+        if found := _UNRESOLVED.search(text):
+            self.unresolved(name, found[1] or found[2], time)
+
+    def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
+        """Note the end of a container; `killed`: on purpose."""
+        host = self._hosts.called(name)
+        self._down.add(host)
+        self._watch.on_exit(host)
+        reason = "killed" if killed else "crashed" if status else "exited"
+        detail = f"exit status {status}" if reason == "crashed" else ""
+        self._note(RoleEnded(role=OUTSIDE, name=name, reason=reason, detail=detail), OUTSIDE, time)
+        if not killed:
+            self._now = max(self._now, time)
+            self._findings.add(("exited", (host,), str(status)), time, lines=tuple(self._lines[host]), status=status)
+            self._findings.report()
+
+    def unresolved(self, name: str, wanted: str, time: float) -> None:
+        """Note that the host `name` looked in vain for the address of `wanted`."""
+        self._unresolved(self._hosts.called(name), wanted, time)
+
+    def finish(self) -> None:
+        """End the input."""
+        if not self._is_over:
+            for packets in self._sources.values():
+                packets.finish()
+            self._conversations.finish()
+            self._is_over = True
+            self._look(max(self._now, self._network.now))
+
+    # Output.
+
+    def stamp_of(self, message: WireMessage) -> int | None:
+        """Return the Lamport value of a message, by the latest inference."""
+        found = self._lamport.read(message.payload)
+        return found[1] if found else None
+
+    def summary(self) -> Summary:
+        self._lamport.infer()
+        self._update(self._now)
+        unread = self._unread + self._connections.unread(is_over=self._is_over)
+        announcements = [
+            AnnouncementSummary(one.time, one.sender.name, one.name, one.message) for one in self._announcements
+        ]
+        return Summary(
+            messages=self.messages,
+            packets=sum(packets.count for packets in self._sources.values()),
+            began=self._network.began,
+            seconds=round(max(self._network.now - self._network.began, 0.0), 6),
+            formats=self._format_names(),
+            lamport=self._lamport.field,
+            lamport_fields=self._lamport.fields,
+            lamport_reason=self._lamport.reason,
+            coordinator=announcements[-1].coordinator if announcements else None,
+            hosts=[_host_summary(host) for host in self._hosts.all],
+            announcements=announcements,
+            findings=[_finding_summary(found) for found in self._findings.current()],
+            unread=dict(unread),
+            problems=self._all_problems(unread),
+        )
+
+    # What the conversations report.
+
+    def on_message(self, message: WireMessage, side: Side) -> None:
+        found = None
+        if message.pattern != "subscription":
+            self.messages += 1
+            self._hosts.count(message)
+            if message.origin is None:
+                found = self._on_own_message(message, side)
+            elif self._journal:
+                found = self._lamport.read(message.payload)
+            self._watch.on_message(message)
+        if self._hosts.is_stale and len(self._hosts.all) <= EAGER_HOSTS:
+            self._update(message.time)
+        if self._journal:
+            self._journal.message(message, found)
+        if message.topic == self._coordinators.topic and message.pattern == "publication" and message.origin is None:
+            self._on_election_topic(message)
+        if self._on_message:
+            self._on_message(message)
+        if abs(message.time - self._looked) >= LOOK_SECONDS:
+            self._look(message.time)
+
+    def on_connection(self, side: Side) -> None:
+        self._watch.on_connection(side)
+        for host in (side.sender, side.receiver):
+            if self._journal and host.connections <= 1 and host.sent:
+                self._journal.restart(host)
+        if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
+            self._update(self._connections.now)
+
+    def on_refused(self, host: Host, peer: Host, port: int) -> None:
+        self._watch.on_refused(host, peer, port, self._connections.now)
+
+    def _on_own_message(self, message: WireMessage, side: Side) -> tuple[str, int] | None:
+        payload = message.payload
+        self._formats[payload.format] += 1
+        before = message.request.payload if message.request else side.last_reply
+        self._lamport.add(message.sender, payload, before)
+        found = self._lamport.read(payload)
+        if found and found[1]:
+            earlier = before and self._lamport.read(before)
+            self._watch.on_stamp(message, side, found[1], earlier[1] if earlier else 0)
+        return found
+
+    def _on_election_topic(self, message: WireMessage) -> None:
+        announcement = self._coordinators.read(message)
+        last = self._announcements[-1] if self._announcements else None
+        # A publisher without a proxy sends one copy to each subscriber.
+        is_copy = last is not None and announcement is not None and last[2:] == announcement[2:]
+        if announcement is None or (is_copy and last is not None and message.time - last.time < 0.01):
+            return
+        self._announcements.append(announcement)
+        self._watch.on_announcement(announcement)
+        named = CoordinatorNamed(
+            role=message.sender.role, name=message.sender.name, coordinator=announcement.name, how=announcement.how,
+            topic=message.topic, message=message.id,
+        )  # fmt: skip
+        self._note(named, message.sender.name, message.time)
+
+    # Names.
+
+    def _on_name(self, address: str, name: str) -> None:
+        self._hosts.name(address, name, is_hint=True)
+
+    def _on_answer(self, time: float, asker: bytes, data: bytes) -> None:
+        answer = read_answer(data)
+        if answer is None:
+            return
+        label = answer.name.partition(".")[0].lower()
+        if len(answer.addresses) == 1:
+            self._on_name(write_address(answer.addresses[0]), answer.name)
+        if answer.addresses and len(self._resolved) < NAMES_MAX:
+            self._resolved.add(label)
+            for host in self._failed.pop(label, ()):
+                self._findings.withdraw(("unresolved", (host,), label))
+        elif answer.failed and ("." not in answer.name or self._hosts.known(write_address(asker))):
+            self._unresolved(self._hosts.at(write_address(asker)), answer.name, time)
+
+    def _unresolved(self, host: Host, wanted: str, time: float) -> None:
+        """Resolvers also try the name with each search domain, so only its first label counts."""
+        label = wanted.partition(".")[0].lower()
+        key = ("unresolved", (host,), label)
+        # The name of a container resolves only while it runs, which is no news.
+        is_container = any(label == other.name.lower() for other in self._hosts.all)
+        if not (label in self._resolved or is_container or self._findings.has(key)) and len(self._failed) < NAMES_MAX:
+            self._failed.setdefault(label, set()).add(host)
+            self._findings.add(key, time, wanted=wanted[:253])
+
+    # Inference.
+
+    def _packet_time(self) -> float:
+        return self._connections.now
+
+    def _look(self, now: float) -> None:
+        self._looked, self._now, self._with_unread = now, max(self._now, now), None
+        if self._is_over:
+            self._lamport.infer()
+        self._update(now)
+        self._watch.look(now, self._conversations.waiting.values(), is_over=self._is_over)
+        if self._journal:
+            self._journal.guess("lamport", self._lamport.field or "", self._lamport.reason, now)
+            reason = "corrected" if self._corrections.format else "decoded"
+            self._journal.guess("format", ", ".join(sorted(self._format_names())), reason, now)
+
+    def _update(self, time: float) -> None:
+        if self._hosts.is_stale:
+            self._hosts.infer()
+            if self._journal:
+                for host in self._hosts.all:
+                    self._journal.host(host, time)
+
+    def _has_unread(self, host: Host) -> bool:
+        if self._with_unread is None:
+            streams = [stream for stream in self._connections.streams() if trouble_of(stream) not in ("", "other")]
+            ends = [end for stream in streams for end in (stream.way[0], stream.way[2])]
+            self._with_unread = {known for end in ends if (known := self._hosts.known(write_address(end)))}
+            if streams:
+                self._with_unread |= {other for other in self._hosts.all if other.is_socket}
+        return host in self._with_unread
+
+    def _format_names(self) -> list[str]:
+        formats = self._formats
+        is_chance = formats["protobuf"] < FORMAT_SHARE * formats["bytes"]
+        return [
+            name for name, _count in formats.most_common() if name != "empty" and not (is_chance and name == "protobuf")
+        ]
+
+    def _all_problems(self, unread: Counter[str]) -> list[str]:
+        problems = [describe_trouble(packets) for packets in self._sources.values() if packets.trouble]
+        problems += [*describe_unread(unread), *self._problems]
+        if self._findings.left_out:
+            problems.append(_("Further findings that are not listed: {count}.", count=self._findings.left_out))
+        if self._is_over and self.messages:
+            for name in self._hosts.unused_corrections():
+                problems.append(_("check.toml gives a role to {name}, but there is no such host.", name=name))
+            if self._lamport.field and not self._lamport.was_found:
+                sentence = _(
+                    "check.toml names the Lamport field {name}, but no message has it.", name=self._lamport.field
+                )
+                problems.append(sentence)
+        return problems
+
+    def _on_finding(self, found: Found) -> None:
+        self._note(found, OUTSIDE, max(self._now, self._connections.now))
+
+    def _note(self, event: Event, lane: str, time: float) -> None:
+        if self._journal:
+            self._journal.note(event, lane, time)
+
+
+def _host_summary(host: Host) -> HostSummary:
+    is_corrected = host.reason == "corrected"
+    return HostSummary(
+        host.address,
+        host.name,
+        host.role,
+        host.reason,
+        is_corrected,
+        host.sockets,
+        host.alias,
+        host.sent,
+        host.received,
+    )
+
+
+def _finding_summary(found: Found) -> FindingSummary:
+    text = describe_finding(found)
+    return FindingSummary(
+        found.finding, text, found.at, found.names, found.count, found.message, found.inferred, found.lines
+    )
