@@ -99,6 +99,15 @@ MIGRATIONS = (
         "the decisions of the teacher are stored",
         ("CREATE TABLE moderation (what, name, value, PRIMARY KEY (what, name)) WITHOUT ROWID",),
     ),
+    Migration(
+        7,
+        "channels have ids, users have machines, and messages can be searched",
+        (
+            "CREATE TABLE channel_ids (created, name, renamed, author, position, PRIMARY KEY (created)) WITHOUT ROWID",
+            "CREATE TABLE machines (user, address, PRIMARY KEY (user)) WITHOUT ROWID",
+            "CREATE TABLE search (first INTEGER PRIMARY KEY, last, texts, heads)",
+        ),
+    ),
 )
 
 

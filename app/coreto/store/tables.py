@@ -17,10 +17,14 @@ MARKS = 1 << 22
 
 def table_schema() -> tuple[str, ...]:
     """Return the statements that create every derived table."""
-    return tuple(
-        f"CREATE TABLE {name} ({', '.join((*keys, *values))}, PRIMARY KEY ({', '.join(keys)})) WITHOUT ROWID"
-        for name, (keys, values) in TABLES.items()
-    )
+    return tuple(_create_statement(name) for name in TABLES)
+
+
+def _create_statement(table: str) -> str:
+    keys, values = TABLES[table]
+    if table == "search":  # without a rowid, SQLite reads whole rows to compare their keys, and these rows are large
+        return f"CREATE TABLE {table} ({keys[0]} INTEGER PRIMARY KEY, {', '.join(values)})"
+    return f"CREATE TABLE {table} ({', '.join((*keys, *values))}, PRIMARY KEY ({', '.join(keys)})) WITHOUT ROWID"
 
 
 class StoredTables:

@@ -19,6 +19,9 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "conversations": (("one", "other", "position"), ("seq",)),
     "places": (("user", "place"), ("read", "joined", "changed")),
     "channels": (("name",), ("creator", "about", "key")),
+    "channel_ids": (("created",), ("name", "renamed", "author", "position")),
+    "machines": (("user",), ("address",)),
+    "search": (("first",), ("last", "texts", "heads")),
     "moderation": (("what", "name"), ("value",)),
     "starts": (("start",), ("floor", "used")),
     "outcomes": (("start", "n"), ("code", "rule", "position", "seq")),
@@ -33,11 +36,13 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 - `places`: `read`, `joined` and `changed` are log indexes. `joined` is 0 if the user has not joined.
 - `channels`: `about` is the topic, and `key` is the name under which `messages` has the messages. If the channel was
   deleted or renamed, `key` is empty, and `about` is the new name, if there is one.
+- `channel_ids`: see `channels.Identity`. `search`: see `search.Block`.
+- `machines`: the computer from which each user wrote last.
 """
 
 RESIDENT = ("moderation", "starts", "outcomes", "sessions")
 """Small tables that are kept in memory as a whole."""
-REMEMBERED = ("topics", "channels")
+REMEMBERED = ("topics", "channels", "machines")
 """The tables with a cache."""
 REMEMBERED_MAX = 8_192
 """Maximum rows in the cache of one table."""
@@ -97,6 +102,10 @@ class Tables:
             self._kept[table][key] = value
             if value is None and table in RESIDENT:
                 del self._kept[table][key]
+
+    def put_local(self, table: str, key: Key, value: Value) -> None:
+        """Store a row that is not part of the state hash, because each server derives it at a time of its own."""
+        self._layers[-1][table][key] = value
 
     def scan(
         self, table: str, prefix: Key, *, after: Key = (), before: Key = (), limit: int, reverse: bool = False
