@@ -12,7 +12,7 @@ import zmq
 from coreto.client.client import Client
 from coreto.client.clocks import read_clocks, set_clock_of
 from coreto.client.errors import ClientError, UnreachableError
-from coreto.client.inbox import InboxWorker, Received
+from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.listed import Listed, read_list
 from coreto.client.membership import Members, Membership
 from coreto.client.statuses import hearing
@@ -165,8 +165,15 @@ class NetworkChat(Client):
     def unsubscribe(self, topic: str) -> None:
         self._inbox.leave(topic, self._reader)
 
+    def arrivals(self) -> list[Received | ChannelChange]:
+        """Return the messages and the changes of subscribed channels since the previous call, without waiting.
+
+        A subscription follows a renamed channel to its new name.
+        """
+        return self._inbox.arrivals(self._reader)
+
     def received(self) -> list[Received]:
-        """Return the messages that have arrived since the previous call, without waiting."""
+        """Like `arrivals`, but drop the changes of channels."""
         return self._inbox.received(self._reader)
 
     def close(self) -> None:

@@ -33,7 +33,7 @@ from coreto.texts import N_, _
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import names_in, read_reply, write_request
 from coreto.wire.publication import Publication, read_history_row
-from coreto.wire.services import WRITES
+from coreto.wire.services import WRITES, read_index
 from coreto.wire.stamps import TimestampKind, as_clock
 
 CONNECT_SECONDS = 3.0
@@ -114,7 +114,10 @@ class Client:
     def change_channel(
         self, user: str, channel: str, *, topic: str | None = None, rename: str = "", remove: bool = False
     ) -> dict[str, Any]:
-        """Rename or delete a channel that `user` created, or change its topic; return the data of the reply."""
+        """Rename or delete a channel that `user` created, or change its topic; return the data of the reply.
+
+        The teacher's programs can change every channel.
+        """
         change = {"remove": True} if remove else {"rename": rename} if rename else {"topic": topic or ""}
         return self.ask("change_channel", user=user, channel=channel, **change)
 
@@ -154,9 +157,44 @@ class Client:
         data = self.ask(
             "history", limit=limit, **{key: value for key, value in asked.items() if value not in ("", None)}
         )
-        rows = data.get("messages", [])
+        return self._messages(data, channel)
+
+    def search(
+        self,
+        user: str,
+        text: str,
+        *,
+        places: Sequence[str] = (),
+        limit: int = 50,
+        progress: Callable[[float], None] | None = None,
+    ) -> list[Publication]:
+        """Return the newest messages that contain all words of `text`, the oldest of them first. The servers search the
+        whole history, in authors and texts, and ignore case and accents.
+
+        `places` are channels, and user names with @ in front. Without them, all channels and all direct messages from
+        and to `user` are searched. `progress` receives the share of the log that has been searched, from 0 to 1.
+        """
+        found: list[Publication] = []
+        before = 0
+        while len(found) < limit:
+            data = self.ask(
+                "search", user=user, text=text, places=list(places), before=before, limit=limit - len(found)
+            )
+            found[:0] = self._messages(data, "")
+            reached = read_index(data.get("before"))
+            if data.get("more") is not True or not 0 < reached < (before or math.inf):
+                break
+            before = reached
+            if progress is not None:
+                progress(1 - before / max(before, read_index(data.get("index"))))
+        return found
+
+    def _messages(self, data: dict[str, Any], channel: str) -> list[Publication]:
         try:
-            return [read_history_row(row.get("dst", channel), row, direct="dst" in row) for row in rows]
+            return [
+                read_history_row(row.get("dst") or row.get("channel", channel), row, direct="dst" in row)
+                for row in data.get("messages", [])
+            ]
         except (UndecodableError, AttributeError, TypeError) as error:
             raise ProtocolError(
                 _("{address} did not send a valid history: {error}.", address=self.address, error=error), "protocol"

@@ -13,7 +13,7 @@ from collections import defaultdict, deque
 import msgspec
 import zmq
 
-from coreto.machines.client.inbox import LATEST, Fetch, Inbox
+from coreto.machines.client.inbox import LATEST, ChannelChange, Fetch, Inbox
 from coreto.machines.lamport import Lamport
 from coreto.machines.settings import DEFAULTS
 from coreto.net.frames import DELIMITER
@@ -21,9 +21,10 @@ from coreto.net.sockets import Context, Socket, connected_socket, receive_all, s
 from coreto.net.worker import Worker
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import read_reply, write_request
-from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.publication import Publication, read_history_page, read_publication, topic_and_body
 from coreto.wire.stamps import TimestampKind, as_clock
+
+__all__ = ["ChannelChange", "InboxWorker", "Received"]
 
 RECEIVED_MAX = 100_000
 """Maximum messages that wait for `received`; the oldest are dropped first."""
@@ -65,7 +66,8 @@ class _Reader:
 
     def __init__(self) -> None:
         self.inbox = Inbox(DEFAULTS)
-        self.received: deque[Received] = deque(maxlen=RECEIVED_MAX)
+        self.received: deque[Received | ChannelChange] = deque(maxlen=RECEIVED_MAX)
+        self.subscribed: set[str] = set()
 
 
 class InboxWorker(Worker):
@@ -104,7 +106,11 @@ class InboxWorker(Worker):
         self.tell(msgspec.msgpack.encode(_Order(reader, False, topic)))
 
     def received(self, reader: int = 0) -> list[Received]:
-        """Return the messages that have arrived since the previous call, in order, without waiting."""
+        """Like `arrivals`, but drop the changes of channels."""
+        return [item for item in self.arrivals(reader) if isinstance(item, Received)]
+
+    def arrivals(self, reader: int = 0) -> list[Received | ChannelChange]:
+        """Return the messages and the changes of channels since the previous call, in order, without waiting."""
         known = self._readers.get(reader)
         return [known.received.popleft() for _number in range(len(known.received))] if known else []
 
@@ -122,25 +128,26 @@ class InboxWorker(Worker):
         order = msgspec.msgpack.decode(message, type=_Order)
         reader = self._readers[order.reader]
         if order.follow:
-            if reader not in self._followers[order.topic]:
-                self._followers[order.topic].append(reader)
-                self._sub.subscribe(order.topic)  # ZeroMQ counts subscriptions
             reader.inbox.follow(order.topic, direct=order.direct, now=time.monotonic(), after=order.after)
-        elif order.topic:
-            self._leave(reader, order.topic)
         else:
-            for topic in tuple(self._followers):
-                self._leave(reader, topic)
+            for topic in [order.topic] if order.topic else reader.inbox.names():
+                reader.inbox.leave(topic)
+        self._update_subscriptions(reader)
+        if not order.follow and not order.topic:
             del self._readers[order.reader]
 
-    def _leave(self, reader: _Reader, topic: str) -> None:
-        followers = self._followers.get(topic, [])
-        if reader in followers:
+    def _update_subscriptions(self, reader: _Reader) -> None:
+        """Subscribe to exactly the topics that the reader's inbox follows."""
+        wanted = reader.inbox.names()
+        for topic in wanted - reader.subscribed:
+            self._followers[topic].append(reader)
+            self._sub.subscribe(topic)  # ZeroMQ counts subscriptions
+        for topic in reader.subscribed - wanted:
             self._sub.unsubscribe(topic)
-            reader.inbox.leave(topic)
-            followers.remove(reader)
-        if not followers:
-            self._followers.pop(topic, None)
+            self._followers[topic].remove(reader)
+            if not self._followers[topic]:
+                del self._followers[topic]
+        reader.subscribed = wanted
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in receive_all(self._sub, DRAIN_MAX):
@@ -175,9 +182,7 @@ class InboxWorker(Worker):
         self._asked[token] = fetch, readers
         if len(self._asked) > ASKED_MAX:
             del self._asked[next(iter(self._asked))]
-        query: dict[str, object] = {"user" if fetch.direct else "channel": fetch.topic}
-        query |= {"after": fetch.after, "limit": HISTORY_ROWS_MAX} if fetch.after >= 0 else {"limit": 1}
-        raw = write_request("history", query, self._lamport.send(), time.time(), self._timestamp)
+        raw = write_request("history", fetch.query(), self._lamport.send(), time.time(), self._timestamp)
         if len(self._readers) > READERS_EACH * len(self._brokers):
             broker = connected_socket(self._context, zmq.DEALER, self._broker_address, patient=True)
             self._brokers.append(self.listen(broker))
@@ -198,9 +203,13 @@ class InboxWorker(Worker):
         self._lamport.receive(as_clock(data.get("clock")))
         for reader in readers:
             reader.inbox.on_history(fetch, page, now)
+            if page.renamed:
+                self._update_subscriptions(reader)
 
 
-def _received(item: Publication) -> Received:
+def _received(item: Publication | ChannelChange) -> Received | ChannelChange:
+    if isinstance(item, ChannelChange):
+        return item
     return Received(
         item.topic,
         item.direct,

@@ -10,7 +10,7 @@ from typing import Protocol
 
 import msgspec
 
-from coreto.wire.log import Batch, Command, Config, Epoch
+from coreto.wire.log import Batch, Command, Config, Epoch, Position
 
 Key = tuple[str | int, ...]
 Value = tuple[str | int | float, ...]
@@ -87,6 +87,10 @@ class SharedLog(Protocol):
     @property
     def is_established(self) -> bool:
         """Whether this server is the coordinator and the first entry of its epoch is committed."""
+
+    @property
+    def own_noop(self) -> Position:
+        """The first entry of this coordinator's epoch. It inherited all entries before this one."""
 
     @property
     def takes_commands(self) -> bool:

@@ -96,6 +96,7 @@ SENTENCES = {
     "channel_removed": N_("{user} removed {channel}."),
     "topic_changed": N_("{user} changed the topic of {channel} to: {text}"),
     "topic_removed": N_("{user} removed the topic of {channel}."),
+    "search_where": N_("The value of 'places' is not valid: send a list of at most {limit} names, or no list."),
     "search_what": N_("The request has no words to search for: send them under 'text'."),
     "clock_far": N_(
         "Without the cluster key, a clock can be set only to within {limit} s of the true time: add --join CODE, "

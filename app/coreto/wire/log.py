@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-APPLY_VERSION = 7
+APPLY_VERSION = 8
 """Version of the rules for applying entries, and of the messages between servers. Servers with different versions
 refuse each other."""
 
@@ -84,6 +84,12 @@ class OldCommand(Command, frozen=True, array_like=True, tag=1):
     """A command of `APPLY_VERSION` 1. It is always applied by the rules of that version."""
 
 
+class SourcedCommand(Command, frozen=True, array_like=True, tag=7):
+    """A login or a message, with the address of the computer that sent it."""
+
+    machine: str = ""
+
+
 class PlaceCommand(Command, frozen=True, array_like=True, tag=4):
     """A command of the kind `place`: how far `user` has read the conversation `target`, and whether the user joined or
     left it.
@@ -93,6 +99,8 @@ class PlaceCommand(Command, frozen=True, array_like=True, tag=4):
 
     read: int = 0
     joined: bool | None = None
+    uses_ids: bool = False
+    """Whether channels are known by their ids (see `machines.chat.channels`). False before version 8."""
 
 
 class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
@@ -105,17 +113,27 @@ class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
     keeps_creator: bool = False
     """Whether a channel without a creator still has none after the change. In commands of earlier versions, the user
     who changes it becomes its creator."""
+    uses_ids: bool = False
+    """Whether channels are known by their ids (see `machines.chat.channels`). False before version 8."""
+    machine: str = ""
+    """The address of the computer that sent the command, if known."""
+    by_teacher: bool = False
+    """Whether the teacher sent the command. The teacher is allowed to change every channel."""
 
 
 class ModerateCommand(Command, frozen=True, array_like=True, tag=6):
     """A teacher's command that limits what users can write, or hides messages.
 
-    `target` is the user who is muted or unmuted, or whose messages are hidden. `text` is the address of the user's
-    computer, if known. `number` is the delay in seconds for `slow`, or the log index of the message to hide.
+    `target` is the user who is muted or unmuted, or whose messages are hidden. `number` is the delay in seconds for
+    `slow`, or the log index of the message to hide. Before version 8, `text` is the address of the user's computer.
     """
 
     action: Literal["close", "open", "slow", "mute", "unmute", "hide"] = "open"
     number: int = 0
+
+
+ERASED = "\0"
+"""The first character of a text that `coreto erase` has replaced. No text from a client contains it."""
 
 
 class Config(msgspec.Struct, frozen=True, array_like=True, tag=2):
@@ -132,7 +150,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
 
     lamport: int
     time: float
-    body: Noop | Command | OldCommand | PlaceCommand | ChannelCommand | ModerateCommand | Config
+    body: Noop | Command | OldCommand | SourcedCommand | PlaceCommand | ChannelCommand | ModerateCommand | Config
 
 
 class Batch(msgspec.Struct, frozen=True, array_like=True):

@@ -20,7 +20,10 @@ SERVERS_TOPIC = "servers"
 
 
 class Publication(msgspec.Struct, frozen=True):
-    """A published message. `topic` is a user if `direct` is true, else a channel."""
+    """A published message. `topic` is a user if `direct` is true, else a channel.
+
+    A change of a channel is published like a message, so that every client shows it. It has an `index`, but no `seq`.
+    """
 
     topic: str
     direct: bool
@@ -153,6 +156,11 @@ class HistoryPage(msgspec.Struct, frozen=True):
     created: int = 0
     """The log index at which the channel was created, or 0 if it is unknown. A channel that is deleted and created
     again gets a new one."""
+    about: str = ""
+    """The topic of the channel."""
+    renamed: str = ""
+    """The name that the channel has now, if the request used another."""
+    is_removed: bool = False
 
 
 def read_history_page(topic: str, data: dict[str, Any], *, direct: bool) -> HistoryPage:
@@ -162,7 +170,8 @@ def read_history_page(topic: str, data: dict[str, Any], *, direct: bool) -> Hist
         raise UndecodableError("a history has a list of messages")
     messages = tuple(read_history_row(topic, row, direct=direct) for row in rows)
     index, created = as_clock(data.get("index")) or 0, as_clock(data.get("created")) or 0
-    return HistoryPage(messages, data.get("more") is True, index, created)
+    about, renamed = as_text(data.get("topic")) or "", as_text(data.get("renamed")) or ""
+    return HistoryPage(messages, data.get("more") is True, index, created, about, renamed, data.get("removed") is True)
 
 
 def topic_and_body(frames: Sequence[bytes]) -> tuple[bytes, bytes]:

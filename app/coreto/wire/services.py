@@ -19,8 +19,9 @@ from coreto.wire.limits import (
     LIST_ROWS_MAX,
     NAME_CHARACTERS,
     REQUEST_ID_CHARACTERS,
+    SEARCH_PLACES_MAX,
 )
-from coreto.wire.names import clean_channel, clean_name, clean_text
+from coreto.wire.names import clean_channel, clean_name, clean_text, comparable
 from coreto.wire.refusal import RefusalError
 from coreto.wire.stamps import TimestampKind
 
@@ -79,6 +80,8 @@ class History(Request, frozen=True, tag="history"):
     """Read stored messages: those in a channel, those sent to one user, or those between two users.
 
     `after` and `before` are values of `seq`, or log indexes if both `user` and `peer` are given.
+
+    `created` is the id of the channel, from an earlier reply. It finds the channel even if it has another name now.
     """
 
     channel: str = ""
@@ -86,6 +89,21 @@ class History(Request, frozen=True, tag="history"):
     peer: str = ""
     after: int | None = None
     before: int | None = None
+    limit: int = HISTORY_ROWS_DEFAULT
+    created: int = 0
+
+
+class Search(Request, frozen=True, tag="search"):
+    """Find the newest messages that contain all words of `text`, below the log index `before` (0 for no limit).
+
+    `places` are channels, and users with @ in front. Without them, all channels and all direct messages from and to
+    `user` are searched.
+    """
+
+    text: str
+    user: str = ""
+    places: tuple[str, ...] = ()
+    before: int = 0
     limit: int = HISTORY_ROWS_DEFAULT
 
 
@@ -114,7 +132,7 @@ class Places(Request, frozen=True, tag="places"):
 
 
 class ChangeChannel(Request, frozen=True, tag="change_channel"):
-    """Rename or delete a channel, or change its topic. Only the channel's creator is allowed to do this."""
+    """Rename or delete a channel, or change its topic. Only its creator and the teacher are allowed to do this."""
 
     user: str
     channel: str
@@ -210,6 +228,7 @@ AnyRequest = (
     | PublishText
     | DirectText
     | History
+    | Search
     | MarkPlace
     | Places
     | ChangeChannel
@@ -230,7 +249,7 @@ WRITES = frozenset({"login", "channel", "publish", "message", "place", "change_c
 """Services that write to the log."""
 CHANGES = frozenset({"promote", "remove"})
 """Services that change the members of the cluster."""
-READS = frozenset({"users", "channels", "history", "places"})
+READS = frozenset({"users", "channels", "history", "search", "places"})
 """Services that read data from the log."""
 
 
@@ -400,6 +419,22 @@ def _read_history(data: Data) -> History:
         _natural(data, "after", None),
         _natural(data, "before", None),
         _bounded(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
+        _natural(data, "created", 0) or 0,
+    )
+
+
+def _read_search(data: Data) -> Search:
+    text, places = as_text(data.get("text")) or "", data.get("places") or []
+    if not comparable(text).split():
+        raise RefusalError("search_what")
+    if not isinstance(places, list) or len(places) > SEARCH_PLACES_MAX:
+        raise RefusalError("search_where", limit=SEARCH_PLACES_MAX)
+    return Search(
+        clean_text(text),
+        _optional(data, *_USER),
+        tuple(_place({"place": place}) for place in places),
+        _natural(data, "before", 0) or 0,
+        _bounded(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
     )
 
 
@@ -467,6 +502,7 @@ READERS: dict[str, Callable[[Data], AnyRequest]] = {
         _name(data, "src", "user", "username", "from"), _name(data, "dst", "to"), _text(data)
     ),
     "history": _read_history,
+    "search": _read_search,
     "place": _read_mark,
     "places": _read_places,
     "change_channel": _read_change,

@@ -7,6 +7,7 @@ from coreto.client.client import TOPICS_LIMIT
 from coreto.machines.chat import reads
 from coreto.wire.limits import FRAME_BYTES_PEER, TEXT_BYTES
 from tests.machines.server.chatting import Town
+from tests.support.machines import request
 
 
 @pytest.fixture
@@ -21,6 +22,14 @@ def town():
 
 def texts(town, channel):
     return [row["message"] for row in town.tell("history", channel=channel)["messages"]]
+
+
+def as_student(town, **data):
+    return town.ask(request("change_channel", **data), source="192.168.0.23")
+
+
+def joined(town, user):
+    return {row["place"]: row["unread"] for row in town.tell("places", user=user)["places"] if row["joined"]}
 
 
 def test_topics_are_listed_together_with_the_channels(town):
@@ -64,16 +73,29 @@ def test_long_list_of_names_is_cut_to_fit_into_a_frame(town, monkeypatch):
 
 @pytest.mark.parametrize("change", [{"topic": "x"}, {"rename": "y"}, {"remove": True}])
 def test_only_the_creator_of_a_channel_can_change_it(town, change):
-    answer = town.tell("change_channel", user="bia", channel="estudo", **change)
+    answer = as_student(town, user="bia", channel="estudo", **change)
     assert (answer["status"], answer["rule"]) == ("erro", "not_creator")
+    assert as_student(town, user="ana", channel="estudo", **change)["status"] == "sucesso"
+
+
+@pytest.mark.parametrize("channel", ["estudo", "geral"])
+@pytest.mark.parametrize("change", [{"topic": "x"}, {"rename": "y"}, {"remove": True}])
+def test_teacher_can_change_every_channel(town, channel, change):
+    assert town.tell("change_channel", user="bia", channel=channel, **change)["status"] == "sucesso"
+
+
+def test_channel_that_the_teacher_renames_keeps_its_creator(town):
+    town.tell("change_channel", user="bia", channel="estudo", rename="prova")
+    assert as_student(town, user="bia", channel="prova", topic="x")["rule"] == "not_creator"
+    assert as_student(town, user="ana", channel="prova", topic="x")["status"] == "sucesso"
 
 
 def test_channel_without_a_creator_belongs_to_everybody(town):
     town.tell("channel", channel="praça")
     for user in ("bia", "ana"):
-        assert town.tell("change_channel", user=user, channel="praça", topic=user)["status"] == "sucesso"
+        assert as_student(town, user=user, channel="praça", topic=user)["status"] == "sucesso"
         for change in ({"rename": "y"}, {"remove": True}):
-            answer = town.tell("change_channel", user=user, channel="praça", **change)
+            answer = as_student(town, user=user, channel="praça", **change)
             assert answer["rule"] == "channel_of_all"
 
 
@@ -113,3 +135,31 @@ def test_channel_cannot_be_renamed_to_a_name_in_use(town):
     town.tell("channel", channel="prova")
     assert town.tell("change_channel", user="ana", channel="estudo", rename="prova")["rule"] == "channel_exists"
     assert town.tell("change_channel", user="ana", channel="estudo", rename="bia")["rule"] == "name_is_user"
+
+
+@pytest.mark.parametrize(("change", "after"), [({"rename": "prova"}, {"prova": 1}), ({"remove": True}, {})])
+def test_members_of_a_channel_are_not_in_the_next_channel_with_its_name(town, change, after):
+    town.tell("place", user="bia", place="estudo", joined=True)
+    town.tell("change_channel", user="ana", channel="estudo", **change)
+    town.tell("channel", channel="estudo", user="ana")
+    assert joined(town, "bia") == after
+    town.tell("place", user="bia", place="estudo", joined=True)
+    assert joined(town, "bia") == {"estudo": 0, **after}
+
+
+def test_member_who_reads_a_renamed_channel_stays_a_member(town):
+    town.tell("place", user="bia", place="estudo", joined=True)
+    index = town.tell("change_channel", user="ana", channel="estudo", rename="prova")["index"]
+    town.tell("place", user="bia", place="prova", read=index)
+    assert joined(town, "bia") == {"prova": 0}
+
+
+def test_history_finds_a_channel_by_its_id_whatever_became_of_its_name(town):
+    asked = {"channel": "estudo", "after": 0, "created": town.tell("history", channel="estudo")["created"]}
+    town.tell("change_channel", user="ana", channel="estudo", rename="prova")
+    town.tell("change_channel", user="ana", channel="prova", topic="sexta")
+    town.tell("channel", channel="estudo", user="bia")
+    answer = town.tell("history", **asked)
+    assert (answer["renamed"], answer["topic"], answer["messages"][0]["message"]) == ("prova", "sexta", "first")
+    town.tell("change_channel", user="ana", channel="prova", remove=True)
+    assert town.tell("history", **asked)["removed"] is True

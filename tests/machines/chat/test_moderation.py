@@ -3,6 +3,7 @@
 import pytest
 
 from coreto.machines.chat import moderation
+from coreto.wire.envelope import read_reply
 from coreto.wire.log import BrokerKey
 from coreto.wire.services import TEACHER
 from tests.machines.server.chatting import Town
@@ -22,6 +23,13 @@ class Class(Town):
     def decide(self, action, source=TEACHER, **data):
         """Send a decision; return the answer."""
         return self.ask(request("moderate", action=action, **data), source=source)
+
+    def late_answers(self):
+        """Let the disk finish its writes; return the answers that waited for them."""
+        self.replies.clear()
+        self.slow_disk = False
+        self.sync()
+        return [read_reply(reply.body)[1] for reply in self.replies]
 
     def texts(self):
         return [row["message"] for row in self.tell("history", channel="geral")["messages"]]
@@ -74,20 +82,55 @@ def test_forbidden_write_with_the_id_of_an_uncommitted_login_is_refused(lesson, 
     lesson.decide("close")
     lesson.slow_disk = True
     assert not lesson.ask(request("login", user="ana", id="same"), source=ANAS), "no answer before the commit"
-    assert lesson.ask(request(service, id="same", **data), source=ANAS).get("rule") == rule
+    answer = lesson.ask(request(service, id="same", **data), source=ANAS)
+    assert (answer or lesson.late_answers()[-1])["rule"] == rule
+
+
+@pytest.mark.parametrize(("before", "decision", "rule"), [("open", "close", "class_closed"), ("close", "open", None)])
+def test_write_is_judged_by_a_decision_that_is_not_committed_yet(lesson, before, decision, rule):
+    lesson.decide(before)
+    lesson.slow_disk = True
+    lesson.decide(decision)
+    lesson.write("ana", ANAS)
+    assert [answer.get("rule") for answer in lesson.late_answers()] == [None, rule]
+    assert lesson.texts() == ([] if rule else ["oi"])
 
 
 def test_retry_of_an_uncommitted_message_succeeds_although_the_class_was_closed_since(lesson):
     lesson.slow_disk = True
+    lesson.write("ana", ANAS, id="mine")
     lesson.decide("close")
     lesson.write("ana", ANAS, id="mine")
-    lesson.sync(1)
-    lesson.replies.clear()
-    assert lesson.write("ana", ANAS, id="other") == "class_closed"
-    assert not lesson.write("ana", ANAS, id="mine")
-    lesson.slow_disk = False
-    lesson.sync()
+    assert [answer["status"] for answer in lesson.late_answers()] == ["OK", "sucesso", "OK"]
     assert lesson.texts() == ["oi"]
+
+
+def test_mute_holds_for_the_machine_from_which_the_user_wrote_to_an_earlier_coordinator(lesson):
+    lesson.write("ana", ANAS)
+    again = Server("a", ("a",), lesson.time, rank=1, disk=lesson.disk)
+    again.wait(3.0)
+    assert again.ask(request("moderate", action="mute", user="ana"))["machine"] == ANAS
+    assert again.ask(request("publish", user="bia", **OI), source=ANAS)["rule"] == "muted"
+
+
+def test_login_tells_the_machine_only_of_a_user_who_has_none(lesson):
+    for machine in (ANAS, BIAS):
+        lesson.ask(request("login", user="caio"), source=machine)
+    assert lesson.decide("mute", user="caio")["machine"] == ANAS
+
+
+def test_hiding_a_user_hides_their_topics_and_mentions_and_names_their_channels(lesson):
+    lesson.tell("channel", channel="hers", user="bia")
+    lesson.tell("place", user="ana", place="geral", joined=True)
+    lesson.write("bia", message="@ana rude")
+    for channel in ("geral", "hers"):
+        lesson.tell("change_channel", user="bia", channel=channel, topic="rude")
+    assert lesson.decide("hide", user="bia")["channels"] == ["hers"]
+    assert "topics" not in lesson.tell("channels")
+    assert "topic" not in lesson.tell("history", channel="geral")
+    assert lesson.tell("places", user="ana")["places"][0]["mentions"] == 0
+    lesson.tell("change_channel", user="ana", channel="hers", topic="kind")
+    assert lesson.tell("channels")["topics"] == {"hers": "kind"}
 
 
 def test_muted_user_cannot_come_back_under_another_name(lesson):
@@ -178,6 +221,7 @@ def test_decisions_of_the_teacher_survive_a_restart(lesson):
 
 def test_number_of_remembered_writers_is_limited(lesson, monkeypatch):
     monkeypatch.setattr(moderation, "WRITERS_MAX", 1)
-    lesson.write("ana", ANAS)
-    lesson.write("bia", BIAS)
-    assert lesson.decide("mute", user="ana")["machine"] == ""
+    lesson.decide("slow", number=10)
+    assert not lesson.write("ana")
+    assert not lesson.write("bia")
+    assert not lesson.write("ana")

@@ -6,11 +6,13 @@ from typing import Any
 
 from coreto.machines.chat.chat import Outcome
 from coreto.texts import Catalogue
-from coreto.wire.log import Command
+from coreto.wire.log import Command, Entry
 from coreto.wire.names import printable
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import Refused
 
+_ROW_BYTES = 120
+"""Approximate bytes of a message in a reply, without its text."""
 _NAMED_BY_USER = frozenset({"sender_unknown", "name_is_channel"})
 
 
@@ -29,14 +31,26 @@ def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> di
         return {**error_data(outcome.code, outcome.rule, catalogue, name=name), **data}
     if command.kind == "login":
         data |= {"user": command.user, "seq": outcome.seq}
-    if command.kind == "moderate":
-        data["machine"] = command.text
     return {"status": "sucesso", "description": "", **data}
 
 
 def message_id(command: Command, index: int) -> str:
     """Return the id of a stored message: the one that the client chose, or else the log index."""
     return command.id or str(index)
+
+
+def message_row(seq: int, index: int, entry: Entry) -> dict[str, Any]:
+    """Return a stored message as a row of the reply to `history` or `search`."""
+    command = entry.body
+    assert isinstance(command, Command), index
+    names = {"src": command.user, "dst": command.target} if command.kind == "message" else {"user": command.user}
+    row = {"seq": seq, "index": index, "id": message_id(command, index), **names}
+    return row | {"message": command.text, "timestamp": entry.time, "clock": entry.lamport}
+
+
+def message_bytes(row: dict[str, Any]) -> int:
+    """Return the approximate size of a `message_row` in a reply."""
+    return len(row["message"].encode()) + _ROW_BYTES
 
 
 def refusal_data(refusal: Refused | RefusalError, catalogue: Catalogue) -> dict[str, Any]:

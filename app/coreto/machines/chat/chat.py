@@ -17,8 +17,8 @@ How long a key or id is remembered depends only on log indexes.
 An id identifies a request only together with its content. So a client cannot block another client's request by using
 the same id. A refused request may succeed later, so a retry of it is executed.
 
-Commands of `APPLY_VERSION` 1 (`OldCommand`) keep their own rules for ids, so that an old log still produces the same
-state.
+An old log still produces the same state and the same state hash. So commands of `APPLY_VERSION` 1 (`OldCommand`) keep
+their own rules for ids, and no command changes a table that its version did not have.
 
 Sources: Ongaro's thesis §6.3, VR Revisited (client table).
 """
@@ -31,10 +31,11 @@ from zlib import crc32
 
 import msgspec
 
-from coreto.machines.chat.moderation import decide
+from coreto.machines.chat.channels import begin_using_ids, identity_of, place_key
+from coreto.machines.chat.moderation import decide, machine_of
 from coreto.machines.chat.tables import Tables
 from coreto.machines.ports import Key, Value
-from coreto.wire.log import ChannelCommand, Command, Entry, ModerateCommand, OldCommand, PlaceCommand
+from coreto.wire.log import ChannelCommand, Command, Entry, ModerateCommand, OldCommand, PlaceCommand, SourcedCommand
 
 STARTS_MAX = 64
 """Maximum runs of the broker that are remembered."""
@@ -179,8 +180,10 @@ class Chat:
         self._put("requests", (index // ID_WINDOW, command.id, content_digest(command)), (*outcome, *taken))
         return outcome
 
-    def has_succeeded(self, command: Command) -> bool:
-        """Whether a request with the same id and content has already been executed successfully."""
+    def has_outcome(self, command: Command) -> bool:
+        """Whether the log would answer this command with the outcome of an earlier copy, or of a successful attempt."""
+        if command.key[:2] in self._outcomes:
+            return True
         seen = self._earlier_attempt(self.applied, command) if command.id else None
         return seen is not None and seen[0] == "ok"
 
@@ -203,6 +206,21 @@ class Chat:
     # Execution.
 
     def _execute(self, index: int, entry: Entry, command: Command) -> Outcome:
+        if isinstance(command, ChannelCommand | PlaceCommand) and command.uses_ids:
+            begin_using_ids(self.tables)
+        outcome = self._execute_kind(index, entry, command)
+        if isinstance(command, SourcedCommand | ChannelCommand) and command.machine and outcome.code == "ok":
+            self._note_machine(command.user, command.machine, is_login=command.kind == "login")
+        return outcome
+
+    def _note_machine(self, user: str, machine: str, *, is_login: bool) -> None:
+        """Store the computer from which a user wrote last. A login counts only until the user has a computer: anybody
+        can log in under the name, just to read."""
+        known = machine_of(self.tables, user)
+        if user and known != machine and not (is_login and known):
+            self._put("machines", (user,), (machine,))
+
+    def _execute_kind(self, index: int, entry: Entry, command: Command) -> Outcome:
         if command.kind == "login":
             return self._login(index, entry, command)
         if isinstance(command, ChannelCommand) and command.change != "create":
@@ -254,23 +272,35 @@ class Chat:
         if topic is None:
             return Outcome("refused", "channel_unknown", index, 0)
         creator, about, key = self.tables.get("channels", (channel,)) or ("", "", channel)
-        if creator not in ("", user):
+        if creator not in ("", user) and not command.by_teacher:
             return Outcome("refused", "not_creator", index, 0)
         if not command.keeps_creator:
             creator = user
         if command.change == "topic":
             self._put("channels", (channel,), (creator, command.text, key))
+            self._note_change(index, command, int(topic[1]))
             return Outcome("ok", "", index, 0)
-        if not creator:
+        if not creator and not command.by_teacher:
             return Outcome("refused", "channel_of_all", index, 0)
         if command.change == "rename":
             if rule := self._taken(command.text):
                 return Outcome("refused", rule, index, 0)
             self._put("topics", ("channel", command.text), topic)
-            self._put("channels", (command.text,), (user, about, key))
+            self._put("channels", (command.text,), (creator, about, key))
         self._put("topics", ("channel", channel), None)
         self._put("channels", (channel,), ("", command.text, ""))
+        self._note_change(index, command, int(topic[1]))
         return Outcome("ok", "", index, 0)
+
+    def _note_change(self, index: int, command: ChannelCommand, created: int) -> None:
+        if not command.uses_ids:
+            return
+        identity = identity_of(self.tables, created, command.target)
+        if command.change == "topic":
+            identity = identity._replace(author=command.user, position=index)
+        else:
+            identity = identity._replace(name=command.text, renamed=index)
+        self._put("channel_ids", (created,), identity)
 
     def messages_key(self, topic: str) -> str:
         """Return the key under which the messages in a channel or to a user are stored."""
@@ -299,6 +329,8 @@ class Chat:
         kind, name = ("user", place[1:]) if place.startswith("@") else ("channel", place)
         if place and self.tables.get("topics", (kind, name)) is None:
             return Outcome("refused", f"{kind}_unknown", index, 0)
+        if command.uses_ids:
+            place = place_key(self.tables, place)
         read, joined, _changed = self.tables.get("places", (user, place)) or (0, 0, 0)
         if command.joined is not None:
             joined = index if command.joined else 0
@@ -309,7 +341,7 @@ class Chat:
     def _moderate(self, index: int, command: ModerateCommand) -> Outcome:
         if command.target and self.tables.get("topics", ("user", command.target)) is None:
             return Outcome("refused", "user_unknown", index, 0)
-        for change in decide(command, index):
+        for change in decide(command, index, command.text or machine_of(self.tables, command.target)):
             self._put(change.table, change.key, change.value)
         return Outcome("ok", "", index, 0)
 

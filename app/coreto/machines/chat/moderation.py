@@ -1,10 +1,12 @@
 """The teacher's decisions: who may write, and which messages are hidden.
 
 Theory of operation. Each decision is a log entry and changes the table `moderation`, so all servers store it. The
-coordinator checks each new write against this table before the write enters the log.
+coordinator checks each new write against this table before the write enters the log. `machines.server.decisions` makes
+sure that the table is current then.
 
-A muted user could log in again under another name. So the computer from which they wrote last is muted too. Slow mode
-limits each name and each computer. Many users behind one address count as one computer.
+A muted user could log in again under another name. So the computer from which they wrote last is muted too; the log
+has the computer of each write. Slow mode limits each name and each computer. Many users behind one address count as one
+computer.
 
 Requests from the teacher's own programs are always allowed.
 """
@@ -18,7 +20,8 @@ from typing import Any
 from coreto.machines.chat.tables import Tables
 from coreto.machines.effects import TableWrite
 from coreto.machines.ports import Key, Value
-from coreto.wire.log import ModerateCommand
+from coreto.texts import Catalogue
+from coreto.wire.log import ERASED, ModerateCommand
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import (
     TEACHER,
@@ -27,18 +30,17 @@ from coreto.wire.services import (
     DirectText,
     Incoming,
     Login,
-    Moderate,
     PublishText,
 )
 
 WRITERS_MAX = 4_096
-"""Maximum names and computers that are remembered."""
+"""Maximum names and computers whose last message slow mode remembers."""
 _CLOSED, _SLOW, _MUTED, _HIDDEN, _HIDDEN_UNTIL = "closed", "slow", "muted", "hidden", "hidden_until"
 """The kinds of rows in the table `moderation`. `hidden_until` hides all messages of a user up to a log index."""
 
 
-def decide(command: ModerateCommand, index: int) -> Iterator[TableWrite]:
-    """Yield the rows of the table `moderation` that a decision changes."""
+def decide(command: ModerateCommand, index: int, machine: str) -> Iterator[TableWrite]:
+    """Yield the rows of the table `moderation` that a decision changes. `machine`: the computer of its user."""
     user = command.target
     match command.action:
         case "close":
@@ -48,7 +50,7 @@ def decide(command: ModerateCommand, index: int) -> Iterator[TableWrite]:
         case "slow":
             yield _row(_SLOW, "", command.number or None)
         case "mute":
-            yield _row(_MUTED, user, command.text)
+            yield _row(_MUTED, user, machine)
         case "unmute":
             yield _row(_MUTED, user, None)
         case "hide" if user:
@@ -68,6 +70,25 @@ def is_hidden(decisions: Mapping[Key, Value], index: int, user: str) -> bool:
     return index <= int(until[0]) or (_HIDDEN, str(index)) in decisions
 
 
+def shown_text(tables: Tables, index: int, user: str, text: str, catalogue: Catalogue) -> str:
+    """Return the text of the message of `user` at `index`, or a note in its place if it was erased or is hidden."""
+    if text.startswith(ERASED):
+        return catalogue.sentence("message_erased")
+    decisions = tables.resident("moderation")
+    return catalogue.sentence("message_hidden") if decisions and is_hidden(decisions, index, user) else text
+
+
+def is_withheld(tables: Tables, index: int, user: str, text: str) -> bool:
+    """Whether the text that `user` wrote at `index` was erased or is hidden."""
+    return text.startswith(ERASED) or is_hidden(tables.resident("moderation"), index, user)
+
+
+def machine_of(tables: Tables, user: str) -> str:
+    """Return the computer from which a user wrote last, or an empty string if it is unknown."""
+    row = tables.get("machines", (user,))
+    return str(row[0]) if row else ""
+
+
 def in_force(tables: Tables) -> dict[str, Any]:
     """Return the teacher's current decisions, except those that hide messages."""
     decisions = tables.resident("moderation")
@@ -81,21 +102,14 @@ class Moderation:
 
     def __init__(self, tables: Tables) -> None:
         self._tables = tables
-        self._machines: OrderedDict[str, str] = OrderedDict()
         self._wrote: OrderedDict[tuple[str, str], tuple[float, object]] = OrderedDict()
         """When each user and each computer last wrote in slow mode, and the identity of that write."""
-
-    def machine_of(self, user: str) -> str:
-        """Return the computer from which a user wrote last, or an empty string if it is unknown."""
-        return self._machines.get(user, "")
 
     def judge(self, incoming: Incoming, identity: object, now: float) -> None:
         """Raise `RefusalError` if a write is not allowed now. `identity` is the same for all copies of the write."""
         request, source = incoming.request, incoming.source
         if source == TEACHER:
             return
-        if isinstance(request, Moderate):
-            raise RefusalError("teacher_only")
         decisions = self._tables.resident("moderation")
         if isinstance(request, Login) and not self._is_known(request.user):
             self._judge_writer(decisions, request.user, source)
@@ -108,8 +122,6 @@ class Moderation:
             self._judge_writer(decisions, user, source)
             if (_SLOW, "") in decisions and not isinstance(request, ChangeChannel):
                 self._judge_pace(int(decisions[_SLOW, ""][0]), user, source, identity, now)
-        if source and user:
-            _remember(self._machines, user, source)
 
     def _is_known(self, user: str) -> bool:
         return self._tables.get("topics", ("user", user)) is not None
@@ -129,11 +141,7 @@ class Moderation:
             if now < at + seconds and identity != last:
                 raise RefusalError("slow_mode", seconds=seconds)
         for writer in writers:
-            _remember(self._wrote, writer, (now, identity))
-
-
-def _remember(table: OrderedDict[Any, Any], key: object, value: object) -> None:
-    table[key] = value
-    table.move_to_end(key)
-    if len(table) > WRITERS_MAX:
-        table.popitem(last=False)
+            self._wrote[writer] = now, identity
+            self._wrote.move_to_end(writer)
+            if len(self._wrote) > WRITERS_MAX:
+                self._wrote.popitem(last=False)

@@ -1,24 +1,26 @@
-"""Answers the read requests `users`, `channels`, `history` and `places` from the tables and the log."""
+"""Answers the read requests `users`, `channels`, `history`, `search` and `places` from the tables and the log."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
 from itertools import accumulate, takewhile
-from typing import Any, NamedTuple
+from typing import Any
 
-from coreto.machines.chat.answers import message_id
+import msgspec
+
+from coreto.machines.chat.answers import error_data, message_bytes, message_row
+from coreto.machines.chat.channels import ReadPosition, identity_of, read_positions
 from coreto.machines.chat.chat import Chat
-from coreto.machines.chat.moderation import is_hidden
+from coreto.machines.chat.moderation import is_withheld, machine_of, shown_text
+from coreto.machines.chat.search import search
 from coreto.machines.consensus.log import MachineLog
 from coreto.machines.ports import Key, Value
+from coreto.texts import Catalogue
 from coreto.wire.limits import ANSWER_BYTES_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, UNREAD_MAX
 from coreto.wire.log import Command, Entry
 from coreto.wire.names import mentions
-from coreto.wire.services import Channels, History, Places, Users
-
-_ROW_BYTES = 120
-"""Approximate bytes of a message in a reply, without its text."""
+from coreto.wire.services import Channels, History, Incoming, Places, Search, Users
 
 PLACES_MAX = 50
 """Maximum conversations in a reply, besides those with unread direct messages."""
@@ -30,6 +32,21 @@ ACTIVE_SECONDS = 600.0
 """A user counts as active for this many seconds after their last action."""
 ACTIVE_MAX = 50
 """Maximum active users in a reply."""
+
+
+def answer_read(incoming: Incoming, chat: Chat, log: MachineLog, catalogue: Catalogue) -> dict[str, Any]:
+    """Return the data of the reply to a read."""
+    request = incoming.request
+    if isinstance(request, Users | Channels):
+        return list_names(request, chat)
+    if isinstance(request, History) and request.channel:
+        return _channel_history(request, chat, log, catalogue, is_current=incoming.level == "linear")
+    assert isinstance(request, History | Places | Search)
+    if request.user and chat.tables.get("topics", ("user", request.user)) is None:
+        return error_data("refused", "user_unknown", catalogue, name=request.user)
+    if isinstance(request, Search):
+        return search(request, chat, log)
+    return places(request, chat, log) if isinstance(request, Places) else history(request, chat, log, catalogue)
 
 
 def list_names(request: Users | Channels, chat: Chat) -> dict[str, Any]:
@@ -59,24 +76,67 @@ def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, st
     """
     before: Key = (last + "\0",) if last else ()
     rows = chat.tables.scan("channels", (), after=(after,) if after else (), before=before, limit=LIST_ROWS_MAX)
-    texts = [(str(key[0]), str(about), bool(owner)) for key, (_creator, about, owner) in rows if about]
+    named = [(str(key[0]), str(about), bool(exists)) for key, (_creator, about, exists) in rows if about]
+    texts = [(name, about, exists) for name, about, exists in named if not exists or _topic_of(name, chat)]
     answer: dict[str, dict[str, str]] = {}
     for name, about, exists in texts[: _count_fitting(about for _name, about, _exists in texts)]:
         answer.setdefault("topics" if exists else "renamed", {})[name] = about
     return answer
 
 
+def _topic_of(channel: str, chat: Chat) -> str:
+    """Return the topic of an existing channel, or an empty string if it has none, or if it was erased or is hidden."""
+    tables = chat.tables
+    creator, about, _key = tables.get("channels", (channel,)) or ("", "", "")
+    topic = tables.get("topics", ("channel", channel))
+    if not about or topic is None:
+        return ""
+    created = int(topic[1])
+    identity = identity_of(tables, created, channel)
+    # Before version 8 the author was not stored, but only the creator could be it.
+    author, position = identity.author or str(creator), identity.position or created
+    return "" if is_withheld(tables, position, author, str(about)) else str(about)
+
+
+def about_user(user: str, chat: Chat) -> dict[str, Any]:
+    """Return what the teacher learns with a decision about a user: their computer, and the channels they created."""
+    rows = chat.tables.scan("channels", (), limit=LIST_ROWS_MAX) if user else []
+    created = [key[0] for key, (creator, _about, _key) in rows if creator == user]
+    return {"machine": machine_of(chat.tables, user)} | ({"channels": created[:PLACES_MAX]} if created else {})
+
+
 def is_past_the_end(request: object, chat: Chat) -> bool:
     """Whether the request asks for the messages after one that its channel does not have."""
     if not isinstance(request, History) or not request.after or not request.channel:
         return False
-    topic = chat.tables.get("topics", ("channel", request.channel))
+    topic = chat.tables.get("topics", ("channel", _name_now(request, chat)))
     return topic is not None and request.after > int(topic[0])
 
 
-def history(request: History, chat: Chat, log: MachineLog, hidden: str) -> dict[str, Any]:
-    """Return one page of stored messages, and whether there are `more`. `hidden`: the text to return in place of a
-    message that the teacher has hidden."""
+def _name_now(request: History, chat: Chat) -> str:
+    """Return the current name of the channel that a request means, or an empty string if it was deleted."""
+    return identity_of(chat.tables, request.created, request.channel).name if request.created else request.channel
+
+
+def _channel_history(
+    request: History, chat: Chat, log: MachineLog, catalogue: Catalogue, *, is_current: bool
+) -> dict[str, Any]:
+    """`is_current`: whether no other server can have newer messages."""
+    name = _name_now(request, chat)
+    if not name:
+        return {"status": "OK", "messages": [], "more": False, "created": request.created, "removed": True}
+    topic = chat.tables.get("topics", ("channel", name))
+    if topic is None:
+        return error_data("refused", "channel_unknown", catalogue, name=name)
+    # If the client has seen more messages than the channel has, the channel was deleted and created again.
+    after = 0 if is_current and is_past_the_end(request, chat) else request.after
+    answer = history(msgspec.structs.replace(request, channel=name, after=after), chat, log, catalogue)
+    news = {"topic": _topic_of(name, chat), "renamed": name if name != request.channel else ""}
+    return answer | {"created": int(topic[1])} | {key: text for key, text in news.items() if text}
+
+
+def history(request: History, chat: Chat, log: MachineLog, catalogue: Catalogue) -> dict[str, Any]:
+    """Return one page of stored messages, and whether there are `more`."""
     if request.peer:
         found = _page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
         places = [(int(value[0]), int(key[2])) for key, value in found]
@@ -87,11 +147,11 @@ def history(request: History, chat: Chat, log: MachineLog, hidden: str) -> dict[
     more = len(places) > request.limit
     if more:
         places = places[1:] if wanted_last else places[: request.limit]
-    messages = _messages(places, chat, log, hidden)
+    messages = _messages(places, log)
+    for row in messages:
+        row["message"] = shown_text(chat.tables, row["index"], _author(row), row["message"], catalogue)
     kept = _fit(messages, from_end=wanted_last)
-    answer = {"status": "OK", "messages": kept, "more": more or len(kept) < len(messages)}
-    topic = chat.tables.get("topics", ("channel", request.channel))
-    return answer | ({"created": int(topic[1])} if topic else {})
+    return {"status": "OK", "messages": kept, "more": more or len(kept) < len(messages)}
 
 
 def _page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[Key, Value]]:
@@ -103,20 +163,14 @@ def _page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[K
     return rows[::-1] if backwards else rows
 
 
-def _messages(places: list[tuple[int, int]], chat: Chat, log: MachineLog, hidden: str) -> list[dict[str, Any]]:
-    messages = []
-    decisions = chat.tables.resident("moderation")
+def _messages(places: list[tuple[int, int]], log: MachineLog) -> list[dict[str, Any]]:
+    """Return the stored messages with these values of seq and log index, including texts that nobody may see."""
     entries = _entries([index for _, index in places], log)
-    for seq, index in places:
-        entry = entries[index]
-        command = entry.body
-        assert isinstance(command, Command), index
-        direct = command.kind == "message"
-        names = {"src": command.user, "dst": command.target} if direct else {"user": command.user}
-        row: dict[str, Any] = {"seq": seq, "index": index, "id": message_id(command, index), **names}
-        text = hidden if decisions and is_hidden(decisions, index, command.user) else command.text
-        messages.append(row | {"message": text, "timestamp": entry.time, "clock": entry.lamport})
-    return messages
+    return [message_row(seq, index, entries[index]) for seq, index in places]
+
+
+def _author(row: dict[str, Any]) -> str:
+    return str(row.get("src") or row["user"])
 
 
 def _entries(indexes: list[int], log: MachineLog) -> dict[int, Entry]:
@@ -131,19 +185,11 @@ def _fit(messages: list[dict[str, Any]], *, from_end: bool) -> list[dict[str, An
     """Return as many messages as fit into one reply: the newest if `from_end` is true, otherwise the oldest."""
     size, count = 0, 0
     for message in reversed(messages) if from_end else messages:
-        size += len(message["message"].encode()) + _ROW_BYTES
+        size += message_bytes(message)
         if size > ANSWER_BYTES_MAX and count:
             break
         count += 1
     return messages[len(messages) - count :] if from_end else messages[:count]
-
-
-class _ReadPosition(NamedTuple):
-    """A row of the table `places`: how far one user has read one conversation, and when they joined it."""
-
-    read: int = 0
-    joined: int = 0
-    changed: int = 0
 
 
 def places(request: Places, chat: Chat, log: MachineLog) -> dict[str, Any]:
@@ -153,13 +199,8 @@ def places(request: Places, chat: Chat, log: MachineLog) -> dict[str, Any]:
     changed after this log index.
     """
     rows = chat.tables.scan("places", (request.user,), limit=READ_POSITIONS_MAX)
-    positions: defaultdict[str, _ReadPosition] = defaultdict(_ReadPosition)
-    for key, value in rows:
-        place = _current_name(str(key[1]), chat)
-        one, other = positions[place], _ReadPosition(*map(int, value))  # a renamed channel may have two rows
-        newest = one if one.changed > other.changed else other
-        positions[place] = newest._replace(read=max(one.read, other.read))
-    everything = positions.pop("", _ReadPosition())
+    positions = defaultdict(ReadPosition, read_positions(chat.tables, rows))
+    everything = positions.pop("", ReadPosition())
     ranked = sorted(positions, key=lambda place: (positions[place].joined, positions[place].changed), reverse=True)
     found = [place for place in ranked[:PLACES_MAX] if positions[place].changed > request.after]
     direct: dict[str, list[dict[str, Any]]] = defaultdict(list)
@@ -174,32 +215,26 @@ def places(request: Places, chat: Chat, log: MachineLog) -> dict[str, Any]:
         read, seq, unread = max(everything.read, position.read), 0, direct[place]
         if not place.startswith("@"):
             topic = chat.tables.get("topics", ("channel", place))
-            if topic is None:
-                continue  # the channel was deleted
+            assert topic is not None, place
             seq = int(topic[0])
             unread = _unread(request, place, read, chat, log) if position.joined else []
-        for_user = sum("src" in row or mentions(row["message"], request.user) for row in unread)
+        for_user = sum("src" in row or _mentions(row, request.user, chat) for row in unread)
         counts = {"read": read, "seq": seq, "unread": len(unread), "mentions": for_user}
         answer.append({"place": place, "joined": position.joined > 0, **counts})
     active = [] if request.after else _active(request.user, chat, log)
     return {"status": "OK", "read": everything.read, "places": answer, "active": active}
 
 
-def _current_name(place: str, chat: Chat) -> str:
-    row = chat.tables.get("channels", (place,))
-    while row is not None and row[1] and not row[2]:
-        place = str(row[1])
-        row = chat.tables.get("channels", (place,))
-    return place
+def _mentions(row: dict[str, Any], user: str, chat: Chat) -> bool:
+    return mentions(row["message"], user) and not is_withheld(chat.tables, row["index"], row["user"], row["message"])
 
 
 def _unread(request: Places, topic: str, read: int, chat: Chat, log: MachineLog) -> list[dict[str, Any]]:
     """Return the unread messages in a topic: those of other users after the log index `read`."""
     rows = chat.tables.scan("messages", (chat.messages_key(topic),), limit=UNREAD_MAX, reverse=True)
     places = [(int(key[1]), int(value[0])) for key, value in reversed(rows) if int(value[0]) > read]
-    messages = _messages(places, chat, log, "")
-    hidden = {request.user, *request.ignored}
-    return [row for row in messages if row.get("src", row.get("user")) not in hidden]
+    left_out = {request.user, *request.ignored}
+    return [row for row in _messages(places, log) if _author(row) not in left_out]
 
 
 def _active(user: str, chat: Chat, log: MachineLog) -> list[dict[str, Any]]:

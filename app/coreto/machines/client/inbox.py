@@ -6,13 +6,19 @@ publication arrives for a while, it also requests the history, because the lates
 
 The messages of a channel have the numbers 1, 2, 3 … If the channel is deleted and created again, they begin at 1 again.
 But log indexes always increase. So they show whether a message is new.
+
+Each fetch names the channel by its id too. So the reply tells whether the channel was renamed or removed, and the
+subscription follows the channel to its new name. After a removal it waits for the next channel with the name.
 """
 
 from __future__ import annotations
 
+from typing import Literal
+
 import msgspec
 
 from coreto.machines.settings import Settings
+from coreto.wire.limits import HISTORY_ROWS_MAX
 from coreto.wire.publication import HistoryPage, Publication
 
 FETCH_PACE = 0.05
@@ -33,9 +39,25 @@ class Fetch(msgspec.Struct, frozen=True):
     topic: str
     direct: bool
     after: int
+    created: int = 0
+    """The id of the channel, or 0 if it is unknown."""
+
+    def query(self) -> dict[str, object]:
+        """Return the data of the `history` request."""
+        query: dict[str, object] = {"user" if self.direct else "channel": self.topic}
+        query |= {"after": self.after, "limit": HISTORY_ROWS_MAX} if self.after != LATEST else {"limit": 1}
+        return query | ({"created": self.created} if self.created else {})
 
 
-class Topic(msgspec.Struct):
+class ChannelChange(msgspec.Struct, frozen=True):
+    """A change of a subscribed channel. `text` is the new name, or the new topic (empty for none)."""
+
+    channel: str
+    change: Literal["topic", "rename", "remove"]
+    text: str = ""
+
+
+class Topic(msgspec.Struct, eq=False):
     """The state of one subscription."""
 
     name: str
@@ -44,6 +66,10 @@ class Topic(msgspec.Struct):
     """The seq of the latest delivered message, or `LATEST` before the first reply."""
     created: int = 0
     """The log index at which the channel was created, or 0 if it is unknown."""
+    about: str = ""
+    """The topic of the channel."""
+    moving_to: str = ""
+    """The new name of the channel, while another subscription still has that name."""
     complete: int = 0
     """All messages up to this log index have been delivered."""
     announced: int = 0
@@ -62,12 +88,12 @@ class Topic(msgspec.Struct):
 
 
 class Inbox:
-    """Puts messages in order. `take` returns the messages to show, and `fetches` returns the requests to send."""
+    """Puts messages in order. `take` returns what to show, and `fetches` returns the requests to send."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._topics: dict[str, Topic] = {}
-        self._shown: list[Publication] = []
+        self._shown: list[Publication | ChannelChange] = []
         self._fetches: list[Fetch] = []
 
     def follow(self, name: str, *, direct: bool, now: float, after: int = LATEST) -> None:
@@ -84,7 +110,8 @@ class Inbox:
         if topic is None:
             return  # a SUB socket also receives topics that only begin like ours
         topic.heard_at = now
-        if item.seq == 0:  # from an external server without seqs, so there is no history to fetch
+        is_change = item.index > 0 and topic.created > 0
+        if item.seq == 0 and not is_change:  # from an external server without seqs, so there is no history to fetch
             self._shown.append(item)
         elif item.index > topic.complete:
             topic.announced = max(topic.announced, item.index)
@@ -95,13 +122,20 @@ class Inbox:
         topic = self._topics.get(fetch.topic)
         if topic is None or (fetch.after == LATEST) != (topic.last == LATEST) or fetch.after > topic.last:
             return  # the reply is out of date
+        if topic.created not in (fetch.created, page.created) or 0 < page.index < topic.complete:
+            return  # the reply is about another channel with this name, or older than another reply
         topic.heard_at = now
-        if page.created and topic.created not in (0, page.created):
+        if page.is_removed or (page.created and topic.created not in (0, page.created)):
             self._begin_again(topic, page, now)
             return
-        topic.created = page.created
+        if page.renamed:
+            self._move(topic, page.renamed, now)
+            return
         before = topic.last
         self._deliver(topic, page.messages)
+        if topic.created and page.about != topic.about:
+            self._shown.append(ChannelChange(topic.name, "topic", page.about))
+        topic.created, topic.about, topic.moving_to = page.created, page.about, ""
         if page.more and fetch.after != LATEST:
             self._fetch(topic, now)
             return
@@ -122,8 +156,12 @@ class Inbox:
     def deadline(self) -> float:
         return min((self._due(topic) for topic in self._topics.values()), default=float("inf"))
 
-    def take(self) -> list[Publication]:
-        """Return the messages to show, in order."""
+    def names(self) -> set[str]:
+        """Return the topics whose publications the inbox needs. They change when a channel is renamed."""
+        return set(self._topics)
+
+    def take(self) -> list[Publication | ChannelChange]:
+        """Return the messages and the changes of channels to show, in order."""
         shown, self._shown = self._shown, []
         return shown
 
@@ -133,9 +171,38 @@ class Inbox:
         return fetches
 
     def _begin_again(self, topic: Topic, page: HistoryPage, now: float) -> None:
-        """Fetch all messages of a channel that was deleted and created again."""
-        if page.index >= topic.complete:  # otherwise the reply is older than the channel
-            topic.created, topic.last = page.created, 0
+        """Fetch all messages of the next channel with this name, because ours was deleted."""
+        if page.is_removed:
+            self._shown.append(ChannelChange(topic.name, "remove"))
+        created = 0 if page.is_removed else page.created
+        self._topics[topic.name] = successor = Topic(topic.name, False, 0, created, page.about, complete=topic.complete)
+        self._fetch(successor, now)
+
+    def _move(self, topic: Topic, name: str, now: float) -> None:
+        """Follow a channel to its new name. If we still know another channel by that name, first find out what became
+        of that one."""
+        topic.moving_to = name
+        other = self._topics.get(name)
+        if other is None or other.created in (0, topic.created):
+            self._shown.append(ChannelChange(topic.name, "rename", name))
+            del self._topics[topic.name]
+            if other is None or not other.created:
+                self._rename([topic], now)
+            return
+        ring = [topic]
+        while (following := self._topics.get(ring[-1].moving_to)) is not None and following not in ring:
+            ring.append(following)
+        if following is topic:  # the channels have swapped their names, so we follow the same names as before
+            self._rename(ring, now)
+        else:
+            self._fetch(other, now)
+            topic.announced = max(topic.announced, topic.complete + 1)
+            topic.fetch_from = now + CONFIRM_PAUSE
+
+    def _rename(self, topics: list[Topic], now: float) -> None:
+        for topic in topics:
+            topic.name, topic.moving_to = topic.moving_to, ""
+            self._topics[topic.name] = topic
             self._fetch(topic, now)
 
     def _deliver(self, topic: Topic, messages: tuple[Publication, ...]) -> None:
@@ -166,4 +233,4 @@ class Inbox:
     def _fetch(self, topic: Topic, now: float) -> None:
         topic.fetched_at = topic.heard_at = now
         topic.fetch_from = now + FETCH_AGAIN
-        self._fetches.append(Fetch(topic.name, topic.direct, topic.last))
+        self._fetches.append(Fetch(topic.name, topic.direct, topic.last, topic.created))

@@ -99,6 +99,8 @@ class Session:
         repeated = code in _RETRIED and not data.get("final")
         if repeated or (code == "no_quorum" and call.doubtful):
             call.again_at = now + RETRY_PAUSE
+        elif call.doubtful and call.service in WRITES and code == "refused" and "index" not in data and "rule" in data:
+            self._end(call, "unknown")  # the teacher forbids the write now, but the earlier attempt may still arrive
         else:
             self._end(call, code)
 

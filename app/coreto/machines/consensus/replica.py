@@ -26,7 +26,7 @@ from coreto.machines.consensus.handover import Asker, Giver
 from coreto.machines.consensus.reports import Reports
 from coreto.machines.consensus.tenure import Tenure
 from coreto.machines.settings import COUNTER_AHEAD_MAX
-from coreto.wire.log import EPOCH_ZERO, Command, Config, Entry, Epoch, Noop
+from coreto.wire.log import EPOCH_ZERO, Command, Config, Entry, Epoch, Noop, Position
 from coreto.wire.peer import (
     Ack,
     Append,
@@ -132,6 +132,12 @@ class Replica:
     def is_established(self) -> bool:
         """Whether this server is the coordinator and its noop is committed."""
         return self.role is Role.COORDINATOR
+
+    @property
+    def own_noop(self) -> Position:
+        """The first entry of this coordinator's epoch. It inherited all entries before this one."""
+        assert self.tenure is not None
+        return Position(self.tenure.epoch, self.tenure.noop)
 
     @property
     def takes_commands(self) -> bool:

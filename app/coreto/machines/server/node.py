@@ -16,6 +16,7 @@ from typing import Any, get_args
 import msgspec
 
 from coreto.machines.chat.chat import Chat, Executed
+from coreto.machines.chat.search import Indexer
 from coreto.machines.chat.tables import Tables
 from coreto.machines.clocks.berkeley import Berkeley
 from coreto.machines.consensus.audit import NO_MARK, Audit
@@ -127,6 +128,7 @@ class Node:
         they were meant for this server before its restart."""
         self._publisher = Publisher(context, self.replica, self.chat)
         self._snapshots = Snapshots(context, self.replica, self.election)
+        self._indexer = Indexer(self.chat, self.log, settings.search_block)
         self._opening: dict[int, str] = {}
         self._announced_epoch = Epoch(0, "")
         self._last_turn = float("-inf")
@@ -313,6 +315,9 @@ class Node:
             return
         self._apply_next = False
         self._apply(now)
+        self.unfinished = self.requests.has_proposals  # writes that waited for the entries just applied
+        if self._indexer.fill(now):
+            self._writer.hurry()
         self._contact.report_change(now)
         self._compare_states()
         self.replica.flush(now)
@@ -341,6 +346,7 @@ class Node:
             self._contact.deadline(),
             self.berkeley.deadline(),
             self._writer.deadline(),
+            self._indexer.deadline(),
         )
 
     @property

@@ -1,8 +1,11 @@
 """Publishes stored messages (replication.md §8, "Publication").
 
-Only the coordinator publishes, in log order. It begins after the first entry of its epoch is committed. The last
-published index is sent with APPEND and stored on disk, so a new coordinator knows where to continue. It may publish
-some messages again, but never skips one.
+Only the coordinator publishes, in log order. It begins after it has applied the first entry of its epoch, because the
+teacher may have hidden an inherited message. The last published index is sent with APPEND and stored on disk, so a new
+coordinator knows where to continue. It may publish some messages again, but never skips one.
+
+A change of a channel is published too, but only by the coordinator that has just applied it. A subscriber that misses
+it learns the change from `history`.
 """
 
 from __future__ import annotations
@@ -12,11 +15,16 @@ from collections.abc import Iterator, Sequence
 
 from coreto.machines.chat.answers import message_id
 from coreto.machines.chat.chat import Chat, Executed
+from coreto.machines.chat.moderation import is_withheld, shown_text
 from coreto.machines.consensus.context import Context
 from coreto.machines.ports import SharedLog
 from coreto.machines.settings import REPUBLISH_MAX
-from coreto.wire.log import Command, Entry
+from coreto.wire.log import ChannelCommand, Command, Entry
 from coreto.wire.publication import Publication
+
+_MESSAGES = ("publish", "message")
+_CHANGES = {"topic": "topic_changed", "rename": "channel_renamed", "remove": "channel_removed"}
+"""The sentence for each change of a channel."""
 
 
 class Publisher:
@@ -27,42 +35,63 @@ class Publisher:
         self._log = context.log
         self._chat = chat
         self._outbox = context.outbox
+        self._catalogue = context.catalogue
 
     def publish(self, executed: Sequence[Executed]) -> None:
         """Publish all stored messages that have not been published yet. `executed`: the entries that were just
         applied."""
         shared, applied = self._shared, self._chat.applied
-        if not shared.is_established or shared.published >= applied:
+        if not shared.is_established or shared.published >= applied or applied < shared.own_noop.index:
             return
         first = max(shared.published, applied - REPUBLISH_MAX) + 1
         if first <= applied - len(executed):
-            for index, seq, entry in sorted(self._look_up(first, applied)):
-                self._outbox.publish(_publication(index, seq, entry))
+            for index, seq, topic, entry in sorted(self._look_up(first, applied)):
+                self._publish_message(index, seq, topic, entry)
         else:
             for index, entry, outcome in executed:
                 # A retry has the outcome of the first attempt.
-                if outcome and outcome.position == index >= first and outcome.code == "ok" and _is_message(entry):
-                    self._outbox.publish(_publication(index, outcome.seq, entry))
+                if outcome and outcome.position == index >= first and outcome.code == "ok":
+                    self._publish_entry(index, outcome.seq, entry)
         shared.published = applied
 
-    def _look_up(self, first: int, last: int) -> Iterator[tuple[int, int, Entry]]:
-        """Yield (index, seq, entry) for each message that an earlier coordinator may not have published."""
-        entries = {index: entry for index, entry in self._log.entries(first, last) if _is_message(entry)}
-        topics = Counter(entry.body.target for entry in entries.values() if isinstance(entry.body, Command))
-        for topic, count in topics.items():
+    def _publish_entry(self, index: int, seq: int, entry: Entry) -> None:
+        command = entry.body
+        assert isinstance(command, Command)
+        if command.kind in _MESSAGES:
+            self._publish_message(index, seq, command.target, entry)
+        elif isinstance(command, ChannelCommand) and command.change != "create":
+            self._publish_change(index, entry, command)
+
+    def _publish_message(self, index: int, seq: int, topic: str, entry: Entry) -> None:
+        command = entry.body
+        assert isinstance(command, Command)
+        text = shown_text(self._chat.tables, index, command.user, command.text, self._catalogue)
+        direct, name = command.kind == "message", message_id(command, index)
+        self._outbox.publish(
+            Publication(topic, direct, command.user, text, seq, index, name, entry.time, entry.lamport)
+        )
+
+    def _publish_change(self, index: int, entry: Entry, command: ChannelCommand) -> None:
+        user, channel = command.user, command.target
+        if is_withheld(self._chat.tables, index, user, command.text):
+            return
+        rule = "topic_removed" if command.change == "topic" and not command.text else _CHANGES[command.change]
+        text = self._catalogue.sentence(rule, user=user, channel=channel, text=command.text)
+        name = message_id(command, index)
+        self._outbox.publish(Publication(channel, False, user, text, 0, index, name, entry.time, entry.lamport))
+
+    def _look_up(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:
+        """Yield (index, seq, topic, entry) for each message that an earlier coordinator may not have published. The
+        topic is the name that the channel has now."""
+        entries = dict(self._log.entries(first, last))
+        most: Counter[str] = Counter()  # no topic has more messages among these entries
+        for command in (entry.body for entry in entries.values() if isinstance(entry.body, Command)):
+            if command.kind in _MESSAGES:
+                most[command.target] += 1
+            elif isinstance(command, ChannelCommand) and command.change == "rename":
+                most[command.text] = max(most[command.text], most[command.target])  # the command may have been refused
+        for topic, count in most.items():
             key = self._chat.messages_key(topic)
             for (_topic, seq), (index,) in self._chat.tables.scan("messages", (key,), limit=count, reverse=True):
                 if index in entries:
-                    yield int(index), int(seq), entries[int(index)]
-
-
-def _is_message(entry: Entry) -> bool:
-    return isinstance(entry.body, Command) and entry.body.kind in ("publish", "message")
-
-
-def _publication(index: int, seq: int, entry: Entry) -> Publication:
-    command = entry.body
-    assert isinstance(command, Command)
-    direct = command.kind == "message"
-    name = message_id(command, index)
-    return Publication(command.target, direct, command.user, command.text, seq, index, name, entry.time, entry.lamport)
+                    yield int(index), int(seq), topic, entries[int(index)]

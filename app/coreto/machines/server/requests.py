@@ -11,7 +11,6 @@ never will be. Once a write may be in the log, the only possible replies are `ok
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Iterable
 from enum import Enum
 from typing import Any
@@ -20,31 +19,20 @@ import msgspec
 
 from coreto.machines.chat.answers import error_data, outcome_data, refusal_data
 from coreto.machines.chat.chat import Chat, Executed
+from coreto.machines.chat.commands import command_for
 from coreto.machines.chat.moderation import Moderation
-from coreto.machines.chat.reads import history, is_past_the_end, list_names, places
+from coreto.machines.chat.reads import about_user, answer_read, is_past_the_end
 from coreto.machines.consensus.context import Context
 from coreto.machines.consensus.outbox import Origin, PeerOrigin
 from coreto.machines.deadlines import Deadlines
 from coreto.machines.ports import SharedLog
+from coreto.machines.server.decisions import Decisions
+from coreto.machines.server.doubts import Doubts
 from coreto.machines.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
-from coreto.wire.log import EPOCH_ZERO, BrokerKey, ChannelCommand, Command, Epoch, ModerateCommand, PlaceCommand
+from coreto.wire.log import EPOCH_ZERO, BrokerKey, Command, Epoch, ModerateCommand
 from coreto.wire.peer import Forward, Result
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import (
-    ChangeChannel,
-    Channels,
-    CreateChannel,
-    DirectText,
-    History,
-    Incoming,
-    Login,
-    MarkPlace,
-    Moderate,
-    Places,
-    PublishText,
-    Refused,
-    Users,
-)
+from coreto.wire.services import TEACHER, Incoming, Moderate, Refused
 
 DEFINITE = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request"})
 """Codes of definite refusals: the refused copy is certainly not in the log."""
@@ -94,7 +82,9 @@ class Open(msgspec.Struct, eq=False):
     due: float = 0.0
     """When the timer of the request expires."""
     question: int = 0
-    """For a linear read: the number that `SharedLog.ask_majority` returned."""
+    """For a linear read or a forbidden write: the number that `SharedLog.ask_majority` returned."""
+    asked_in: Epoch = EPOCH_ZERO
+    """For a forbidden write: the epoch in which the majority was asked."""
 
 
 class Requests:
@@ -109,6 +99,7 @@ class Requests:
         self._settings = context.settings
         self._catalogue = context.catalogue
         self._moderation = Moderation(chat.tables)
+        self._decisions = Decisions(shared, context.log, chat)
         self._open: dict[int, Open] = {}
         self._held: dict[int, Open] = {}
         self._reading: dict[int, Open] = {}
@@ -177,7 +168,10 @@ class Requests:
             if outcome is None:
                 self._fail_ignored(item, item.command.key.start)
                 continue
-            self._finish(item, outcome.code, outcome_data(outcome, item.command, self._catalogue), outcome.position)
+            data = outcome_data(outcome, item.command, self._catalogue)
+            if item.command.kind == "moderate" and outcome.code == "ok":
+                data |= about_user(item.command.target, self._chat)
+            self._finish(item, outcome.code, data, outcome.position)
             if outcome.code == "ok":
                 first = first or index
         return first
@@ -207,10 +201,16 @@ class Requests:
         if self._forwarded:
             self._doubt_lost_forwards(now)
 
+    @property
+    def has_proposals(self) -> bool:
+        """Whether `propose` would do anything."""
+        return bool(self._to_propose)
+
     def propose(self, now: float) -> None:
         if not self._to_propose:
             return
         items, self._to_propose = self._to_propose, []
+        self._decisions.is_one_accepted = False
         for at in range(0, len(items), BATCH_ENTRIES_MAX):
             self._propose_batch(items[at : at + BATCH_ENTRIES_MAX], now)
 
@@ -253,23 +253,51 @@ class Requests:
             self._hold(item, now)
 
     def _admit(self, item: Open, now: float) -> None:
+        """Propose a write, unless a decision of the teacher forbids it."""
+        is_decision = isinstance(item.incoming.request, Moderate)
+        if item.incoming.source == TEACHER:
+            self._decisions.is_one_accepted |= is_decision
+            self._accept(item)
+        elif is_decision:
+            self._refuse(item, RefusalError("teacher_only"))
+        elif self._decisions.are_applied():
+            self._judge(item, now)
+        else:
+            self._hold(item, now)
+
+    def _judge(self, item: Open, now: float) -> None:
         try:
             self._moderation.judge(item.incoming, _identify(item), now)
         except RefusalError as refusal:
-            if not self._is_retry(item):
-                # For the broker it is like a malformed request: not in the log, and no copy of it will be.
-                data = error_data("refused", refusal.rule, self._catalogue, **refusal.fields)
-                self._finish(item, "bad_request", data)
-                return
+            if self._chat.has_outcome(command_for(item.incoming, item.key or BrokerKey(0, 0, 0))):
+                self._accept(item)  # the log answers a retry with the outcome of the earlier attempt
+            elif self._may_refuse(item, now):
+                self._refuse(item, refusal)
+            else:
+                self._hold(item, now)
+        else:
+            self._accept(item)
+
+    def _may_refuse(self, item: Open, now: float) -> bool:
+        """Whether our state is current, as for a linear read. Otherwise another coordinator may have opened the class,
+        or an entry that we have not applied may be an earlier attempt of this write."""
+        if not self._shared.is_established:
+            return False
+        if item.asked_in != self._shared.epoch:
+            item.asked_in, item.min_index = self._shared.epoch, self._log.last.index
+            item.question = self._shared.ask_majority(now)
+        if self._chat.applied < item.min_index or not self._shared.is_confirmed(item.question):
+            return False
+        return _identify(item) not in map(_identify, (*self._proposed.values(), *self._to_propose))
+
+    def _accept(self, item: Open) -> None:
         item.state = State.PROPOSED
         self._set_due(item, item.deadline)
         self._to_propose.append(item)
 
-    def _is_retry(self, item: Open) -> bool:
-        """Whether an earlier attempt of this write is in the log. Then the log returns its outcome."""
-        if self._chat.has_succeeded(_command(item, item.key or BrokerKey(0, 0, 0), self._moderation)):
-            return True
-        return _identify(item) in map(_identify, self._proposed.values())
+    def _refuse(self, item: Open, refusal: RefusalError) -> None:
+        # For the broker it is like a malformed request: this copy is not in the log, and it sends no other.
+        self._finish(item, "bad_request", error_data("refused", refusal.rule, self._catalogue, **refusal.fields))
 
     def _hold(self, item: Open, now: float) -> None:
         if item.doubtful and item.key is None:
@@ -281,7 +309,8 @@ class Requests:
         self._held[item.number] = item
         left = item.deadline - now
         item.hold_until = item.hold_until or now + min(self._settings.hold_max, left - self._settings.hold_reserve)
-        self._set_due(item, item.hold_until)
+        if item.due != item.hold_until:
+            self._set_due(item, item.hold_until)
 
     def _forward(self, item: Open, now: float) -> None:
         self._count += 1
@@ -319,6 +348,7 @@ class Requests:
             if item.number in self._open:
                 self._give_up(item, "no_coordinator")
         self._to_propose = []
+        self._decisions.is_one_accepted = False
         for item in self._proposed.values():
             if item.number in self._open:
                 self._fail(item, "unknown")
@@ -334,7 +364,9 @@ class Requests:
                 continue
             if item.key is None:
                 item.key = self._own_key(first, commands)
-            item.command = _command(item, item.key, self._moderation)
+            item.command = command_for(item.incoming, item.key)
+            if isinstance(item.command, ModerateCommand):
+                self._decisions.proposed(first + len(commands))
             self._doubts.begin(item.key if item.incoming.is_write else None, now)
             places.append((first + len(commands), item))
             commands.append(item.command)
@@ -382,24 +414,8 @@ class Requests:
                 return
             if not self._shared.is_confirmed(item.question):
                 return
-        data = self._read_data(item.incoming)
+        data = answer_read(item.incoming, self._chat, self._log, self._catalogue)
         self._finish(item, "ok", {**data, "index": self._chat.applied}, self._chat.applied)
-
-    def _read_data(self, incoming: Incoming) -> dict[str, Any]:
-        request = incoming.request
-        if isinstance(request, Users | Channels):
-            return list_names(request, self._chat)
-        assert isinstance(request, History | Places)
-        channel = request.channel if isinstance(request, History) else ""
-        for kind, name in (("channel", channel), ("user", request.user)):
-            if name and self._chat.tables.get("topics", (kind, name)) is None:
-                return error_data("refused", f"{kind}_unknown", self._catalogue, name=name)
-        if isinstance(request, Places):
-            return places(request, self._chat, self._log)
-        if incoming.level == "linear" and is_past_the_end(request, self._chat):
-            # The client has seen more messages than the channel has, so the channel was deleted and created again.
-            request = msgspec.structs.replace(request, after=0)
-        return history(request, self._chat, self._log, self._catalogue.sentence("message_hidden"))
 
     def _forward_read(self, item: Open, now: float) -> None:
         self._reading.pop(item.number, None)
@@ -464,59 +480,3 @@ def _identify(item: Open) -> object:
     if item.incoming.id:
         return item.incoming.id, item.incoming.request
     return item.key[:2] if item.key else item.number
-
-
-def _command(item: Open, key: BrokerKey, moderation: Moderation) -> Command:
-    request, request_id = item.incoming.request, item.incoming.id
-    match request:
-        case Login(user):
-            return Command("login", key, request_id, user=user)
-        case CreateChannel(channel, user):
-            return ChannelCommand("channel", key, request_id, user=user, target=channel)
-        case ChangeChannel(user, channel, change, text):
-            return ChannelCommand(
-                "change_channel", key, request_id, user, channel, text, change=change, keeps_creator=True
-            )
-        case PublishText(user, channel, message):
-            return Command("publish", key, request_id, user, channel, message)
-        case DirectText(src, dst, message):
-            return Command("message", key, request_id, src, dst, message)
-        case MarkPlace(user, place, read, joined):
-            return PlaceCommand("place", key, request_id, user, place, read=read, joined=joined)
-        case Moderate(action, user, number):
-            machine = moderation.machine_of(user)
-            return ModerateCommand("moderate", key, request_id, "", user, machine, action=action, number=number)
-        case _:
-            raise AssertionError(f"not a write: {request!r}")
-
-
-DOUBT_SECONDS = 5.0
-"""Seconds after which the key of a write is deleted, even if the result is still unknown."""
-
-
-class Doubts:
-    """The deduplication keys of writes that might still be committed.
-
-    The server must not refuse any copy of such a write. Otherwise the broker could report that nothing was stored,
-    although another copy is committed later.
-    """
-
-    def __init__(self) -> None:
-        self._since: OrderedDict[tuple[int, int], float] = OrderedDict()
-
-    def begin(self, key: BrokerKey | None, now: float) -> None:
-        """Record that a copy of the write with this key was proposed or forwarded."""
-        if key is None:
-            return
-        self._since[key.start, key.n] = now
-        while next(iter(self._since.values())) < now - DOUBT_SECONDS:
-            self._since.popitem(last=False)
-
-    def end(self, key: BrokerKey | None) -> None:
-        """Delete the key of a write whose log entry was applied or can no longer be committed."""
-        if key is not None:
-            self._since.pop((key.start, key.n), None)
-
-    def holds(self, key: BrokerKey | None) -> bool:
-        """Whether a copy of this write may still be committed."""
-        return key is not None and (key.start, key.n) in self._since

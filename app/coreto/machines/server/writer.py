@@ -42,7 +42,7 @@ class Writer:
     def write(self, now: float, commit: int, published: int) -> bool:
         """Write the changes to disk, unless a disk write is under way. Return whether changes are left for another disk
         write."""
-        waiting = self._chat.applied - self._tables.checkpoint if self._tables.has_changes else 0
+        waiting = max(1, self._chat.applied - self._tables.checkpoint) if self._tables.has_changes else 0
         dirty = self._log.has_writes or self._outbox.has_meta
         self._waiting_since = min(self._waiting_since, now) if waiting or dirty else inf
         is_late = now >= self._waiting_since + self._longest
@@ -62,6 +62,10 @@ class Writer:
                 self._outbox.remember(key, value)
         self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes))
         return False
+
+    def hurry(self) -> None:
+        """Write the rows of derived tables as soon as possible, because they take much memory."""
+        self._waiting_since = -inf
 
     def deadline(self) -> float:
         """Return the time at which `write` must be called next, or infinity while a disk write is under way."""

@@ -1,0 +1,124 @@
+"""A search covers the whole history, with and without the table `search`."""
+
+import pytest
+
+from coreto.machines.chat import search
+from tests.machines.server.chatting import Town
+from tests.support.machines import Server, request
+
+BLOCK = 4
+
+
+@pytest.fixture(params=["from the log", "from blocks"])
+def town(request):
+    made = Town()
+    if request.param == "from blocks":
+        made.node._indexer._block_entries = BLOCK
+    return made
+
+
+def found(town, text, user="ana", **query):
+    """Return place and text of all matches, the oldest first."""
+    town.wait(1.0)
+    rows, before = [], 0
+    while True:
+        answer = town.tell("search", user=user, text=text, before=before, **query)
+        rows[:0] = [(row.get("channel") or "@" + row["dst"], row["message"]) for row in answer["messages"]]
+        if not answer["more"]:
+            return rows
+        before = answer["before"]
+
+
+def test_all_words_are_found_as_parts_of_words_or_of_the_author_without_case_and_accents(town):
+    for text in ("Reunião\nàs 10", "reunião amanhã", "nada", "100% _certo_"):
+        town.publish(text)
+    assert found(town, "UNIAO as") == [("geral", "Reunião\nàs 10")]
+    assert found(town, "ana %") == [("geral", "100% _certo_")]
+    assert found(town, "geral") == found(town, "bia") == []
+
+
+def test_search_that_runs_out_of_work_says_where_to_go_on(town, monkeypatch):
+    monkeypatch.setattr(search, "WORK_MAX", 1)
+    texts = [f"text {number}" for number in range(3 * BLOCK)]
+    for text in texts:
+        town.publish(text)
+    assert town.tell("search", text="text")["more"] is True
+    assert found(town, "text") == [("geral", text) for text in texts]
+
+
+def test_limit_gives_the_newest_matches_with_their_numbers(town):
+    for number in range(10):
+        town.publish(f"text {number}")
+    assert [row["seq"] for row in town.tell("search", text="text", limit=3)["messages"]] == [8, 9, 10]
+
+
+def test_refused_repeated_and_hidden_messages_are_not_found(town):
+    town.publish("word refused", "nowhere")
+    town.tell("channel", channel="nowhere")
+    for _attempt in range(2):
+        town.tell("publish", user="ana", channel="geral", message="word once", id="same")
+    index = town.publish("word hidden")["index"]
+    town.tell("publish", user="bia", channel="geral", message="word of bia")
+    assert len(found(town, "word")) == 3
+    town.tell("moderate", action="hide", number=index)
+    town.tell("moderate", action="hide", user="bia")
+    assert found(town, "word") == [("geral", "word once")]
+    assert found(town, "teacher") == []
+
+
+def test_direct_messages_are_found_only_for_their_two_users(town):
+    town.tell("login", user="caio")
+    town.message("ana", "bia", "word one")
+    town.message("caio", "ana", "word two")
+    town.publish("word three")
+    assert found(town, "word", "bia") == [("@bia", "word one"), ("geral", "word three")]
+    assert found(town, "word", places=["@caio"]) == [("@ana", "word two")]
+    assert found(town, "word", "", places=["@bia"]) == []
+
+
+def test_messages_are_found_under_the_current_name_of_their_channel(town):
+    def change(channel, **how):
+        assert town.tell("change_channel", user="ana", channel=channel, **how)["status"] == "sucesso"
+
+    for channel in ("a", "c", "gone"):
+        town.tell("channel", channel=channel, user="ana")
+        town.publish(f"word in {channel}", channel)
+    change("gone", remove=True)
+    change("a", rename="b")
+    change("c", rename="a")
+    town.publish("word in c as a", "a")
+    change("a", rename="d")
+    change("b", rename="a")
+    assert found(town, "word") == [("a", "word in a"), ("d", "word in c"), ("d", "word in c as a")]
+    assert found(town, "word", places=["a"]) == [("a", "word in a")]
+
+
+@pytest.mark.parametrize(
+    ("query", "rule"),
+    [
+        ({}, "search_what"),
+        ({"text": " \u0301 "}, "search_what"),
+        ({"text": "x", "places": "geral"}, "search_where"),
+        ({"text": "x", "places": ["geral"] * 1001}, "search_where"),
+        ({"text": "x" * 5000}, "text_long"),
+        ({"text": "x", "user": "nobody"}, "user_unknown"),
+    ],
+)
+def test_wrong_search_is_refused_with_its_reason(query, rule):
+    assert Town().tell("search", **query)["rule"] == rule
+
+
+def test_blocks_are_written_only_in_a_pause_and_are_no_part_of_the_state_hash():
+    town = Town()
+    town.node._indexer._block_entries = BLOCK
+    for number in range(5 * BLOCK):
+        town.time.now += 2 * search.QUIET_SECONDS
+        town.publish(f"text {number}")
+    assert not town.disk.tables["search"].rows
+    digest = town.node.chat.digest
+    town.wait(0.5)
+    assert len(town.disk.tables["search"].rows) == town.node.chat.applied // BLOCK
+    assert town.node.chat.digest == digest
+    again = Server("a", ("a",), town.time, rank=1, disk=town.disk)
+    again.wait(3.0)
+    assert len(again.ask(request("search", text="text"))["messages"]) == 5 * BLOCK
