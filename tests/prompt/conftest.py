@@ -221,7 +221,16 @@ class FakeChat:
         )
         if before is not None:
             found = [m for m in found if (m.index if peer else m.seq) < before]
+        if after is not None:
+            return [m for m in found if (m.index if peer else m.seq) > after][:limit]
         return found[-limit:]
+
+    def search(self, user, text, *, places=(), limit=50, progress=None):
+        self._ask()
+        stored = [message for place in places for message in self.rooms.get(place, ())]
+        stored += [m for m in self.directs if {m.topic, m.user} in [{user, place[1:]} for place in places]]
+        found = [m for m in stored if all(word in f"{m.user} {m.message}" for word in text.split())]
+        return sorted(found, key=lambda message: message.index)[-limit:]
 
     def status(self):
         self._ask()
@@ -327,7 +336,7 @@ class FakeChat:
     def unsubscribe(self, topic):
         self.topics.discard(topic)
 
-    def received(self):
+    def arrivals(self):
         taken, self.arrived = self.arrived, []
         return taken
 

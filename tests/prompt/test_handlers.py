@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 from coreto.client.errors import RefusedError, TimedOutError, UnreachableError
+from coreto.client.inbox import ChannelChange
 from coreto.client.survey import Report
 from coreto.output.render import render
 from coreto.prompt.errors import ChatError
@@ -400,21 +401,63 @@ def test_renamed_channel_stays_open_for_its_members(run, session, chat):
     assert session.place == "prova"
 
 
-def test_search_reads_several_pages_and_shows_the_newest_messages(run, session, chat, message, monkeypatch):
-    monkeypatch.setattr("coreto.prompt.messages.HISTORY_ROWS_MAX", 10)
+def test_window_follows_a_renamed_channel_with_its_unread_messages(run, session, chat, message):
+    for line in ("/login ana", "/join estudo", "/join geral"):
+        run(line)
+    chat.arrived += [message("estudo", "bia", "before", 1, index=50), ChannelChange("estudo", "rename", "prova")]
+    chat.arrived += [message("prova", "bia", "after", 2, index=52), ChannelChange("prova", "topic", "sexta")]
+    assert [spoken.message for spoken in session.take_received()] == ["before", "after"]
+    assert (session.known.joined, session.places.unread()[0].count) == (("geral", "prova"), 2)
+    assert session.notices.take_news() == ["The channel estudo is now called prova.", "The topic of prova is: sexta"]
+
+
+def test_window_leaves_a_removed_channel(run, session, chat):
+    for line in ("/login ana", "/join geral", "/join estudo"):
+        run(line)
+    chat.arrived.append(ChannelChange("estudo", "remove"))
+    session.take_received()
+    assert (session.place, "estudo" in chat.topics) == ("geral", False)
+    assert session.notices.take_news() == ["The channel estudo was removed."]
+
+
+def test_search_says_if_it_shows_only_the_newest_matches(run, chat, message, monkeypatch):
     chat.rooms["geral"] = [
-        message("geral", "bia", f"text {n} {'Needle' if n % 7 == 0 else 'hay'}", n, index=n) for n in range(1, 101)
+        message("geral", "bia", f"text {n} {'needle' if n % 7 == 0 else 'hay'}", n, index=n) for n in range(1, 101)
     ]
     run("/login ana")
     run("/join geral")
-    lines = run("/search needle BIA").splitlines()
+    lines = run("/search needle bia").splitlines()
     assert lines[0] == "Messages found in geral: 14"
     assert [line.split()[-2] for line in lines[2:]] == [str(n) for n in range(7, 101, 7)]
-    chat.rooms["geral"][49] = message("geral", "bia", "Reunião às 10", 50, index=50)
-    assert "Reunião às 10" in run("/search reuniao as")
-    assert run("/search nowhere") == "No message in geral contains these words (messages searched: 100)."
+    assert run("/search nowhere") == "No message in geral contains these words."
     monkeypatch.setattr("coreto.prompt.commands.chat.FOUND_MAX", 3)
-    assert run("/search needle").splitlines()[0] == "Messages found in geral: 3"
+    lines = run("/search needle").splitlines()
+    assert lines[0].startswith("The newest 3 messages found in geral.")
+    assert [line.split()[-2] for line in lines[-3:]] == ["84", "91", "98"]
+
+
+def test_export_that_fails_half_way_changes_no_file(run, chat, message, tmp_path, monkeypatch):
+    monkeypatch.setattr("coreto.prompt.messages.HISTORY_ROWS_MAX", 1)
+    chat.rooms["geral"] = [message("geral", "bia", f"text {n}", n, index=n) for n in range(1, 6)]
+    folder = tmp_path / "saved"
+    folder.mkdir()
+    run("/login ana")
+    for _again in range(2):
+        run(f"/export {folder}/a.txt geral")
+    saved = {path.name: path.read_bytes() for path in folder.iterdir()}
+    pages = iter(range(3))
+    chat.before_history = lambda: next(pages) == 2 and chat.rooms.pop("geral")
+    with pytest.raises(RefusedError):
+        run(f"/export {folder}/a.txt geral")
+    assert {path.name: path.read_bytes() for path in folder.iterdir()} == saved == {"a.txt": saved["a.txt"]}
+
+
+def test_export_ends_although_others_go_on_writing(run, chat, message, tmp_path, monkeypatch):
+    monkeypatch.setattr("coreto.prompt.messages.HISTORY_ROWS_MAX", 1)
+    room = chat.rooms["geral"] = [message("geral", "bia", "text", 1, index=1)]
+    run("/login ana")
+    chat.before_history = lambda: room.append(message("geral", "bia", "text", len(room) + 1, index=len(room) + 1))
+    assert run(f"/export {tmp_path}/a.txt geral").startswith("2 messages")
 
 
 def test_export_writes_every_message_once_and_never_overwrites_a_file(run, chat, message, tmp_path, monkeypatch):

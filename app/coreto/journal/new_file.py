@@ -7,9 +7,11 @@ kind, the command fails.
 from __future__ import annotations
 
 import errno
+import filecmp
 import itertools
 import os
-from collections.abc import Callable
+import tempfile
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import BinaryIO
 
@@ -48,6 +50,29 @@ def write_new(path: Path, text: str, tell: Tell, *, private: bool = False) -> No
         return
     with open_new(path, content, tell, private=private) as file:
         file.write(content)
+
+
+def write_new_parts(path: Path, parts: Iterable[str], tell: Tell) -> None:
+    """Like `write_new`, for a private file that is too long for the memory. It gets its name when it is complete, so if
+    `parts` raises an error, nothing has changed."""
+    if path.exists() and not path.is_file():  # a pipe or a device cannot be replaced
+        with path.open("wb") as file:
+            file.writelines(part.encode() for part in parts)
+        return
+    descriptor, name = tempfile.mkstemp(prefix=".coreto-", suffix=".part", dir=path.parent)
+    unfinished = Path(name)
+    try:
+        with os.fdopen(descriptor, "wb") as file:
+            for part in parts:
+                if not file.tell():
+                    _refuse_another_kind(path, part.encode())
+                file.write(part.encode())
+        if not (path.is_file() and filecmp.cmp(path, unfinished, shallow=False)):
+            with unfinished.open("rb") as written:
+                open_new(path, written.read(KIND_BYTES), tell, private=True).close()
+            unfinished.replace(path.resolve())
+    finally:
+        unfinished.unlink(missing_ok=True)
 
 
 def check_picture(path: Path) -> None:

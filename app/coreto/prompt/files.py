@@ -2,24 +2,38 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from coreto.journal.new_file import write_new
+from coreto.journal.new_file import write_new, write_new_parts
 from coreto.prompt.errors import ChatError
 from coreto.texts import _
 
 
-def write_file(path: Path, text: str, *, private: bool = False) -> list[str]:
-    """Write a file; return a notice if it replaces an existing file; raise `ChatError` if it cannot be written.
-
-    If `private` is true, only the owner can read the file.
-    """
+def write_file(path: Path, text: str) -> list[str]:
+    """Write a file; return a notice if it replaces an existing file; raise `ChatError` if it cannot be written."""
     told: list[str] = []
+    with _explained(path):
+        write_new(path, text, told.append)
+    return told
+
+
+def write_parts(path: Path, parts: Iterable[str]) -> list[str]:
+    """Like `write_file`, for a text that is too long for the memory. Only the owner can read the file. If `parts`
+    raises an error, no file is left."""
+    told: list[str] = []
+    with _explained(path):
+        write_new_parts(path, parts, told.append)
+    return told
+
+
+@contextmanager
+def _explained(path: Path) -> Iterator[None]:
     try:
-        write_new(path, text, told.append, private=private)
+        yield
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or error
         raise ChatError(
             _("The file {file} cannot be written ({error}): choose another name.", file=path, error=reason)
         ) from None
-    return told

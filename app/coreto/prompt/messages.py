@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from coreto.output.results import Spoken
+from coreto.prompt.errors import ChatError
 from coreto.prompt.ports import HistoryRow
 from coreto.prompt.session import ChatSession
+from coreto.texts import _
 from coreto.wire.limits import HISTORY_ROWS_MAX
 
 
@@ -15,25 +17,26 @@ def as_spoken(session: ChatSession, place: str, rows: Sequence[HistoryRow]) -> t
     return tuple(_spoken(session.user, place, row) for row in rows)
 
 
-def page(session: ChatSession, place: str, limit: int, before: int | None = None) -> Sequence[HistoryRow]:
-    """Return the last `limit` messages of a conversation, or the last `limit` before a position. The oldest comes
+def page(session: ChatSession, place: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
+    """Return the last `limit` messages of a conversation, or the first `limit` after a position. The oldest comes
     first."""
     if place.startswith("@"):
-        return session.conversation(place[1:], limit, before)
-    return session.chat.history(channel=place, limit=limit, before=before)
+        return session.conversation(place[1:], limit, after)
+    return session.chat.history(channel=place, limit=limit, after=after)
 
 
-def pages_back(session: ChatSession, place: str, pages_max: int) -> Iterator[Sequence[HistoryRow]]:
-    """Yield at most `pages_max` pages, the newest page first; each page begins with its oldest message."""
-    before: int | None = None
-    for _page in range(pages_max):
-        rows = page(session, place, HISTORY_ROWS_MAX, before)
-        if not rows:
-            return
-        yield rows
-        before = _position(session, place, rows[0])
-        if before is None or before <= 1:
-            return
+def all_pages(session: ChatSession, place: str) -> Iterator[tuple[Sequence[HistoryRow], float]]:
+    """Yield every message that a conversation has now, in pages and in order, and the share that is done."""
+    latest = page(session, place, 1)
+    end = (_position(session, place, latest[-1]) or 0) if latest else 0
+    after = 0
+    while after < end:
+        rows = [row for row in page(session, place, HISTORY_ROWS_MAX, after) if row.index <= latest[-1].index]
+        reached = (_position(session, place, rows[-1]) or 0) if rows else 0
+        if reached <= after:
+            raise ChatError(_("The history of {place} changed while it was being read: try again.", place=place))
+        after = reached
+        yield rows, after / end
 
 
 def _position(session: ChatSession, place: str, row: HistoryRow) -> int | None:

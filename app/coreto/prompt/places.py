@@ -81,6 +81,11 @@ class Places:
         with self._lock:
             self._places.pop(name, None)
 
+    def rename(self, name: str, new: str) -> None:
+        with self._lock:
+            if name in self._places:
+                self._places[new] = self._places.pop(name)
+
     def clear(self) -> None:
         """Remove the conversations of the previous user."""
         with self._lock:

@@ -1,16 +1,17 @@
 """The interfaces through which the prompt uses the cluster; `coreto.client` implements them.
 
 Only one thread at a time may send requests. There are three exceptions: another thread may call `look` and `names`, one
-more thread may use `aside`, and any thread may call `received` and `give_up` at any time.
+more thread may use `aside`, and any thread may call `arrivals` and `give_up` at any time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol
 
 import msgspec
 
+from coreto.client.inbox import ChannelChange
 from coreto.client.membership import Members
 from coreto.client.places import PlacesState
 from coreto.client.survey import Look, Report
@@ -83,6 +84,18 @@ class HistoryRow(Protocol):
     @property
     def clock(self) -> int:
         """The Lamport value of the message."""
+
+
+class Found(HistoryRow, Protocol):
+    """A stored message that a search has found."""
+
+    @property
+    def topic(self) -> str:
+        """The channel, or the recipient of a direct message."""
+
+    @property
+    def direct(self) -> bool:
+        """Whether this is a direct message."""
 
 
 class Remembered(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -179,6 +192,17 @@ class Chat(PlaceKeeper, Protocol):
     ) -> Sequence[HistoryRow]:
         """Return stored messages in order. If neither `after` nor `before` is given, return the latest ones."""
 
+    def search(
+        self,
+        user: str,
+        text: str,
+        *,
+        places: Sequence[str] = (),
+        limit: int = 50,
+        progress: Callable[[float], None] | None = None,
+    ) -> Sequence[Found]:
+        """Return the newest messages in these conversations that contain all words of `text`, in order."""
+
     def status(self) -> Mapping[str, Any]:
         """Return the state of a server: `role`, `epoch`, `coordinator`, `server`, `commit`, `applied` and more."""
 
@@ -203,7 +227,8 @@ class Chat(PlaceKeeper, Protocol):
     def moderate(self, action: str, *, user: str = "", number: int = 0) -> Mapping[str, Any]:
         """Restrict what other users can write (close, slow, mute, hide), or lift a restriction (open, unmute).
 
-        In the reply, `machine` is the address of the computer that `user` is using.
+        In the reply, `machine` is the address of the computer that `user` is using, and `channels` are
+        those that `user` created.
         """
 
     def survey(self) -> Sequence[Report]:
@@ -247,8 +272,9 @@ class Chat(PlaceKeeper, Protocol):
     def unsubscribe(self, topic: str) -> None:
         """Cancel the subscription to a channel or to a user's direct messages."""
 
-    def received(self) -> Sequence[Received]:
-        """Return the messages that arrived since the last call."""
+    def arrivals(self) -> Sequence[Received | ChannelChange]:
+        """Return the messages and the changes of subscribed channels that arrived since the last call. A subscription
+        follows a renamed channel."""
 
     def close(self) -> None:
         """Release sockets and threads."""

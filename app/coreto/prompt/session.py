@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
+from coreto.client.inbox import ChannelChange
 from coreto.client.survey import Look
 from coreto.faults.in_force import FaultsInForce
 from coreto.launcher.control_client import ControlClient, FarJournal, JournalClient
@@ -113,13 +114,14 @@ class ChatSession:
         self.ignored: tuple[str, ...] = ()
         """Users whose messages are neither shown nor counted."""
         self._entering = ""
-        self._held: deque[Received] = deque()
+        self._held: deque[Received | ChannelChange] = deque()
         """Received messages of the conversation that is being entered."""
-        self._backlog: deque[Received] = deque()
+        self._backlog: deque[Received | ChannelChange] = deque()
         """Received messages that have not been processed yet."""
         self._seen: dict[str, int] = {}
-        """The latest shown message of each conversation: its sequence number in a channel, or its log index in a direct
-        chat."""
+        """The log index of the latest shown message of each conversation."""
+        self.own_topic = ("", "")
+        """The channel and the topic that the user has set last. This change needs no notice."""
 
     @property
     def journal(self) -> JournalClient | None:
@@ -197,7 +199,6 @@ class ChatSession:
     def rejoin(self, place: str, seq: int) -> None:
         """Join a conversation again. If it is a channel, also receive the messages that follow message `seq`."""
         if not place.startswith("@"):
-            self._seen[place] = seq
             self.chat.subscribe(place, after=seq)
         self.known = msgspec.structs.replace(self.known, joined=_in_front(self.known.joined, [place]))
 
@@ -338,14 +339,58 @@ class ChatSession:
 
     def take_received(self, limit: int | None = None) -> list[Spoken]:
         """Process up to `limit` received messages, and return those that should be shown now."""
-        self._backlog.extend(self.chat.received())
+        self._backlog.extend(self.chat.arrivals())
         count = len(self._backlog) if limit is None else min(limit, len(self._backlog))
         arrived = [*self._held, *(self._backlog.popleft() for _number in range(count))]
         self._held.clear()
-        shown = [spoken for message in arrived if (spoken := self._arrive(message)) is not None]
+        shown = []
+        for item in arrived:
+            if isinstance(item, ChannelChange):
+                self._follow_change(item)
+            elif (spoken := self._arrive(item)) is not None:
+                shown.append(spoken)
         if arrived:
-            self._note_speakers(arrived)
+            self._note_speakers([item for item in arrived if not isinstance(item, ChannelChange)])
         return [*shown, *self.own.overdue()]
+
+    def _follow_change(self, change: ChannelChange) -> None:
+        channel, text = change.channel, change.text
+        if channel == self._entering:
+            self._held.append(change)
+        elif channel not in self.known.joined:
+            if change.change == "rename" and text not in (*self.known.joined, self._entering):
+                self.chat.unsubscribe(text)  # the user left while the subscription was moving
+        elif change.change == "rename":
+            self._rename(channel, text)
+            self.notices.add(_("The channel {channel} is now called {name}.", channel=channel, name=text))
+        elif change.change == "remove":
+            self.drop(channel)
+            self.notices.add(_("The channel {channel} was removed.", channel=channel))
+        elif not text:
+            self.notices.add(_("{channel} no longer has a topic.", channel=channel))
+        elif self.own_topic != (channel, text):
+            self.notices.add(_("The topic of {channel} is: {topic}", channel=channel, topic=text))
+
+    def _rename(self, channel: str, name: str) -> None:
+        def renamed(names: tuple[str, ...]) -> tuple[str, ...]:
+            return tuple(dict.fromkeys(name if each == channel else each for each in names))
+
+        self._seen[name] = max(self._seen.get(name, 0) if name in self.known.joined else 0, self._seen.pop(channel, 0))
+        self.places.rename(channel, name)
+        self.sharing.rename(channel, name)
+        known = self.known
+        self.known = msgspec.structs.replace(known, joined=renamed(known.joined), channels=renamed(known.channels))
+        if self.place == channel:
+            self.place = name
+
+    def drop(self, channel: str) -> None:
+        """Forget a channel that no longer has this name. Unlike `leave`, do not tell the servers: the name may belong
+        to another channel by now."""
+        self.sharing.rename(channel, "")
+        self._seen.pop(channel, None)
+        self.known = msgspec.structs.replace(self.known, channels=tuple(c for c in self.known.channels if c != channel))
+        if channel in self.known.joined:
+            self.leave(channel)
 
     def _arrive(self, message: Received) -> Spoken | None:
         """Convert a received message for display, and update the number of unread messages. Return None if the message
@@ -372,14 +417,12 @@ class ChatSession:
 
     def _is_new(self, message: Received, place: str) -> bool:
         """Return whether a message arrives for the first time, and record that it has arrived."""
-        # The messages of a channel are numbered without gaps. In a direct chat, each direction is
-        # numbered separately, so the messages are ordered by log index.
-        position = message.index if message.direct else message.seq or 0
-        if not message.confirmed or not position:
+        # Numbers begin again in the next channel with the same name, but log indexes always increase.
+        if not message.confirmed or not message.index:
             return True
         seen = self._seen.get(place, 0)
-        self._seen[place] = max(seen, position)
-        return position > seen
+        self._seen[place] = max(seen, message.index)
+        return message.index > seen
 
     def _note_speakers(self, arrived: list[Received]) -> None:
         speakers = {message.user: message.time for message in reversed(arrived) if message.confirmed}
@@ -400,7 +443,8 @@ class ChatSession:
         """Read the latest messages of a channel and subscribe to all that follow, so that no message is missed."""
         kept = self._last_messages(channel, limit)
         rows = kept or ()
-        self._seen[channel] = shown = max((row.seq or 0 for row in rows), default=0)
+        self._seen[channel] = max((row.index for row in rows), default=0)
+        shown = max((row.seq or 0 for row in rows), default=0)
         self.chat.subscribe(channel, after=None if kept is None else shown)
         for row in rows:
             self.people.spoke(row.user, row.time)
@@ -416,13 +460,13 @@ class ChatSession:
                 raise
             return None
 
-    def conversation(self, peer: str, limit: int, before: int | None = None) -> Sequence[HistoryRow]:
+    def conversation(self, peer: str, limit: int, after: int | None = None) -> Sequence[HistoryRow]:
         """Return the direct messages between the user and `peer`.
 
         If `peer` is the user's own name, return all messages sent to the user.
         """
         user = self.require_user()
-        return self.chat.history(user=user, peer="" if peer == user else peer, limit=limit, before=before)
+        return self.chat.history(user=user, peer="" if peer == user else peer, limit=limit, after=after)
 
     def _move_to(self, place: str) -> None:
         if self.place and self.place != place:

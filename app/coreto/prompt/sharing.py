@@ -50,6 +50,10 @@ class Sharing:
         """Stop synchronizing."""
         self._user = ""
 
+    def rename(self, channel: str, name: str) -> None:
+        """Record that the servers know a joined channel by another name now, or by none if `name` is empty."""
+        self._joined = tuple(filter(None, (name if place == channel else place for place in self._joined)))
+
     def act(self) -> None:
         """Record that the user is active at this prompt."""
         self._acted = time.monotonic()

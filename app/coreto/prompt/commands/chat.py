@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from operator import attrgetter
 from typing import Any
 
 from coreto.client.errors import ClientError
@@ -13,15 +12,12 @@ from coreto.prompt.coming_in import come_in
 from coreto.prompt.command import Command, arguments_of, command
 from coreto.prompt.entering import join
 from coreto.prompt.errors import ChatError
-from coreto.prompt.messages import as_spoken, page, pages_back
+from coreto.prompt.messages import as_spoken, page
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
-from coreto.wire.names import comparable
 
 HISTORY_MESSAGES = 100
 """Messages shown by /history without a number."""
-SEARCH_PAGES_MAX = 40
-"""Maximum pages of 500 messages that /search reads."""
 FOUND_MAX = 50
 """Maximum messages that /search shows."""
 
@@ -153,7 +149,7 @@ def _message(session: ChatSession, user: str, text: str) -> Sent:
 
 
 @command("/me TEXT", N_("say what you are doing"), "/me acena", "/me está almoçando", also="action acao eu")
-def act(session: ChatSession, text: str) -> Sent:
+def _me(session: ChatSession, text: str) -> Sent:
     """Send an action (`/me waves`) to the open conversation, where it appears as `* ana waves`."""
     return _say(session, f"* {session.require_user()} {text}")
 
@@ -215,27 +211,27 @@ def _history(session: ChatSession, place: str = "", count: str = "") -> Done | M
 def _search(session: ChatSession, text: str) -> Done | Messages:
     """Find the newest messages that contain all the words, ignoring case and accents."""
     session.require_place()
-    words = comparable(text).split()
-    places = dict.fromkeys([*session.known.joined, *(item.place for item in session.places.unread())])
-    found: list[Spoken] = []
-    looked_at = 0
-    for place in places:
-        count = 0
-        for rows in pages_back(session, place, max(1, SEARCH_PAGES_MAX // len(places))):
-            hits = [item for item in as_spoken(session, place, rows) if _holds(item, words)]
-            found += hits
-            count += len(hits)
-            looked_at += len(rows)
-            session.progress = _("searching: {count} messages read so far", count=looked_at)
-            if count >= FOUND_MAX:
-                break
+    places = list(dict.fromkeys([*session.known.joined, *(item.place for item in session.places.unread())]))
+
+    def report(share: float) -> None:
+        session.progress = _("searching: {percent} % of the history", percent=int(share * 100))
+
+    found = session.chat.search(session.user, text, places=places, limit=FOUND_MAX + 1, progress=report)
     where = ", ".join(places)
     if not found:
-        return Done(
-            _("No message in {place} contains these words (messages searched: {count}).", place=where, count=looked_at)
+        return Done(_("No message in {place} contains these words.", place=where))
+    latest = tuple(
+        Spoken(row.topic, row.user, row.message, row.time, row.direct, clock=row.clock, index=row.index)
+        for row in found[-FOUND_MAX:]
+    )
+    if len(found) > FOUND_MAX:
+        title = _(
+            "The newest {count} messages found in {place}. To find older ones, add a word:",
+            place=where,
+            count=FOUND_MAX,
         )
-    latest = sorted(found, key=attrgetter("time", "index"))[-FOUND_MAX:]
-    return Messages(_("Messages found in {place}: {count}", place=where, count=len(latest)), tuple(latest))
+        return Messages(title, latest)
+    return Messages(_("Messages found in {place}: {count}", place=where, count=len(latest)), latest)
 
 
 @command("/unread", N_("list chats with unread messages"), "/unread", also="pendentes")
@@ -256,8 +252,3 @@ def _nothing(place: str) -> str:
     if place.startswith("@"):
         return _("There are no direct messages with {user} yet.", user=place[1:])
     return _("Nobody has written in {channel} yet.", channel=place)
-
-
-def _holds(spoken: Spoken, words: list[str]) -> bool:
-    text = comparable(f"{spoken.user} {spoken.message}")
-    return all(word in text for word in words)

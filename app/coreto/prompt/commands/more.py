@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from coreto.client.errors import RefusedError
@@ -11,16 +13,12 @@ from coreto.output.moments import with_zone
 from coreto.output.results import Done, Messages, Sent, Spoken
 from coreto.output.visible import visible
 from coreto.prompt.command import command
-from coreto.prompt.commands.chat import act
 from coreto.prompt.entering import join
 from coreto.prompt.errors import ChatError
-from coreto.prompt.files import write_file
-from coreto.prompt.messages import as_spoken, pages_back
+from coreto.prompt.files import write_parts
+from coreto.prompt.messages import all_pages, as_spoken
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
-
-EXPORT_PAGES_MAX = 4_000
-"""Maximum pages of 500 messages that /export reads."""
 
 
 @command("/channel CHANNEL", N_("create a channel"), "/channel geral", "/channel estudo", also="create canal criar")
@@ -56,20 +54,21 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
         if topic is None:
             return Done(_("{channel} has no topic: to set one, type it after /topic.", channel=channel))
         return Done(_("The topic of {channel} is: {topic}", channel=channel, topic=topic))
-    session.chat.change_channel(session.require_user(), channel, topic=text)
-    return act(session, _("changed the topic to: {topic}", topic=text))
+    user = session.require_user()
+    session.own_topic = channel, text
+    reply = session.chat.change_channel(user, channel, topic=text)
+    action = f"* {user} {_('changed the topic to: {topic}', topic=text)}"
+    spoken = Spoken(channel, user, action, time.time(), own=True, index=reply.get("index", 0))
+    return Sent(_("The topic of {channel} is: {topic}", channel=channel, topic=text), spoken, None, follows=False)
 
 
 @command("/rename CHANNEL", N_("rename the open channel"), "/rename estudo", "/rename turma-b", also="renomear")
 def _rename(session: ChatSession, name: str) -> Done | Messages:
-    former = _changeable(session, _open_channel(session))
+    former, user = _open_channel(session), session.require_user()
     if name in [*session.chat.channels(), *session.chat.users()]:
         raise ChatError(_("The name {name} is taken: choose another name.", name=name))
-    # Other users are subscribed to the old name, so they must receive this message before the change.
-    told = _("renamed this channel to {name}: type /join {name}", name=name)
-    session.chat.publish(session.user, former, f"* {session.user} {told}")
-    session.chat.change_channel(session.user, former, rename=name)
-    session.leave(former)
+    session.chat.change_channel(user, former, rename=name)
+    session.drop(former)
     return join(session, name)
 
 
@@ -81,10 +80,8 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
     also="apagar excluir",
 )
 def _delete(session: ChatSession, channel: str) -> Done:
-    _changeable(session, channel)
-    session.chat.change_channel(session.user, channel, remove=True)
-    if channel in session.known.joined:
-        session.leave(channel)
+    session.chat.change_channel(session.require_user(), channel, remove=True)
+    session.drop(channel)
     return Done(_("The channel {channel} was removed.", channel=channel))
 
 
@@ -93,19 +90,6 @@ def _open_channel(session: ChatSession) -> str:
     if place.startswith("@"):
         raise ChatError(_("This is a direct chat: open a channel first, with /join."))
     return place
-
-
-def _changeable(session: ChatSession, channel: str) -> str:
-    """Return the channel if the user is allowed to change it; otherwise raise the servers' `RefusedError`.
-
-    The check asks the servers to rename the channel to its current name, which changes nothing.
-    """
-    try:
-        session.chat.change_channel(session.require_user(), channel, rename=channel)
-    except RefusedError as refusal:
-        if refusal.rule != "channel_exists":  # whether the name is taken is checked last
-            raise
-    return channel
 
 
 @command("/read [CHANNEL|@USER]", N_("mark as read"), "/read geral", also="lido lidas")
@@ -122,16 +106,19 @@ def _read(session: ChatSession, place: str = "") -> Done:
     also="save exportar salvar",
 )
 def _export(session: ChatSession, file: str, place: str = "") -> Done:
+    """Save the whole conversation, or nothing. Only one page of it is in memory at a time."""
     path, place = Path(file).expanduser(), place or session.require_place()
     write = _as_json if path.suffix in (".json", ".jsonl") else _as_text
-    pages = []
     count = 0
-    for rows in pages_back(session, place, EXPORT_PAGES_MAX):
-        pages.append(as_spoken(session, place, rows))
-        count += len(rows)
-        session.progress = _("exporting: {count} messages", count=count)
-    lines = [write(spoken) for shown in reversed(pages) for spoken in shown]
-    told = write_file(path, "".join(f"{line}\n" for line in lines), private=True)
+
+    def lines() -> Iterator[str]:
+        nonlocal count
+        for rows, share in all_pages(session, place):
+            yield "".join(f"{write(spoken)}\n" for spoken in as_spoken(session, place, rows))
+            count += len(rows)
+            session.progress = _("exporting: {count} messages ({percent} %)", count=count, percent=int(share * 100))
+
+    told = write_parts(path, lines())
     return Done(
         " ".join([*told, _("{count} messages from {place} were saved in {file}.", count=count, place=place, file=path)])
     )

@@ -169,8 +169,17 @@ def _hide(session: ChatSession, what: str) -> Done:
     if what.startswith("@"):
         user = _name(what)
         muted = _mute(session, user)
-        session.chat.moderate("hide", user=user)
-        return Done(" ".join([_("Messages from {user} are hidden in the history.", user=user), muted]))
+        channels = session.chat.moderate("hide", user=user).get("channels")
+        sentences = [_("Messages and topics from {user} are hidden.", user=user), muted]
+        if channels:
+            sentences.append(
+                _(
+                    "{user} created these channels, which you can /rename or /delete: {channels}.",
+                    user=user,
+                    channels=", ".join(channels),
+                )
+            )
+        return Done(" ".join(sentences))
     session.chat.moderate("hide", number=index_of(session, what.strip(QUOTES)))
     return Done(
         _("The message is now hidden in the history. It stays on screens that already show it, until they are closed.")
