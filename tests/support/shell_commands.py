@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import argparse
 from collections.abc import Iterator
 from typing import Literal, NamedTuple
 
-from coreto.cli.completion import Level, levels
 from coreto.cli.parser import build
 
 Where = Literal["ports", "folder", "stopped", "journal", "alone", "own cluster", "serves"]
@@ -61,6 +61,8 @@ EXAMPLES = {
     "scenario list": Example("scenario list", "alone"),
     "scenario run": Example("scenario run coordinator-killed", "own cluster"),
     "scenario check": Example("scenario check mine.toml", "own cluster"),
+    "learn": Example("learn", "alone"),
+    "help": Example("help", "alone", data=False),
     "tour": Example("tour --fast", "own cluster"),
     "check client": Example("check client -- node client.js {user}", "own cluster"),
     "check server": Example("check server -- python server.py {name} {port}", "own cluster"),
@@ -79,8 +81,38 @@ EXAMPLES = {
 """By the words of the command."""
 
 
+class Flag(NamedTuple):
+    """A flag or a positional argument that the help lists."""
+
+    name: str
+    help: str
+    value: str
+
+
+class Level(NamedTuple):
+    """What the parser accepts after `path`, for example after `admin show`."""
+
+    path: str
+    commands: dict[str, str]
+    flags: list[Flag]
+
+
+def levels(parser: argparse.ArgumentParser, path: str = "") -> Iterator[Level]:
+    below, helps, flags = {}, {}, []
+    for action in parser._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            below = dict(action.choices)
+            helps = {choice.dest: choice.help for choice in action._choices_actions}
+        elif action.help != argparse.SUPPRESS:
+            value = "" if action.nargs == 0 else action.metavar or "|".join(map(str, action.choices or ()))
+            flags.append(Flag(action.option_strings[-1] if action.option_strings else "", action.help, value))
+    yield Level(path, helps, flags)
+    for name, inner in below.items():
+        yield from levels(inner, f"{path} {name}".strip())
+
+
 def commands() -> Iterator[tuple[str, str, Level]]:
     """Return the words of each command that does something, its help in the active language, and what may follow."""
     found = list(levels(build()[0]))
-    helps = {f"{level.path} {name}".strip(): text for level in found for name, text in level.commands}
+    helps = {f"{level.path} {name}".strip(): text for level in found for name, text in level.commands.items()}
     return ((level.path, helps[level.path], level) for level in found if not level.commands)

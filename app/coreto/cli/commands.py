@@ -260,7 +260,8 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "admin:run_admin
     )),
 ))  # fmt: skip
 
-_MEMBERS = (HOST, BASE_PORT, REFERENCE, JSON)
+_MEMBERS = (HOST, BASE_PORT, REFERENCE, JSON, value("--join", "CODE", kinds.join_code, argparse.SUPPRESS))
+"""`--join` is accepted because a release had it; the code gives no right to change the voters."""
 MEMBER_COMMANDS = (
     Command("members", N_("list voters and learners"), "members:run_members", _MEMBERS),
     Command("promote", N_("turn a learner into a voter"), "members:run_members", (SERVER, *_MEMBERS)),
@@ -413,6 +414,9 @@ JOURNAL_COMMANDS = (
 )  # fmt: skip
 
 LAB_COMMANDS = (
+    Command("learn", N_("follow the path: tour, lessons, experiments, the protocol"), "learn:run_learn", (
+        value("step", "STEP", None, N_("number or name of a step (default: list them all)"), nargs="?"), JSON,
+    )),
     Command("scenario", N_("run scenarios: a real cluster with faults, and a verdict at the end"), "", (JSON,), (
         Command("list", N_("list the scenarios that come with the program"), "scenario:run_list"),
         Command("run", N_("run a scenario; exit status: 0 valid, 1 invalid, 3 unknown"), "scenario:run_run", (
@@ -440,7 +444,10 @@ LAB_COMMANDS = (
         JSON,
     )),
     Command("play", N_("play protocol lessons step by step"), "play:run_play", (
-        value("lesson", "NAME", None, N_("name of the lesson (default: list them all)"), nargs="?"),
+        value("lesson", "NAME|FILE", None,
+              N_("name of the lesson, or a script of your own (default: list the lessons)"), nargs="?"),
+        switch("--to-the-end", N_("play every step without asking; exit status 1 if a check or an invariant fails")),
+        JOURNAL,
         switch("--all", N_("also list the protocol scripts that are not lessons (in English only)")),
         switch("--json", N_("print the list as JSON")),
         REPORTS,
@@ -496,7 +503,7 @@ CHECK = Command("check", N_("check a client, server or reference that you wrote"
 ))  # fmt: skip
 
 COMMANDS = (
-    Command("up", N_("start a whole cluster and a prompt, just as `coreto` does without a command"), "up:run_up", (
+    Command("up", N_("start a cluster and a prompt (`coreto` alone does the same)"), "up:run_up", (
         SERVERS,
         value("--bots", "N", kinds.natural, N_("number of bots that chat"), default=0),
         value("--transport", None, None, N_("transport between the programs of the cluster"),
@@ -538,6 +545,7 @@ COMMANDS = (
         switch("--check-determinism", N_("test each seed twice and compare the results")),
         value("--replay", "FILE", Path,
               N_("replay the failed run saved in this file, instead of testing other seeds")),
+        JOURNAL,
         switch("--json", N_("print a JSON line for each seed that fails, and a summary line at the end")),
     )),
     Command("doctor", N_("check whether this machine can run Coreto, and show what to fix"), "doctor:run_doctor", (
@@ -549,5 +557,8 @@ COMMANDS = (
             "completion:run_completion", (
         value("shell", None, None, N_("the shell that you use"), choices=("bash", "zsh", "fish", "powershell")),
     )),
+    Command("help", N_("list all commands, or explain one"), "overview:run_help", (
+        value("words", "COMMAND", None, N_("the command to explain"), nargs="*"),
+    )),
 )  # fmt: skip
-"""All commands, in the order of `coreto --help`."""
+"""All commands; `overview` arranges them in groups."""

@@ -16,7 +16,8 @@ from typing import Any
 from coreto import __version__
 from coreto.cli import kinds
 from coreto.cli.commands import COMMANDS, LANG, Command, Flag
-from coreto.cli.settings import apply_settings
+from coreto.cli.overview import overview
+from coreto.cli.settings import apply_settings, as_meant
 from coreto.cli.statuses import USAGE
 from coreto.texts import N_, _
 from coreto.texts.written import CURLY_CLOSING, CURLY_OPENING, HIDDEN, with_hyphens, without_quotes
@@ -45,10 +46,17 @@ class _Parser(argparse.ArgumentParser):
     def _get_value(self, action: argparse.Action, arg_string: str) -> Any:  # noqa: ANN401 -- argparse's own
         """Remove quotes that were copied along with a value."""
         is_text = action.nargs is not None or action.type is kinds.message
-        return super()._get_value(action, arg_string if is_text else without_quotes(arg_string))
+        return super()._get_value(action, arg_string if is_text else as_meant(action, without_quotes(arg_string)))
 
     def error(self, message: str) -> None:  # type: ignore[override]  # argparse says NoReturn, and raising is that
         raise _UsageError(self.prog, message.rstrip("."))
+
+
+class _FirstParser(_Parser):
+    """The parser of the whole command line."""
+
+    def format_help(self) -> str:
+        return overview()
 
 
 def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.ArgumentParser]]:
@@ -57,9 +65,7 @@ def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.A
     If `only` is the name of a command, the other commands get no flags. This takes much less time.
     """
     translate_argparse()
-    parser = _Parser(
-        prog="coreto", description=_("A distributed chat that is also a laboratory of distributed systems.")
-    )
+    parser = _FirstParser(prog="coreto")
     parser.add_argument("--version", action="version", version=f"coreto {__version__}")
     commands = parser.add_subparsers(dest="command", metavar=_("COMMAND"), parser_class=_Parser)
     for command in COMMANDS:
@@ -101,8 +107,10 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     """Parse the command line; the default command is `up`. In the result, `run` is the function of the command."""
     if not "".join(arguments).isascii():
         arguments = _as_meant(
-            arguments, {name for action in _flag_actions(build()[0]) for name in action.option_strings}
+            arguments, {name for action in flag_actions(build()[0]) for name in action.option_strings}
         )
+    if _asks_only_for_help(arguments):
+        arguments = ["--help"]
     first = arguments[0] if arguments else "up"
     is_known = first in HELP or any(command.name == first for command in COMMANDS)
     parser, commands = build(first if is_known else "")
@@ -121,6 +129,12 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     return options
 
 
+def _asks_only_for_help(arguments: list[str]) -> bool:
+    """Whether this is `coreto --lang pt --help`, which is no question about `up`."""
+    language = language_flag(arguments)
+    return set(arguments) - {"--lang", language, f"--lang={language}"} in ({"--help"}, {"-h"})
+
+
 def _complete_commands() -> Iterator[argparse.ArgumentParser]:
     yield from build()[1].values()
 
@@ -130,7 +144,7 @@ def _with_command_first(arguments: list[str], parser: argparse.ArgumentParser, c
     `up`."""
     if arguments and arguments[0] in commands:
         return arguments
-    with_value = {name for action in _flag_actions(parser) if action.nargs != 0 for name in action.option_strings}
+    with_value = {name for action in flag_actions(parser) if action.nargs != 0 for name in action.option_strings}
     for place, word in enumerate(arguments):
         if word.startswith("-") or (place and arguments[place - 1] in with_value):
             continue
@@ -165,11 +179,11 @@ def _as_meant(arguments: list[str], flags: set[str]) -> list[str]:
     return meant
 
 
-def _flag_actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
+def flag_actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for command in action.choices.values():
-                yield from _flag_actions(command)
+                yield from flag_actions(command)
         else:
             yield action
 

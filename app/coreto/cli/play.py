@@ -10,17 +10,25 @@ import sys
 import textwrap
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 
 from coreto.cli.console import obeys_escapes
-from coreto.cli.printing import fail, show
-from coreto.cli.statuses import DONE, USAGE
+from coreto.cli.journals import journal_to, say_how_to_open
+from coreto.cli.printing import show
+from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
+from coreto.journal.events import Event, Explained
 from coreto.output.data import data_of
 from coreto.output.results import Column, Rows
 from coreto.output.visible import write_lines
 from coreto.page.lessons import serve
-from coreto.simulator.lessons import Game, Lesson, PlayError, ServerView, Step, read_lessons
+from coreto.simulator.lessons import Game, Lesson, PlayError, ServerView, Step, read_lessons, read_script
+from coreto.simulator.script import ScriptError
 from coreto.simulator.script_commands import UsageError, number_in
+from coreto.simulator.script_text import Line
+from coreto.simulator.without import RULES
+from coreto.simulator.world import CLOCK_START
 from coreto.texts import N_, _, choose_language
+from coreto.texts.written import UnreadableError, reason_of, with_home
 
 COLUMNS = 96
 """Maximum columns of a lesson's text."""
@@ -60,15 +68,36 @@ def run_play(options: argparse.Namespace) -> int:
         table = Rows(_("Lessons: {count}. Play one with `coreto play NAME`.", count=len(rows)), columns, rows)
         show(table, data_of(table), as_json=options.json)
         return DONE
-    found = [lesson for lesson in lessons if lesson.name.lower() == options.lesson.lower()]
-    if not found:
+    player = _Player(_choose(options.lesson, lessons), language)
+    with journal_to(options.journal, "play") as record:
+        with contextlib.suppress(KeyboardInterrupt):
+            player.play(to_the_end=options.to_the_end)
+        for event in player.journal():
+            record(event)
+    if options.journal is not None:
+        say_how_to_open(options.journal)
+    return player.status if options.to_the_end else DONE
+
+
+def _choose(name: str, lessons: list[Lesson]) -> Lesson:
+    """Return the built-in script of this name, or else the script in this file."""
+    for lesson in lessons:
+        if lesson.name.lower() == name.lower():
+            return lesson
+    path = Path(with_home(name))
+    if not (os.path.lexists(path) or path.suffix or len(path.parts) > 1):
         names = ", ".join(lesson.name for lesson in lessons if lesson.is_lesson)
-        return fail(
-            _("There is no lesson called {name}. Available lessons: {names}.", name=options.lesson, names=names), USAGE
-        )
-    with contextlib.suppress(KeyboardInterrupt):
-        _Player(found[0], language).play()
-    return DONE
+        sentence = _("There is no lesson called {name}. Available lessons: {names}.", name=name, names=names)
+        raise CommandError(sentence, USAGE)
+    try:
+        return read_script(path)
+    except OSError as error:
+        sentence = _("The script {file} cannot be read: {reason}", file=name, reason=reason_of(error))
+    except UnreadableError as error:
+        sentence = _("The script {file} cannot be read: {reason}", file=name, reason=error)
+    except ScriptError as error:
+        sentence = _("Line {number} of {file}: {reason}.", number=error.line, file=name, reason=error.why)
+    raise CommandError(sentence, USAGE)
 
 
 class _Player:
@@ -81,12 +110,33 @@ class _Player:
             "next": self._next, "back": self._back, "why": self._why, "without": self._without, "with": self._with,
             "help": self._help,
         }  # fmt: skip
+        self.status = DONE
+        """Whether the script was played to its end as written, as an exit status."""
 
-    def play(self) -> None:
-        with contextlib.suppress(ImportError):  # not on Windows
-            importlib.import_module("readline")  # gives `input` its arrow keys
+    def play(self, *, to_the_end: bool) -> None:
         self._write([self._lesson.title.in_language(self._language)], BOLD)
         self._next([])
+        while to_the_end and not self._game.is_over and self.status == DONE:
+            self._next([])
+        if not to_the_end:
+            self._converse()
+
+    def journal(self) -> Iterator[Event]:
+        """Yield the events of the steps that were played and not undone, with the text of the lesson."""
+        time = CLOCK_START
+        for number, step in enumerate(self._game.steps, 1):
+            time = step.events[0].time if step.events else time
+            if step.story.en:
+                text = step.story.in_language(self._language)
+                yield Explained(
+                    role="cluster", lane="cluster", time=time, id=f"lesson:1:{number}", title=step.command, text=text
+                )
+            yield from step.events
+            time = step.events[-1].time if step.events else time
+
+    def _converse(self) -> None:
+        with contextlib.suppress(ImportError):  # not on Windows
+            importlib.import_module("readline")  # gives `input` its arrow keys
         self._write(["", _("In a log, the bar | comes after the committed entries.")])
         self._write([_("Press Enter for the next step, or type `help` to see the other commands.")])
         for line in self._lines():
@@ -115,10 +165,23 @@ class _Player:
 
     def _next(self, words: list[str]) -> None:
         for _step in range(_count(words)):
-            self._show(self._game.next())
+            if not self._step():
+                return
+            self._show(self._game.steps[-1])
             if self._game.is_over:
                 self._end()
                 return
+
+    def _step(self) -> bool:
+        """Play the next command of the script. Return False, and say why, if the command is wrong."""
+        try:
+            self.status = FAILED if self._game.next().broken else DONE
+        except PlayError as error:
+            if not error.line:
+                raise
+            self.status = USAGE
+            self._write([_("Line {number} of the script: {reason}", number=error.line, reason=_explain(error))], RED)
+        return self.status != USAGE
 
     def _back(self, words: list[str]) -> None:
         self._game.back()
@@ -129,13 +192,17 @@ class _Player:
 
     def _why(self, words: list[str]) -> None:
         self._tell(self._lesson.parts[0].story.in_language(self._language))
-        self._write([_("The rule: {rule}", rule=self._lesson.rule.in_language(self._language))])
+        if self._lesson.rule.en:
+            self._write([_("The rule: {rule}", rule=self._lesson.rule.in_language(self._language))])
 
     def _without(self, words: list[str]) -> None:
+        if self._lesson.removal not in RULES:
+            raise PlayError(Line(N_("This script names no known rule to switch off in a line `# mutation:`.")))
         self._game = Game(self._lesson, lacks_rule=True)
         self._write([_("Rule switched off: {rule}", rule=self._lesson.rule.in_language(self._language))])
         while not self._game.is_over:
-            self._game.next()
+            if not self._step():
+                return
         self._show(self._game.steps[-1])
         self._write(
             [_("Type `back` to see the steps that led here, or `with` to play the lesson again with the rule.")]
@@ -150,7 +217,9 @@ class _Player:
         self._write([f"{INDENT}{usage:{width}}  {_(meaning)}" for usage, meaning in HELP])
 
     def _end(self) -> None:
-        if self._game.steps[-1].broken is None:
+        if self._game.steps[-1].broken is None and not self._lesson.removal:
+            self._write(["", _("The script ends here, and no invariant was broken.")])
+        elif self._game.steps[-1].broken is None:
             rule = self._lesson.rule.in_language(self._language)
             self._write(["", _("The lesson ends here. Its rule: {rule}", rule=rule)])
             self._write([_("Type `without` to see what happens without this rule.")])

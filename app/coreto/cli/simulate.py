@@ -9,8 +9,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from coreto.cli.printing import CountingLine, say
+from coreto.cli.journals import journal_to, say_how_to_open
+from coreto.cli.printing import CountingLine, fail, say
 from coreto.cli.statuses import DONE, FAILED, USAGE
+from coreto.journal.sink import Sink
 from coreto.output.data import as_json
 from coreto.output.visible import write_lines
 from coreto.simulator.campaign import Campaign, keep, run_seeds, summarise
@@ -22,16 +24,25 @@ from coreto.wire.codec import MALFORMED
 
 
 def run_simulate(options: argparse.Namespace) -> int:
-    if options.replay is not None:
-        return _replay(options.replay, as_data=options.json)
     first, last = options.seeds
-    campaign = Campaign(first, last, options.servers, options.jobs, options.check_determinism)
-    return _Output(campaign, as_data=options.json).run()
+    if options.journal is not None and options.replay is None and first != last:
+        sentence = _("A journal holds one run: name one seed, such as --seeds {seed}.", seed=first)
+        return fail(sentence, USAGE, as_json=options.json)
+    with journal_to(options.journal, "simulate") as record:
+        sink = None if options.journal is None else record
+        if options.replay is not None:
+            status = _replay(options.replay, sink, as_data=options.json)
+        else:
+            campaign = Campaign(first, last, options.servers, options.jobs, options.check_determinism)
+            status = _Output(campaign, sink, as_data=options.json).run()
+    if sink is not None and status != USAGE and not options.json:
+        say_how_to_open(options.journal)
+    return status
 
 
-def _replay(path: Path, *, as_data: bool) -> int:
+def _replay(path: Path, sink: Sink | None, *, as_data: bool) -> int:
     try:
-        report = replay(path)
+        report = replay(path, sink)
     except (OSError, UnreadableError, *MALFORMED) as error:
         sentence = _(
             "The file {path} does not describe a failed run ({error}): choose a file that `coreto simulate` has saved.",
@@ -49,7 +60,8 @@ def _replay(path: Path, *, as_data: bool) -> int:
 
 
 class _Output:
-    def __init__(self, campaign: Campaign, *, as_data: bool) -> None:
+    def __init__(self, campaign: Campaign, sink: Sink | None, *, as_data: bool) -> None:
+        self._sink = sink
         self._campaign = campaign
         self._as_data = as_data
         self._counting = CountingLine(sys.stderr)
@@ -72,7 +84,7 @@ class _Output:
 
     def _run_counted(self) -> Iterator[Report]:
         self._count()
-        for report in run_seeds(self._campaign):
+        for report in run_seeds(self._campaign, self._sink):
             self._reports.append(report)
             self._count()
             yield report
@@ -91,9 +103,16 @@ class _Output:
         self._counting.clear()
         if problem:
             say(problem)
+        journal = f"coreto-seed-{report.seed}.jsonl"
+        record = f"coreto simulate --seeds {report.seed} --servers {report.servers} --journal {journal}"
         if self._as_data:
-            _print(as_json({"seed": report.seed, "violation": report.violation, "replay": path or None}))
-        elif path:
+            _print(
+                as_json({"seed": report.seed, "violation": report.violation, "replay": path or None, "show": record})
+            )
+            return
+        if self._sink is None:
+            _print(_("  to see it in the browser: {record}, then coreto open {file}", record=record, file=journal))
+        if path:
             _print(_("  to replay a shorter run with this failure: coreto simulate --replay {path}", path=path))
 
     def _show_summary(self, summary: dict[str, Any], seconds: float) -> None:

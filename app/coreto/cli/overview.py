@@ -1,0 +1,69 @@
+"""`coreto --help` shows the most used commands on one screen; `coreto help` shows all of them."""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+import textwrap
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from coreto.cli.commands import COMMANDS
+from coreto.cli.statuses import DONE
+from coreto.texts import N_, _
+
+COLUMNS_MIN, COLUMNS_MAX = 60, 120
+INDENT = "  "
+
+
+class Group(NamedTuple):
+    """Commands under one heading, as names separated by spaces."""
+
+    heading: str
+    first: str
+    """The commands on the first screen."""
+    further: str
+
+
+GROUPS = (
+    Group(N_("Chat"), "up chat", "bot pub sub"),
+    Group(N_("Learn"), "learn open", "tour guide scenario play simulate diagram plot export"),
+    Group(N_("Your own project"), "tap check", "dialects schema admin"),
+    Group(N_("Run a lab"), "server status exec", "reference broker proxy view key members promote remove watch wait"),
+    Group(N_("Data"), "backup restore", "erase reset recover move-log"),
+    Group(N_("This machine"), "doctor", "selftest bench completion help"),
+)
+
+
+def overview(*, is_complete: bool = False) -> str:
+    usage = _("usage: coreto [COMMAND] [OPTIONS]")
+    lines = [usage, "", _("A distributed chat that is also a laboratory of distributed systems.")]
+    for group in GROUPS:
+        names = f"{group.first} {group.further}" if is_complete else group.first
+        lines += ["", _(group.heading), *_rows(names.split())]
+    lines += [
+        "",
+        *([] if is_complete else [_("All commands: coreto help")]),
+        _("The options of a command: coreto COMMAND --help"),
+        _("The version: coreto --version"),
+    ]
+    return "\n".join(lines) + "\n"
+
+
+def _rows(names: list[str]) -> Iterator[str]:
+    helps = {command.name: command.help for command in COMMANDS}
+    room = min(max(shutil.get_terminal_size().columns - 1, COLUMNS_MIN), COLUMNS_MAX)
+    longest = max(map(len, helps))
+    for name in filter(helps.__contains__, names):
+        head = f"{INDENT}{name:{longest}}{INDENT}"
+        yield from textwrap.wrap(_(helps[name]), room, initial_indent=head, subsequent_indent=" " * len(head))
+
+
+def run_help(options: argparse.Namespace) -> int:
+    """List all commands, or explain one."""
+    from coreto.cli.parser import parse
+
+    if options.words:
+        parse([*options.words, "--help"])  # prints, and exits
+    print(overview(is_complete=True), end="")
+    return DONE

@@ -1,0 +1,58 @@
+"""The first screen of the command line, and the one entry to learning."""
+
+import json
+import re
+
+import pytest
+
+from coreto.cli.commands import COMMANDS
+from coreto.cli.overview import GROUPS
+from coreto.lab.scenarios.reading import names
+from coreto.texts import LANGUAGES
+from tests.support.program import run
+
+LINES_MAX = 40
+
+
+def listed(text):
+    return re.findall(r"^  ([a-z-]+)  ", text, re.MULTILINE)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_help_fits_one_screen_and_begins_with_the_chat(language):
+    shown = run("--lang", language, "--help").stdout
+    assert len(shown.splitlines()) <= LINES_MAX
+    assert max(map(len, shown.splitlines())) < 80
+    assert listed(shown)[:3] == ["up", "chat", "learn"]
+    assert "coreto help" in shown
+
+
+def test_every_command_is_listed_once_in_the_complete_help():
+    assert sorted(listed(run("help").stdout)) == sorted(command.name for command in COMMANDS)
+    assert len(GROUPS) > 1
+
+
+def test_help_with_a_command_explains_that_command():
+    assert run("help", "scenario", "run").stdout == run("scenario", "run", "--help").stdout
+    assert "did you mean 'learn'" in run("help", "lern", "--lang", "en").stderr
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_path_of_learning_has_the_tour_the_lessons_the_scenarios_and_the_scripts(language):
+    steps = json.loads(run("learn", "--json", "--lang", language).stdout)["steps"]
+    found = [step["name"] for step in steps]
+    assert found[0] == "tour"
+    assert {"first-chat", "own-client", "figure-8", *names()} <= set(found)
+    assert len(set(found)) == len(found)
+    assert [step["number"] for step in steps] == list(range(1, len(steps) + 1))
+
+
+def test_step_runs_its_command_by_number_and_by_name():
+    page = run("guide", "ten-minutes", "--lang", "en").stdout
+    assert run("learn", "2", "--lang", "en").stdout == page == run("learn", "ten-minutes", "--lang", "en").stdout
+    assert "Figure 8" in run("learn", "figure-8", "--lang", "en", commands="quit\n").stdout
+
+
+def test_unknown_step_is_a_usage_error_with_a_suggestion():
+    finished = run("learn", "figure8", "--lang", "en")
+    assert (finished.returncode, finished.stderr.strip()) == (2, "There is no step figure8. Did you mean figure-8?")
