@@ -177,7 +177,7 @@ class Conversations:
             side.back.last_reply = message.payload
 
     def _decode(self, message: WireMessage, side: Side) -> None:
-        payload = message.payload = read_payload(message.body, self._protobuf, self._only_format)
+        payload = message.payload = read_payload(message.body, self._protobuf, self._only_format, message.pattern)
         payload.way = side.way
         if not payload.kind and message.pattern == "request":
             frames = message.frames[len(message.envelope) :]
@@ -203,7 +203,7 @@ class Conversations:
             message.envelope = tuple(frames[: frames.index(b"") + 1])
         origin = self._origin(message, message.body)
         # Also if the receiver is a worker whose REQ socket has asked for work: it gets a request in reply.
-        is_work = origin is not None and origin.pattern == "request" and not origin.passed and socket != "REP"
+        is_work = origin is not None and origin.pattern == "request" and not origin.answered and socket != "REP"
         is_work = is_work and (socket != "ROUTER" or message.envelope not in side.back.open)
         request = None if is_work else self._settle(side.back, message.envelope)
         if is_work:

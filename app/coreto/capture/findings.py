@@ -170,9 +170,9 @@ class Watch:
             self._yield(sender)
             return
         for other, earlier in self._claims.items():
-            if other is not sender and other.connections > 0 and earlier.name != announcement.name:
-                pair = tuple(sorted((other, sender), key=self._hosts.all.index))
-                self._rivals.setdefault(("two_coordinators", pair, ""), (earlier, announcement))
+            is_known = ("two_coordinators", (sender, other), "") in self._rivals
+            if other is not sender and other.connections > 0 and earlier.name != announcement.name and not is_known:
+                self._rivals.setdefault(("two_coordinators", (other, sender), ""), (earlier, announcement))
         self._claims[sender] = announcement
 
     def on_connection(self, side: Side) -> None:
@@ -234,7 +234,8 @@ class Watch:
 
     def _look_at_request(self, request: WireMessage, side: Side) -> None:
         # A request that was passed on is reported where it got stuck. DEALER and ROUTER owe each other no reply.
-        is_due = request.sender_socket == "REQ" or request.receiver_socket == "REP" or request.origin is not None
+        is_due = request.sender_socket == "REQ" or request.receiver_socket == "REP"
+        is_due = is_due or (request.origin is not None and not request.origin.answered)
         if is_due and not request.passed and side.is_whole and not self._has_unread(request.receiver):
             key = ("unanswered", (request.author, request.receiver), request.kind)
             self._findings.add(key, request.time, request.id, kind=request.kind or request.id)

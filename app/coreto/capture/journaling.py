@@ -53,13 +53,14 @@ class Journaling:
         """`found` is the key and the value of its Lamport field."""
         sender, receiver, cause = message.sender, message.receiver, message.origin or message.request
         key, stamp = found or ("", 0)
+        is_own = message.origin is None and sender.role not in ("broker", "proxy")
         both: dict[str, Any] = {
             "kind": message.kind or message.pattern, "message": message.id, "stamp": stamp,
             "pattern": message.pattern, "topic": message.topic,
         }  # fmt: skip
         self._sink(
             Sent(
-                role=sender.role, peer=receiver.name, clock=0 if message.origin else stamp, size=message.size,
+                role=sender.role, peer=receiver.name, clock=stamp if is_own else 0, size=message.size,
                 cause=cause.id if cause else "", socket=message.sender_socket, format=message.format,
                 payload=write_payload(message.value), stamp_field=key and path_to(message.value, key),
                 forwarded=message.origin is not None, **both, **self._place(sender.name, message.time),

@@ -28,6 +28,7 @@ _KIND_KEYS = ("service", "type", "action", "op", "operation", "cmd", "command", 
               "function", "msg_type", "message_type", "tipo", "acao", "servico", "operacao", "comando",
               "funcao")  # fmt: skip
 _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
+_NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
 _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 
 
@@ -57,8 +58,8 @@ class Payload:
         return self._numbers
 
 
-def read_payload(body: bytes, protobuf: Protobuf, only: str = "") -> Payload:
-    """Decode a body. `only` is the format that the user has named, if any."""
+def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str = "") -> Payload:
+    """Decode a body. `only` is the format that the user has named, if any; `pattern` is that of the message."""
     if not body:
         return Payload("empty", "")
     first = body[0]
@@ -73,7 +74,7 @@ def read_payload(body: bytes, protobuf: Protobuf, only: str = "") -> Payload:
         except UndecodableError:
             pass
     text = None if only == "protobuf" else as_printable(body)
-    if only in ("", "protobuf") and (text is None or first == 0x0A) and (fields := protobuf.decode(body)):
+    if only in ("", "protobuf") and (text is None or first == 0x0A) and (fields := protobuf.decode(body, pattern)):
         return Payload("protobuf", fields, _kind(fields))
     if text is None:
         return Payload("bytes", body)
@@ -118,8 +119,8 @@ def is_numbered(key: str) -> bool:
 
 
 def is_word(value: object) -> bool:
-    """Whether it could be a name."""
-    return isinstance(value, str) and _WORD.fullmatch(value) is not None
+    """Whether it could be a name: a number, a date and a UUID are none."""
+    return isinstance(value, str) and _NAME.fullmatch(value) is not None
 
 
 def path_to(value: object, key: str) -> str:

@@ -7,6 +7,7 @@ all its fields fit. If several types fit, a field gets a name only if all of the
 
 from __future__ import annotations
 
+import re
 from struct import unpack
 from typing import Any
 
@@ -26,6 +27,11 @@ _WIRES = {
     **dict.fromkeys(("float", "fixed32", "sfixed32"), _FIXED32),
     **dict.fromkeys(("string", "bytes"), _BYTES),
 }
+_OPPOSITE = {
+    "request": re.compile(r"(Re[sp]|Resp|Response|Resposta|Reply)(?![a-z])"),
+    "reply": re.compile(r"(Req|Request|Requisicao)(?![a-z])"),
+}
+"""Words in the name of a type that is not meant for a request, or not for a reply."""
 _SPACES = dict.fromkeys(map(ord, "\t\n\r\u00a0\u200d\ufeff"), " ")
 
 _Raw = tuple[int, int, Any]
@@ -49,12 +55,17 @@ class Protobuf:
         self._parts = self._schema.parts()
         self._types: dict[tuple[tuple[int, int], ...], list[str]] = {}
 
-    def decode(self, raw: bytes) -> dict[str, Any] | None:
-        """Return the fields, or None if `raw` is not Protobuf."""
+    def decode(self, raw: bytes, pattern: str = "") -> dict[str, Any] | None:
+        """Return the fields, or None if `raw` is not Protobuf. `pattern`: request, reply, or anything else."""
         fields = _split(raw)
         if fields is None:
             return None
-        return self._named(fields, self._fitting(fields), 0) if self._schema.messages else _guessed(fields, 0)
+        if not self._schema.messages:
+            return _guessed(fields, 0)
+        types = self._fitting(fields)
+        if len(types) > 1 and pattern in _OPPOSITE:
+            types = [name for name in types if not _OPPOSITE[pattern].search(name.rpartition(".")[2])] or types
+        return self._named(fields, types, 0)
 
     def _fitting(self, fields: list[_Raw]) -> list[str]:
         shape = tuple(dict.fromkeys((number, wire) for number, wire, _value in fields))

@@ -224,6 +224,8 @@ class Tap:
         payload = message.payload
         self._formats[payload.format] += 1
         before = message.request.payload if message.request else side.last_reply
+        if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
+            return self._lamport.read(payload)
         self._lamport.add(message.sender, payload, before)
         found = self._lamport.read(payload)
         if found and found[1]:

@@ -42,7 +42,9 @@ FINDINGS = {
         "{host} seems to ignore the Lamport values that it receives: it got {before} from {peer}, and then sent "
         "{after}."
     ),
-    "two_coordinators": N_("{host} and {peer} both announce themselves as coordinator, and both are running."),
+    "two_coordinators": N_(
+        "Two servers announce themselves as coordinator: {peer} did so while {host} was still running."
+    ),
     "no_heartbeat": N_("{host} never sent a heartbeat to {peer}."),
     "unresolved": N_("{host} looks for the host name “{wanted}”, which does not resolve."),
     "refused": N_("{host} tries to connect to port {port} of {peer}, where nothing listens."),
