@@ -46,8 +46,20 @@ class Observer(Protocol):
 class Side:
     """One direction of a connection between two hosts."""
 
-    __slots__ = ("back", "is_lost", "last_reply", "listens", "open", "port", "receiver", "sender", "socket", "stamp",
-                 "stream", "way")  # fmt: skip
+    __slots__ = (
+        "back",
+        "is_lost",
+        "last_reply",
+        "last_stamped",
+        "listens",
+        "open",
+        "port",
+        "receiver",
+        "sender",
+        "socket",
+        "stream",
+        "way",
+    )  # fmt: skip
     back: Side
 
     def __init__(self, stream: Stream, hosts: Hosts) -> None:
@@ -64,8 +76,8 @@ class Side:
         """The requests in this direction that have no reply yet, by envelope."""
         self.last_reply: Payload | None = None
         """The reply that the sender received last, if its socket is REQ."""
-        self.stamp = 0
-        """The latest Lamport value that the sender itself sent."""
+        self.last_stamped: Payload | None = None
+        """The latest message of the sender itself that had a Lamport value."""
         self.is_lost: bool | None = None
         """Whether bytes of the connection could not be read; None as long as more may come."""
 

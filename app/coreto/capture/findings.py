@@ -154,15 +154,10 @@ class Watch:
         elif message.pattern != "reply" and message.receiver.role != "broker":
             self._on_request(message)
 
-    def on_stamp(self, message: WireMessage, side: Side, stamp: int, stamp_before: int) -> None:
-        """Check a Lamport value against the last one on its connection, and against one that its sender had read."""
-        if stamp < side.stamp:
-            key = ("clock_fell", (message.sender, message.receiver), "")
-            self._findings.add(key, message.time, message.id, before=side.stamp, after=stamp)
-        elif stamp < stamp_before:
-            key = ("clock_ignored", (message.sender, message.receiver), "")
-            self._findings.add(key, message.time, message.id, before=stamp_before, after=stamp)
-        side.stamp = stamp
+    def on_lower_stamp(self, code: str, message: WireMessage, before: int, after: int) -> None:
+        """Note a Lamport value below the last one on its connection, or below one that its sender had read."""
+        key = (code, (message.sender, message.receiver), "")
+        self._findings.add(key, message.time, message.id, before=before, after=after)
 
     def on_announcement(self, announcement: Announcement) -> None:
         sender = announcement.sender

@@ -63,6 +63,7 @@ class Journaling:
                 role=sender.role, peer=receiver.name, clock=stamp if is_own else 0, size=message.size,
                 cause=cause.id if cause else "", socket=message.sender_socket, format=message.format,
                 payload=write_payload(message.value), stamp_field=key and path_to(message.value, key),
+                request=message.request.id if message.request else "",
                 forwarded=message.origin is not None, **both, **self._place(sender.name, message.time),
             )
         )  # fmt: skip

@@ -18,7 +18,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from coreto.capture.corrections import key_of
-from coreto.capture.payloads import WORD_MAX, Payload, is_numbered
+from coreto.capture.payloads import WORD_MAX, Payload, is_numbered, path_to
 
 SAMPLE_MAX, SAMPLE_OF_A_WAY_MAX = 4000, 500
 """Maximum messages from which the field is inferred."""
@@ -27,6 +27,8 @@ RISING_SHARE = 0.7
 """Minimum share of the changes of a value that are rises; restarts and threads cause the others."""
 FOLLOWED_MIN = 3
 """How often rule IR2 must be seen at work, for a field without the name of a clock."""
+OVERTAKEN_MAX = 5
+"""A thread may send its message when the clock of its host is this much further on."""
 STEP_MAX = 200
 """A field that on average rises by more than this from message to message is a time or an amount."""
 
@@ -74,6 +76,17 @@ class Lamport:
                 self.was_found = True
                 return key, payload.numbers[key]
         return None
+
+    def above(self, earlier: Payload, later: Payload, found: tuple[str, int]) -> int:
+        """Return the Lamport value of `earlier` if it is greater than the one `found` in `later`; else 0.
+
+        A value that is nested deeper than the other one belongs to a quoted message, and does not count.
+        """
+        before = self.read(earlier)
+        if before is None or before[1] <= found[1]:
+            return 0
+        depths = {path_to(one.value, key).count(".") for one, key in ((earlier, before[0]), (later, found[0]))}
+        return before[1] if len(depths) == 1 else 0
 
     def add(self, sender: object, payload: Payload, before: Payload | None) -> None:
         """Offer a message for the sample. `before` is a message that the sender certainly read before it sent this."""
@@ -188,6 +201,6 @@ def _in_step(rows: list[_Row], choice: Choice, way: str, keys: tuple[str, ...]) 
     for row in rows:
         if (own := _pick(choice, row.way, row.numbers)) is not None:
             if row.way == way:
-                fits[own[0]] += 1 if own[1] >= last.get(row.sender, 0) else -2
+                fits[own[0]] += 1 if own[1] >= last.get(row.sender, 0) - OVERTAKEN_MAX else -2
             last[row.sender] = own[1]
     return tuple(key for key in keys if fits[key] > 0)

@@ -229,8 +229,11 @@ class Tap:
         self._lamport.add(message.sender, payload, before)
         found = self._lamport.read(payload)
         if found and found[1]:
-            earlier = before and self._lamport.read(before)
-            self._watch.on_stamp(message, side, found[1], earlier[1] if earlier else 0)
+            for code, earlier in (("clock_fell", side.last_stamped), ("clock_ignored", before)):
+                if earlier and (stamp := self._lamport.above(earlier, payload, found)):
+                    self._watch.on_lower_stamp(code, message, stamp, found[1])
+                    break
+            side.last_stamped = payload
         return found
 
     def _on_election_topic(self, message: WireMessage) -> None:

@@ -10,12 +10,16 @@ from pathlib import Path
 
 import msgspec
 
+from coreto.capture.files import is_capture
 from coreto.cli.printing import columns, fail, say, show
 from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.tap import journal_of
 from coreto.journal.event import Event
 from coreto.journal.file import Header, JournalError, read_journal
 from coreto.journal.merge import merge
 from coreto.journal.new_file import picture_path, write_new
+from coreto.journal.tapped import is_tapped
+from coreto.journal.traffic import Sent
 from coreto.launcher.folder import DataFolder
 from coreto.net.reach import LOOPBACK
 from coreto.output.moments import MomentError, read_moment
@@ -53,7 +57,7 @@ from coreto.views.picture.text import write_text
 
 def run_pictures(options: argparse.Namespace) -> int:
     try:
-        header, events = _read_all([Path(file) for file in options.files])
+        header, events = _read_all([Path(file) for file in options.files], options)
         made = {"diagram": _diagram, "plot": _plot}.get(options.command)
         return made(events, options) if made else _export(header, events, options)
     except (MomentError, UnreadableError) as error:
@@ -65,8 +69,10 @@ def run_pictures(options: argparse.Namespace) -> int:
         raise CommandError(message) from None
 
 
-def _read_all(paths: Sequence[Path]) -> tuple[Header, list[Event]]:
-    headers, journals = zip(*map(_read, paths), strict=True)
+def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, list[Event]]:
+    captures = [path for path in paths if is_capture(path)]
+    read = [_read(path) for path in paths if path not in captures]
+    headers, journals = zip(*read, *([journal_of(captures, options)] if captures else []), strict=True)
     return headers[0], merge(journals)
 
 
@@ -110,6 +116,8 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
         write_lines(sys.stdout, [msgspec.json.encode(series).decode()])
     elif series.panels:
         write_lines(sys.stdout, write_sparks(series, columns(sys.stdout) or COLUMNS_USUAL))
+    elif is_tapped(events):
+        raise NothingToShowError(_("The capture has no messages about this."))
     else:
         raise NothingToShowError(_("The journal has no events about this. Was the cluster started with --journal?"))
     return DONE
@@ -135,7 +143,9 @@ def _wish(events: Sequence[Event], options: argparse.Namespace, else_shown: Wind
     lanes, kinds = options.lanes or (), options.kinds or ()
     _known(lanes, sorted({event.lane for event in events} | {getattr(event, "peer", "") for event in events} - {""}))
     if kinds:
-        _known(kinds, [*SORTS, *(kind for sort in SORTS.values() for kind in sort)])
+        ours = [kind for sort in SORTS.values() for kind in sort]
+        theirs = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
+        _known(kinds, [*SORTS, *(theirs or ours)])
     about_entries = bool(options.entry or options.channel)
     return Wish(
         window=_window(events, options, whole(events) if about_entries else else_shown),
@@ -193,7 +203,8 @@ def run_open(options: argparse.Namespace) -> int:
         serve_live(DataFolder(Path(options.file)), sys.stdout.buffer, sys.stdin.buffer)
         return DONE
     try:
-        _header, events = read_journal(Path(options.file))
+        path = Path(options.file)
+        _header, events = journal_of([path], options) if is_capture(path) else read_journal(path)
     except JournalError as error:
         if not error.events:
             return fail(str(error))

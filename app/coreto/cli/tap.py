@@ -12,16 +12,22 @@ import msgspec
 from coreto.capture.files import read_capture, read_corrections, read_protos
 from coreto.capture.summary import Summary
 from coreto.capture.tap import Tap
-from coreto.cli.printing import CountingLine, columns, show_data
-from coreto.cli.statuses import DONE
-from coreto.journal.sink import Sink
+from coreto.cli.journals import header
+from coreto.cli.printing import CountingLine, columns, say, show_data
+from coreto.cli.statuses import DONE, CommandError
+from coreto.journal.event import Event
+from coreto.journal.file import Header
+from coreto.journal.sink import Ring, Sink
 from coreto.journal.tapped_words import GUESSES, ROLE_NAMES
+from coreto.journal.traffic import Sent
 from coreto.journal.words import in_words, write_span
 from coreto.output.render import render
 from coreto.output.results import Column, Rows
 from coreto.output.visible import visible, write_lines
 from coreto.texts import _
 
+EVENTS_MAX, EVENTS_BYTES_MAX = 200_000, 64 << 20
+"""How much of a capture a picture or a page gets; each message is two events."""
 ANNOUNCEMENTS_SHOWN = 10
 FORMAT_NAMES = {"msgpack": "MessagePack", "json": "JSON", "protobuf": "Protobuf"}
 INFERRED = "≈"
@@ -47,6 +53,21 @@ def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink
         )  # fmt: skip
     finally:
         line.clear()
+
+
+def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, list[Event]]:
+    """Return the journal of captures, and say what of them could not be read."""
+    ring = Ring(EVENTS_MAX, EVENTS_BYTES_MAX)
+    summary = read_captures(paths, options, ring.record).summary()
+    for problem in summary.problems:
+        say(problem)
+    if not summary.hosts:
+        raise CommandError(_("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets))
+    events = ring.events()
+    shown = sum(isinstance(event, Sent) and event.pattern != "subscription" for event in events)
+    if shown < summary.messages:
+        say(_("Only the last {shown} of the {count} messages are shown.", shown=shown, count=summary.messages))
+    return msgspec.structs.replace(header("tap"), started=summary.began), events
 
 
 def print_summary(summary: Summary, as_json: bool) -> None:

@@ -31,9 +31,9 @@ def nowhere(_event: Event) -> None:
 class Ring:
     """Keeps the latest events."""
 
-    def __init__(self) -> None:
+    def __init__(self, traffic_max: int = RING_TRAFFIC_MAX, traffic_bytes: int = RING_TRAFFIC_BYTES) -> None:
         self._state_events: deque[Event] = deque(maxlen=RING_EVENTS_MAX)
-        self._traffic = Pages(RING_TRAFFIC_MAX, RING_TRAFFIC_BYTES)
+        self._traffic = Pages(traffic_max, traffic_bytes)
         self._lock = threading.Lock()
         """Guards the pages."""
 

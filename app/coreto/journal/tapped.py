@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from coreto.journal.event import Event
+from coreto.journal.traffic import Message
 from coreto.texts import NO_FIELDS
 
 
@@ -70,4 +71,5 @@ class Found(Event, frozen=True, kw_only=True, tag="found"):
 
 def is_tapped(events: Iterable[Event]) -> bool:
     """Whether these are the events of a tapped system, and not of Coreto's own cluster."""
-    return any(isinstance(event, HostSeen) or getattr(event, "pattern", "") for event in events)
+    first = next((event for event in events if isinstance(event, HostSeen | Message)), None)
+    return isinstance(first, HostSeen) or bool(first and first.pattern)

@@ -69,6 +69,8 @@ class Sent(Message, frozen=True, kw_only=True, tag="sent"):
     """The decoded message as JSON, shortened if it is long."""
     stamp_field: str = ""
     """The keys that lead to the Lamport value in `payload`, joined by dots."""
+    request: str = ""
+    """The `message` of the request that a reply answers on the same connection."""
     forwarded: bool = False
     """Whether the sender only passes the message on."""
 

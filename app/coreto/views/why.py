@@ -15,8 +15,10 @@ from coreto.faults.in_force import State, fault_of
 from coreto.journal import events as ev
 from coreto.journal.entries import entry_at, requests_answered
 from coreto.journal.event import Event
+from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import STREAM
 from coreto.texts import N_, _
+from coreto.views.tapped import changes_of_coordinator
 
 Chain = list[Event]
 LIFE = (ev.RoleEnded, ev.RoleStarted, ev.Halted, ev.ServerLost, ev.FaultChanged, ev.LogDamaged, ev.LogMended)
@@ -34,6 +36,8 @@ class Election(NamedTuple):
 
 def why_coordinator(events: Sequence[Event]) -> tuple[str, Chain]:
     """Return a sentence that names the coordinator, and the events that led to its election."""
+    if is_tapped(events):
+        return _why_named(events)
     election = latest_election(events)
     if election is None:
         return _("The journal contains no election: no server has become coordinator since the journal began."), []
@@ -82,6 +86,19 @@ def _latest_cause(events: Sequence[Event], former: str) -> float:
         harms = [e for e in harms if isinstance(e, ev.FaultChanged) and e.fault in ("kill", "fill_disk")]
     latest = [harm.time for harm in harms if harm.time > harms[-1].time - _ONE_COMMAND_SECONDS]
     return min(latest, default=sign.time if sign is not None else 0.0)
+
+
+def _why_named(events: Sequence[Event]) -> tuple[str, Chain]:
+    """A tapped system shows only who was announced, and what happened to its hosts."""
+    changes = changes_of_coordinator(events)
+    if not changes:
+        return _("No announcement of a coordinator was seen."), []
+    since = changes[-2].time if len(changes) > 1 else 0.0
+    chain: Chain = [
+        event for event in events if event.time >= since and (isinstance(event, LIFE) or event in changes[-2:])
+    ]
+    sentence = _("The latest announcement names {who}. What was seen:", who=changes[-1].coordinator)
+    return sentence, chain[-_TOLD_MAX:]
 
 
 def _after_its_end(events: Sequence[Event], final: ev.RoleChanged) -> Chain:

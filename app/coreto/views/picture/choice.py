@@ -11,10 +11,12 @@ from coreto.journal import events as ev
 from coreto.journal.entries import requests_answered, story_of
 from coreto.journal.event import Event
 from coreto.journal.events import Halted, Heard, RoleEnded
+from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Applied, Message, Received, Sent, Snapshot, Traffic
 from coreto.texts import N_, ExplainedError, _
 from coreto.views.picture.history import History, counted_by_the_book, make_history, subset
 from coreto.views.picture.panels import STORIES
+from coreto.views.tapped import changes_of_coordinator, findings_of, sort_of_message
 from coreto.views.why import why_coordinator
 
 EVENTS_MAX = 100
@@ -53,13 +55,15 @@ class Chosen(msgspec.Struct, frozen=True):
     seen_until: dict[str, float] = {}
     """The time of the latest message received in each lane, or infinity if the role has ended."""
     by_the_book: bool = False
+    known: tuple[Event, ...] = ()
+    """For a tapped system: all that the journal says about its hosts and its format, also later."""
 
 
 def choose(events: Sequence[Event], wish: Wish) -> Chosen:
     window = wish.window or usual(events)
     if window.is_election and not (wish.kinds or wish.lanes or wish.entry or wish.channel):
         wish = msgspec.structs.replace(wish, kinds=("election",), lanes=_servers(events))
-    history = make_history([event for event in events if not isinstance(event, Snapshot)])
+    history = make_history(_drawable(events))
     if wish.by_the_book:
         history = counted_by_the_book(history)
     picking = _Picking(history, wish, window)
@@ -69,7 +73,21 @@ def choose(events: Sequence[Event], wish: Wish) -> Chosen:
     left = [history.events[place] for place in picking.inside if place >= first and place not in shown]
     begun = history.events[picked[0]].time if picked else window.since
     earlier = [event for event in events if event.time < begun]
-    return Chosen(subset(history, picked), tuple(earlier), counted(left), window, _seen_until(events), wish.by_the_book)
+    known = tuple(event for event in events if isinstance(event, _KNOWLEDGE))
+    left_out = counted(event for event in left if not isinstance(event, _KNOWLEDGE))
+    return Chosen(
+        subset(history, picked), tuple(earlier), left_out, window, _seen_until(events), wish.by_the_book, known
+    )
+
+
+def _drawable(events: Sequence[Event]) -> list[Event]:
+    """Leave out snapshots, and the reports of findings that later ones replace or withdraw."""
+    current = {found.id for found in findings_of(events)}
+    return [
+        event
+        for event in events
+        if not isinstance(event, Snapshot) and (not isinstance(event, ev.Found) or event.id in current)
+    ]
 
 
 def _servers(events: Sequence[Event]) -> tuple[str, ...]:
@@ -142,11 +160,13 @@ class _Picking:
             return id_of(event) in self._story
         if self._wish.kinds:
             return event.kind in self._wish.kinds or self._sort_name(place) in self._wish.kinds
-        return place not in self._quiet
+        return place not in self._quiet and event.pattern != "subscription"
 
     def _is_wanted_event(self, event: Event) -> bool:
         if isinstance(event, Traffic):
             return id_of(event) in self._story or bool({"applied", "log"} & set(self._wish.kinds))
+        if isinstance(event, _KNOWLEDGE):
+            return "members" in self._wish.kinds
         if isinstance(event, Heard):
             return "clients" in self._wish.kinds
         if sort_of(event) == STATE_EVENT or not self._wish.kinds:
@@ -166,7 +186,7 @@ class _Picking:
     def _others(self, place: int) -> set[str]:
         """Return the lanes at the other end of a message, even if they recorded nothing."""
         event = self._history.events[place]
-        if not isinstance(event, Message) or event.kind == "announcement":
+        if not isinstance(event, Message) or (event.kind == "announcement" and not event.pattern):
             return {event.lane}
         ends = self._arrivals.get(place, [])
         if place in self._history.departure:
@@ -179,6 +199,8 @@ class _Picking:
 
     def _story_names(self) -> set[str]:
         events = [self._history.events[place] for place in self.inside]
+        if is_tapped(self._history.events):
+            return _tapped_story(events, self._wish)
         if not self._is_about_entries:
             return election_story(events)
         entries = {self._wish.entry} if self._wish.entry else published(events, self._wish.channel)
@@ -207,6 +229,17 @@ def election_story(events: Sequence[Event]) -> set[str]:
     voting = [event for event in events if isinstance(event, Message) and _elects(event, winners)]
     first, _numbers = _log_story(events, _election_entries(events))
     return {*map(id_of, [*_not_repeated(voting), *first, *_first_answers(events)])} - {""}
+
+
+def _tapped_story(events: Sequence[Event], wish: Wish) -> set[str]:
+    """Return the ids of the publications on a channel; or else of the messages that announcements and findings name."""
+    if not wish.entry and not wish.channel:
+        return {event.message for event in events if isinstance(event, ev.CoordinatorNamed | ev.Found)} - {""}
+    published = [event for event in events if isinstance(event, Sent) and event.pattern == "publication"]
+    story = [event.message for event in published if event.topic == wish.channel and not wish.entry]
+    if not story:
+        raise NothingToShowError(_("The capture has no messages about this."))
+    return set(story[-ENTRIES_MAX:])
 
 
 def entries_story(events: Sequence[Event], entries: set[int]) -> set[str]:
@@ -340,11 +373,15 @@ def around(events: Sequence[Event], story: str) -> Window:
 
     Raise `NothingToShowError` if the journal contains no such event.
     """
-    return _around_coordinator(events) if story == "coordinator" else _around_kill(events)
+    if story != "coordinator":
+        return _around_kill(events)
+    return _around_announcement(events) if is_tapped(events) else _around_coordinator(events)
 
 
 def usual(events: Sequence[Event]) -> Window:
     """Return the default time span: the latest election, or the latest events if there was no election."""
+    if is_tapped(events):
+        return latest(events, LAST_EVENTS)
     try:
         return around(events, "coordinator")
     except NothingToShowError:
@@ -372,6 +409,14 @@ def _around_coordinator(events: Sequence[Event]) -> Window:
     return Window(min(times) - BEFORE, max(times) + AFTER, words, is_election=True)
 
 
+def _around_announcement(events: Sequence[Event]) -> Window:
+    changes = changes_of_coordinator(events)
+    if not changes:
+        raise NothingToShowError(_("No announcement of a coordinator was seen."))
+    words = _("the announcement of {name}", name=changes[-1].coordinator)
+    return Window(changes[-1].time - KILL_SECONDS, changes[-1].time + AFTER, words)
+
+
 def _around_kill(events: Sequence[Event]) -> Window:
     kills = [event for event in events if _kills(event)]
     if not kills:
@@ -380,7 +425,9 @@ def _around_kill(events: Sequence[Event]) -> Window:
     ends = [event.time for event in events if event.time >= kill.time and isinstance(event, ev.FirstAcknowledged)]
     name = kill.target if isinstance(kill, ev.FaultChanged) else getattr(kill, "name", "")
     until = min(ends, default=kill.time + KILL_SECONDS)
-    return Window(kill.time - BEFORE, until + AFTER, _("the crash of {name}", name=name), is_election=True)
+    return Window(
+        kill.time - BEFORE, until + AFTER, _("the crash of {name}", name=name), is_election=not is_tapped(events)
+    )
 
 
 KILL_SECONDS = 3.0
@@ -401,6 +448,7 @@ SORTS: dict[str, tuple[str, ...]] = {
     "members": ("hello", "hello_answer", "join", "join_elsewhere", "join_refused", "leave", "rank"),
     "log": ("append", "ack", "mismatch", "fetch", "entries", "mend_ask", "mend_give", "forward", "result", "applied"),
     "clients": ("requests", "replies", "work", "answers", "publication"),
+    "other": (),  # in a tapped system
     "clocks": ("clock_ask", "clock_tell", "clock_adjust"),
     "heartbeats": ("ready", "heartbeat", "answer", "list", "status", "clock"),
 }  # fmt: skip
@@ -408,6 +456,8 @@ SORTS: dict[str, tuple[str, ...]] = {
 STATE_EVENT = "state_event"
 """The category of all other events."""
 _SORT_OF = {kind: sort for sort, kinds in SORTS.items() for kind in kinds}
+_KNOWLEDGE = (ev.HostSeen, ev.Inferred)
+"""Events that say what is known about a tapped system, and not what happened in it."""
 _QUIET = (ev.ServerListed, ev.ClockRound, ev.ClockCorrected, ev.JournalFull)
 """Events in the category `members` or `clocks`. They are shown only with the messages of that category."""
 
@@ -416,7 +466,9 @@ def sort_of(event: Event) -> str:
     """Return the category of an event. All appends and acks are in the category `log`, even heartbeats (see
     `heartbeats`)."""
     if isinstance(event, Message):
-        return _SORT_OF.get(event.kind, "clients")
+        return sort_of_message(event) if event.pattern else _SORT_OF.get(event.kind, "clients")
+    if isinstance(event, _KNOWLEDGE):
+        return "members"
     if isinstance(event, Traffic):
         return "log"
     if isinstance(event, ev.Heard):
@@ -434,9 +486,9 @@ def heartbeats(events: Sequence[Event]) -> set[int]:
     for place, event in enumerate(events):
         if not isinstance(event, Message):
             continue
-        if sort_of(event) == "heartbeats" or (event.kind == "append" and not event.first):
+        if sort_of(event) == "heartbeats" or (event.kind == "append" and not event.first and not event.pattern):
             quiet.add(place)
-        elif event.kind == "ack":
+        elif event.kind == "ack" and not event.pattern:
             way = (type(event).__name__, event.lane, event.peer)
             if known.get(way) == (event.epoch, event.last):
                 quiet.add(place)

@@ -87,7 +87,7 @@ def counted_by_the_book(history: History) -> History:
     now: dict[str, int] = {}
     counted: list[Event] = []
     for place, event in enumerate(history.events):
-        if not event.clock:
+        if not event.clock and not getattr(event, "pattern", ""):
             counted.append(event)
             continue
         sent = counted[history.departure[place]].clock if place in history.departure else 0

@@ -6,17 +6,20 @@ import bisect
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
+from itertools import pairwise
 
 import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
+from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Message, Received, Sent
 from coreto.texts import N_, _
 from coreto.views.picture.choice import Chosen, sort_of
 from coreto.views.picture.faults import faults_of, grouped, words_of
 from coreto.views.picture.history import History, without_decreasing_clocks
 from coreto.views.picture.model import Arrow, Band, Dot, Fate, Notice, Picture, RoleSpan, Row, Standing
+from coreto.views.tapped import hosts_of, legend
 from coreto.views.wording import cargo_of, label_of, say
 
 
@@ -37,6 +40,8 @@ FATES: dict[Fate, str] = {
     "lost": N_("{message}: {source} → {target}, Lamport {stamp}; its arrival is not in the journal"),
     "unseen": N_("{message}: {source} → {target}, Lamport {stamp}"),
 }
+PAYLOAD_CHARACTERS = 300
+"""How much of a payload the sentence of an arrow has."""
 UNSTAMPED = N_("{message}: {source} → {target}")
 """The label for an event that stands for several messages."""
 
@@ -77,8 +82,9 @@ def is_lost(event: Sent, seen_until: Mapping[str, float]) -> bool:
 def _arrow(sent: Placed, target: tuple[int, int], fate: Fate, lanes: Sequence[str], clock: int) -> Arrow:
     message = sent.event
     assert isinstance(message, Sent)
+    is_clock_known = bool(clock) or not message.pattern
     sentence = _(
-        FATES[fate] if message.stamp else UNSTAMPED,
+        FATES[fate if is_clock_known else "unseen"] if message.stamp else UNSTAMPED,
         message=_message_text(message),
         source=message.lane,
         target=lanes[target[0]],
@@ -106,6 +112,8 @@ def _horizontal_arrow(
 def _message_text(message: Message) -> str:
     size = f"{message.size} bytes" if message.size else ""
     known = ", ".join(filter(None, (message.message, size)))
+    if isinstance(message, Sent) and message.payload:
+        known += f", {message.payload[:PAYLOAD_CHARACTERS]}{'…' * (len(message.payload) > PAYLOAD_CHARACTERS)}"
     return f"{cargo_of(message)} ({known})" if known else cargo_of(message)
 
 
@@ -118,14 +126,16 @@ FOOTER_KINDS_MAX = 8
 
 OUTSIDE = "cluster"
 """The role of events about the whole cluster, such as faults."""
-ORDER = {"reference": 0, "server": 1, "broker": 2, "clients": 3, "proxy": 4, "view": 5}
+ORDER = {"reference": 0, "server": 1, "broker": 2, "clients": 3, "client": 3, "proxy": 4, "view": 5}
 """The order of the lanes, from left to right."""
 
 
 def lay_out(chosen: Chosen, title: str) -> Picture:
-    events = tuple(without_decreasing_clocks(chosen.history.events))
+    events = chosen.history.events
+    if not is_tapped(events):  # there, a value that fell is the point
+        events = tuple(without_decreasing_clocks(events))
     chosen = msgspec.structs.replace(chosen, history=History(events, chosen.history.departure))
-    lanes = _lanes(chosen.history)
+    lanes = _lanes(chosen)
     rows = _Rows(chosen, {name: number for number, name in enumerate(lanes)})
     placed = rows.placed()
     until = events[-1].time if events else 0.0
@@ -138,14 +148,14 @@ def lay_out(chosen: Chosen, title: str) -> Picture:
         dots=tuple(_dots(placed)),
         arrows=tuple(arrows_of(chosen.history, placed, lanes, chosen.seen_until)),
         bands=tuple(_bands(everything, rows, lanes)),
-        role_spans=tuple(role_spans(everything, rows.row_at, lanes, rows.started)),
+        role_spans=(*role_spans(everything, rows.row_at, lanes, rows.started), *_named_spans(everything, rows, lanes)),
         notices=tuple(rows.notices),
-        footer=tuple(_footer(chosen)),
+        footer=tuple(_footer(chosen, lanes)),
     )
 
 
-def _lanes(history: History) -> list[str]:
-    events = history.events
+def _lanes(chosen: Chosen) -> list[str]:
+    history, events = chosen.history, chosen.history.events
     roles = {event.lane: event.role for event in events if event.role != OUTSIDE}
     paired = {*history.departure, *history.departure.values()}
     for place, event in enumerate(events):
@@ -153,6 +163,7 @@ def _lanes(history: History) -> list[str]:
             roles.setdefault(event.peer, event.peer if event.peer in ORDER else "server")
         elif isinstance(event, ev.RoleEnded | ev.RoleStarted):
             roles.setdefault(event.name, event.name if event.name in ORDER else "server")
+    roles |= {name: host.role for name, host in hosts_of(chosen.known).items() if name in roles}
     return sorted(roles, key=lambda name: (ORDER.get(roles[name], len(ORDER)), _natural(name)))
 
 
@@ -278,8 +289,10 @@ _BOOK = N_(
 )
 
 
-def _footer(chosen: Chosen) -> Iterable[str]:
-    if any(event.clock for event in chosen.history.events):
+def _footer(chosen: Chosen, lanes: Sequence[str]) -> Iterable[str]:
+    is_as_sent = is_tapped(chosen.history.events) and not chosen.by_the_book
+    yield from legend([event for event in chosen.known if is_as_sent or isinstance(event, ev.HostSeen)], lanes)
+    if not is_as_sent and any(event.clock for event in chosen.history.events):
         yield _(_BOOK if chosen.by_the_book else _COURSE)
     if not chosen.left_out:
         return
@@ -316,6 +329,20 @@ def role_spans(
             standing[name] = (event.state, event.time, event.epoch)
     for name, state in standing.items():
         yield from _role_span(name, state, float("inf"), last, row_at, lanes, started)
+
+
+def _named_spans(events: Sequence[Event], rows: _Rows, lanes: Sequence[str]) -> Iterable[RoleSpan]:
+    """Return the periods in which a host of a tapped system was the one that the latest announcement named."""
+    periods: list[tuple[str, float]] = [("", 0.0)]
+    for event in events:
+        if isinstance(event, ev.CoordinatorNamed) and event.coordinator != periods[-1][0]:
+            periods.append((event.coordinator, event.time))
+        elif isinstance(event, ev.RoleEnded) and event.name == periods[-1][0]:
+            periods.append(("", event.time))
+    for (name, begun), (_next, until) in pairwise([*periods, ("", float("inf"))]):
+        if name in lanes and until >= rows.started:
+            sentence = _("{name} seems to be the coordinator: the latest announcement names it", name=name)
+            yield RoleSpan(lanes.index(name), rows.row_at(begun), rows.row_at(until), "coordinator", sentence)
 
 
 def _changes(event: Event) -> bool:

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import math
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal
 
 import msgspec
 
 from coreto.journal import events as ev
-from coreto.journal.event import Event
+from coreto.journal.event import Event, life_of
+from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Applied, Received, Sent
 from coreto.texts import N_, _
 from coreto.views.picture.faults import Fault, faults_of
-from coreto.views.picture.panels import PANELS, PANELS_USUAL
+from coreto.views.picture.panels import PANELS, PANELS_TAPPED, PANELS_USUAL
+from coreto.views.tapped import changes_of_coordinator
 
 SLICES = 120
 """Number of time slices into which latency and commits are grouped."""
@@ -77,6 +79,8 @@ _TITLES = {
     "latency": N_("Latency of requests, measured at the broker"),
     "commits": N_("Entries committed and applied"),
     "log": N_("Position in the log"),
+    "replies": N_("Time from a request to its reply"),
+    "messages": N_("Messages sent"),
 }
 
 
@@ -85,7 +89,10 @@ def series_of(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL) -> Se
     times = [event.time for event in events]
     begun, ended = min(times, default=0.0), max(times, default=0.0)
     makers = {"clocks": _clocks, "lamport": _lamport, "latency": _latency, "commits": _commits, "log": _log}
-    panels = [makers[key](events, begun, ended - begun) for key in PANELS if key in only]
+    if is_tapped(events):
+        makers = {"lamport": _lamport, "latency": _reply_times, "messages": _messages}
+        only = PANELS_TAPPED if tuple(only) == PANELS_USUAL else only
+    panels = [makers[key](events, begun, ended - begun) for key in PANELS if key in only and key in makers]
     faults = tuple(
         msgspec.structs.replace(
             fault, begin=fault.begin - begun, end=ended - begun if fault.end is None else fault.end - begun
@@ -100,7 +107,8 @@ def _title(key: str) -> str:
     return _(_TITLES[key])
 
 
-def _coordinators(events: Iterable[Event], begun: float) -> Iterator[Mark]:
+def _coordinators(events: Sequence[Event], begun: float) -> Iterator[Mark]:
+    yield from (Mark(named.time - begun, f"≈ {named.coordinator}") for named in changes_of_coordinator(events))
     for event in events:
         if isinstance(event, ev.RoleChanged) and event.state == "coordinator":
             words = _("{name}, epoch {epoch}", name=event.name, epoch=event.epoch)
@@ -168,9 +176,15 @@ def _round(event: ev.ClockRound, begun: float, ahead: float) -> Iterator[Mark]:
 
 
 def _lamport(events: Sequence[Event], begun: float, _seconds: float) -> Panel:
+    runs: dict[str, str] = {}
     pieces: dict[str, list[list[Point]]] = defaultdict(lambda: [[]])
     for event in events:
-        if event.role == "server" and event.clock:
+        if event.clock and isinstance(event, Sent) and event.pattern:
+            if runs.setdefault(event.lane, life_of(event)) != life_of(event):
+                runs[event.lane] = life_of(event)
+                pieces[event.lane].append([])
+            pieces[event.lane][-1].append((event.time - begun, float(event.clock)))
+        elif event.role == "server" and event.clock:
             pieces[event.lane][-1].append((event.time - begun, float(event.clock)))
         elif isinstance(event, ev.RoleEnded) and event.name in pieces:
             pieces[event.name].append([])
@@ -178,9 +192,32 @@ def _lamport(events: Sequence[Event], begun: float, _seconds: float) -> Panel:
 
 
 def _latency(events: Sequence[Event], begun: float, seconds: float) -> Panel:
+    return _percentiles(_answers(events), _title("latency"), begun, seconds)
+
+
+def _reply_times(events: Sequence[Event], begun: float, seconds: float) -> Panel:
+    """Measure each request of a tapped system where its author sent it."""
+    sent = [event for event in events if isinstance(event, Sent)]
+    asked = {event.message: event.time for event in sent if event.pattern == "request" and not event.forwarded}
+    answers = ((asked[event.request], event.time) for event in sent if event.request in asked)
+    return _percentiles(answers, _title("replies"), begun, seconds)
+
+
+def _messages(events: Sequence[Event], begun: float, seconds: float) -> Panel:
+    wide = max(_slice(seconds), min(seconds / 10, 1.0))
+    counts: dict[str, Counter[int]] = defaultdict(Counter)
+    for event in events:
+        if isinstance(event, Sent) and not event.forwarded and event.pattern != "subscription":
+            counts[event.lane][int((event.time - begun) / wide)] += 1
+    numbers = range(max(int(seconds / wide), 1))
+    pieces = {lane: [[(number * wide, its[number] / wide) for number in numbers]] for lane, its in counts.items()}
+    return Panel("messages", _title("messages"), "/s", _curves(pieces, steps=True))
+
+
+def _percentiles(answers: Iterable[tuple[float, float]], title: str, begun: float, seconds: float) -> Panel:
     slices: dict[int, list[float]] = defaultdict(list)
     wide = _slice(seconds)
-    for asked, answered in _answers(events):
+    for asked, answered in answers:
         slices[int((asked - begun) / wide)].append((answered - asked) * 1000)
     half, most = [], []
     for number, values in sorted(slices.items()):
@@ -188,7 +225,7 @@ def _latency(events: Sequence[Event], begun: float, seconds: float) -> Panel:
         half.append(((number + 0.5) * wide, values[len(values) // 2]))
         most.append(((number + 0.5) * wide, values[min(len(values) * 99 // 100, len(values) - 1)]))
     curves = [Curve(label, _split_at_gaps(points, wide)) for label, points in (("p50", half), ("p99", most)) if points]
-    return Panel("latency", _title("latency"), "ms", tuple(curves), scale="logarithmic")
+    return Panel("latency", title, "ms", tuple(curves), scale="logarithmic")
 
 
 def _answers(events: Iterable[Event]) -> Iterator[tuple[float, float]]:

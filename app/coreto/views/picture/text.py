@@ -18,6 +18,7 @@ NARROW, WIDE = 5, 11
 """Minimum and maximum columns of a lane."""
 LANES_WIDTH = 66
 """Preferred total width of all lanes, in columns."""
+NAME_MAX = 30
 MARGIN = 10
 """Columns for the time on the left."""
 DOT, RIGHT, LEFT = "●", "▶", "◀"
@@ -58,7 +59,7 @@ class _Writing:
         self._told: set[Place] = set()
 
     def lines(self) -> list[TextLine]:
-        lines = [self._heading()]
+        lines = self._heading()
         number = 0
         for row in range(len(self._picture.rows)):
             lines += self._between(row)
@@ -70,9 +71,17 @@ class _Writing:
     def _places(self) -> set[Place]:
         return {(dot.lane, dot.row) for dot in self._picture.dots}
 
-    def _heading(self) -> TextLine:
-        names = (name[: self._wide - 1].center(self._wide) for name in self._picture.lanes)
-        return TextLine(" " * MARGIN + "".join(names).rstrip())
+    def _heading(self) -> list[TextLine]:
+        """Return the names of the lanes: in one line, or in several if cutting them would make two alike."""
+        lanes = self._picture.lanes
+        names = [name[: self._wide - 1] for name in lanes]
+        if len(set(names)) == len(names):
+            return [TextLine(" " * MARGIN + "".join(name.center(self._wide) for name in names).rstrip())]
+        count = min(max(map(len, lanes)), NAME_MAX) // self._wide + 1
+        lines = [" " * (MARGIN + (self._wide - 1) // 2 + first * self._wide) for first in range(count)]
+        for number, name in enumerate(lanes):
+            lines[number % count] += name[:NAME_MAX].ljust(count * self._wide)
+        return [TextLine(line.rstrip()) for line in lines[: len(lanes)]]
 
     def _between(self, row: int) -> Iterator[TextLine]:
         pause = self._picture.rows[row].pause
@@ -122,7 +131,8 @@ class _Writing:
             words = _("{message}, lost", message=arrow.label) if arrow.fate == "lost" else arrow.label
             return self._line(dot.row, signs, _stamped(dot.clock, words), arrow)
         clock = next(dot.clock for dot in self._dots if (dot.lane, dot.row) == arrow.target)
-        return self._line(dot.row, signs, f"({dot.clock or '-'}→{clock or '-'}) {arrow.label}", arrow)
+        words = f"({dot.clock or '-'}→{clock}) {arrow.label}" if clock else _stamped(dot.clock, arrow.label)
+        return self._line(dot.row, signs, words, arrow)
 
     def _departure(self, dot: Dot, leaving: list[Arrow]) -> TextLine:
         names = ", ".join(self._picture.lanes[arrow.target[0]] for arrow in leaving)

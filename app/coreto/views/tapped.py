@@ -1,0 +1,69 @@
+"""What the views need to know about a tapped system. All of it comes from the journal: its protocol is not ours."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+
+from coreto.journal import events as ev
+from coreto.journal.event import Event
+from coreto.journal.tapped_words import ROLE_NAMES
+from coreto.journal.traffic import Message
+from coreto.journal.words import in_words
+from coreto.texts import _
+
+_SORTS = {
+    "heartbeats": re.compile(r"(?i)heart_?beat|batimento|^hb|^ping"),
+    "election": re.compile(r"(?i)elect|elei[cç]|coord|leader"),
+    "clocks": re.compile(r"(?i)clock|rel[oó]gio|berkeley"),
+    "members": re.compile(r"(?i)rank|^(un)?subscribe$|^cancel$"),
+}
+
+
+def sort_of_message(message: Message) -> str:
+    """Return the category of a message, by the words in its kind and its topic. It only colours and filters."""
+    if message.pattern == "subscription":
+        return "members"
+    words = (message.kind, message.topic)
+    found = next((sort for sort, pattern in _SORTS.items() if any(map(pattern.search, words))), None)
+    return found or ("election" if message.topic == "servers" else "other")
+
+
+def hosts_of(events: Iterable[Event]) -> dict[str, ev.HostSeen]:
+    """Return the latest report about each host."""
+    return {event.name: event for event in events if isinstance(event, ev.HostSeen)}
+
+
+def findings_of(events: Iterable[Event]) -> list[ev.Found]:
+    """Return the latest report of each finding that was not withdrawn."""
+    latest = {event.key: event for event in events if isinstance(event, ev.Found)}
+    return [found for found in latest.values() if found.on]
+
+
+def changes_of_coordinator(events: Iterable[Event]) -> list[ev.CoordinatorNamed]:
+    """Return the announcements that name another coordinator than the one before, or the same after its end."""
+    changes: list[ev.CoordinatorNamed] = []
+    current = None
+    for event in events:
+        if isinstance(event, ev.CoordinatorNamed) and event.coordinator != current:
+            changes.append(event)
+            current = event.coordinator
+        elif isinstance(event, ev.RoleEnded) and event.name == current:
+            current = None
+    return changes
+
+
+def legend(events: Sequence[Event], lanes: Sequence[str]) -> Iterator[str]:
+    """Yield the sentences that say what in a diagram is inferred."""
+    hosts = hosts_of(events)
+    roles: dict[str, list[str]] = {}
+    for host in (hosts[lane] for lane in lanes if lane in hosts):
+        mark = "" if host.corrected or host.role == "unknown" else "≈ "
+        roles.setdefault(mark + in_words(ROLE_NAMES, host.role), []).append(host.name)
+    if roles:
+        told = "; ".join(f"{', '.join(names)} ({role})" for role, names in roles.items())
+        yield _("Roles, where ≈ means inferred: {roles}.", roles=told)
+    fields = [event for event in events if isinstance(event, ev.Inferred) and event.what == "lamport"]
+    if fields and fields[-1].value:
+        field = fields[-1].value if fields[-1].corrected else f"≈ {fields[-1].value}"
+        yield _("The numbers are the Lamport values in the field {field}, as their authors sent them.", field=field)
