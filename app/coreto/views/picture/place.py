@@ -171,7 +171,7 @@ def _arrows(picture: Picture, grid: Grid) -> Iterator[Shape]:
     for arrow in picture.arrows:
         (x1, y1), (x2, y2) = _ends(arrow, grid)
         dash = "lost" if arrow.fate == "lost" else arrow.sort if arrow.sort in DASHED else ""
-        look = f"{_colour(arrow.sort)} {'1.8' if arrow.sort == 'election' else '1.3'} {dash}".strip()
+        look = f"{_sort_colour(arrow.sort)} {'1.8' if arrow.sort == 'election' else '1.3'} {dash}".strip()
         yield Line(((x1, y1), (x2, y2)), look, head=arrow.fate != "lost", title=arrow.sentence)
         if arrow.fate == "lost":
             yield Line(((x2 - CROSS, y2 - CROSS), (x2 + CROSS, y2 + CROSS)), "fault 2")
@@ -197,10 +197,10 @@ def _dots(picture: Picture, grid: Grid) -> Iterator[Spot]:
 
 
 def _colour(dot: Dot) -> str:
-    return "ink" if dot.sort == "state_event" else _colour(dot.sort)
+    return "ink" if dot.sort == "state_event" else _sort_colour(dot.sort)
 
 
-def _colour(sort: str) -> str:
+def _sort_colour(sort: str) -> str:
     return "clients" if sort == "other" else sort
 
 
@@ -271,7 +271,7 @@ def _entries(picture: Picture) -> Iterator[tuple[str, str]]:
         if sort in sorts:
             width = "1.8" if sort == "election" else "1.3"
             dash = sort if sort in DASHED else ""
-            yield f"{_colour(sort)} {width} {dash}".strip(), SORT_WORDS[sort]
+            yield f"{_sort_colour(sort)} {width} {dash}".strip(), SORT_WORDS[sort]
     if any(arrow.fate == "lost" for arrow in picture.arrows):
         yield "fault 1.3 lost", N_("no arrival recorded")
     standings = {"candidate" if span.standing == "establishing" else span.standing for span in picture.role_spans}
@@ -360,5 +360,11 @@ def _box(label: str, centre: Point) -> Box:
 def _chip(arrow: Arrow, centre: Point) -> Iterator[Shape]:
     yield Area(_box(arrow.label, centre), "ground", arrow.sentence)
     yield Text(
-        centre[0], centre[1] + SMALL * 0.34, arrow.label, _colour(arrow.sort), "middle", SMALL, title=arrow.sentence
+        centre[0],
+        centre[1] + SMALL * 0.34,
+        arrow.label,
+        _sort_colour(arrow.sort),
+        "middle",
+        SMALL,
+        title=arrow.sentence,
     )
