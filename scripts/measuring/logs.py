@@ -19,7 +19,7 @@ from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.nats import OWN
 from coreto.net.sockets import Context, make_context
-from coreto.roles.stream import connect
+from coreto.roles.stream_api import connect
 from scripts.measuring.flood import Flood, prepare
 from scripts.measuring.peers.compare import CASES, Figures, both, compare
 from scripts.measuring.peers.systems import JETSTREAM

@@ -296,3 +296,10 @@ def test_settings_file_that_notepad_named_txt_gives_a_warning(write, capsys):
     write("servers = 5", "coreto.toml.txt")
     assert parse(["up"]).servers == 3
     assert "rename it to coreto.toml" in capsys.readouterr().err
+
+
+def test_flags_are_read_like_settings_if_the_shell_has_not_expanded_them(folder, monkeypatch):
+    for name in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(folder / "ana"))
+    options = parse(["up", "--data=~/aula", "--lang", "pt-BR"])
+    assert (Path(options.data), options.lang) == (folder / "ana/aula", "pt")

@@ -1,6 +1,5 @@
 """A cluster whose log is in a stream of real NATS servers."""
 
-import shutil
 import subprocess
 import sys
 from functools import partial
@@ -14,13 +13,15 @@ from coreto.launcher.base import StartError
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import FolderError
 from coreto.launcher.moving import move_to_disk, move_to_stream
-from coreto.launcher.nats import NAMES, OWN, PROGRAM, NatsError, check_client
+from coreto.launcher.nats import NAMES, OWN, NatsError, check_client
+from coreto.launcher.nats_server import find_program
 from coreto.launcher.offline import OfflineFolder, back_up
 from coreto.net.sockets import make_context
 from tests.faults.village import Village
 from tests.support.plain import PlainClient
 from tests.support.ports import free_port
 from tests.support.running import plan, running
+from tests.support.tools import needs
 from tests.support.waiting import wait_until
 
 START_SECONDS = 60.0
@@ -42,7 +43,7 @@ def test_cluster_with_its_log_on_disk_cannot_be_started_with_a_nats_stream(tmp_p
         pass
 
 
-@pytest.mark.parametrize(("is_packaged", "advice"), [(False, "first"), (True, "packaged version")])
+@pytest.mark.parametrize(("is_packaged", "advice"), [(False, "pip install .nats-py"), (True, "packaged version")])
 def test_error_for_a_missing_nats_client_explains_how_to_install_it(monkeypatch, is_packaged, advice):
     monkeypatch.setitem(sys.modules, "nats", None)
     monkeypatch.setattr(sys, "frozen", is_packaged, raising=False)
@@ -50,8 +51,7 @@ def test_error_for_a_missing_nats_client_explains_how_to_install_it(monkeypatch,
         check_client()
 
 
-@pytest.mark.full
-@pytest.mark.skipif(not shutil.which(PROGRAM), reason="nats-server is not installed")
+@needs("nats-server")
 def test_cluster_logs_in_to_nats_with_an_nkey_and_warns_if_nats_keeps_only_one_copy_of_the_log(tmp_path, monkeypatch):
     (tmp_path / "seed").write_text(SEED)
     monkeypatch.setenv("NATS_NKEY", str(tmp_path / "seed"))
@@ -61,7 +61,7 @@ def test_cluster_logs_in_to_nats_with_an_nkey_and_warns_if_nats_keeps_only_one_c
     )
     said = list[str]()
     wanted = msgspec.structs.replace(plan("inproc"), log=(f"nats://127.0.0.1:{port}",), say=said.append)
-    with subprocess.Popen([PROGRAM, "-a", "127.0.0.1", "-p", str(port), "-c", settings]) as server:
+    with subprocess.Popen([find_program(), "-a", "127.0.0.1", "-p", str(port), "-c", settings]) as server:
         try:
             with running(wanted) as cluster, Client(cluster.broker, context=cluster.context) as client:
                 client.login("ana")
@@ -70,8 +70,7 @@ def test_cluster_logs_in_to_nats_with_an_nkey_and_warns_if_nats_keeps_only_one_c
     assert "1 instead of 3" in said[0]
 
 
-@pytest.mark.full
-@pytest.mark.skipif(not shutil.which(PROGRAM), reason="nats-server is not installed")
+@needs("nats-server")
 def test_no_message_is_lost_when_servers_and_nats_servers_are_killed(tmp_path):
     said = []
     with running(streamed(tmp_path / "data")) as cluster, Client(cluster.broker, context=cluster.context) as client:
@@ -91,7 +90,7 @@ def test_no_message_is_lost_when_servers_and_nats_servers_are_killed(tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.skipif(not shutil.which(PROGRAM), reason="nats-server is not installed")
+@needs("nats-server")
 def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path):
     alone = msgspec.structs.replace(streamed(tmp_path / "data"), servers=1)
     with running(alone) as cluster, Client(cluster.broker, context=cluster.context) as client:
@@ -103,8 +102,7 @@ def test_message_is_stored_while_any_one_nats_server_is_paused(tmp_path):
             control.ask(Resume(name))
 
 
-@pytest.mark.full
-@pytest.mark.skipif(not shutil.which(PROGRAM), reason="nats-server is not installed")
+@needs("nats-server")
 def test_moving_the_log_to_a_nats_stream_and_back_keeps_every_message(tmp_path):
     data, said = tmp_path / "data", list[str]()
     there, back = partial(move_to_stream, place=OWN, progress=quiet), partial(move_to_disk, progress=quiet)
@@ -123,7 +121,7 @@ def test_moving_the_log_to_a_nats_stream_and_back_keeps_every_message(tmp_path):
 
 
 @pytest.mark.full
-@pytest.mark.skipif(not shutil.which(PROGRAM), reason="nats-server is not installed")
+@needs("nats-server")
 def test_nineteen_new_servers_read_the_whole_log_from_the_stream(tmp_path):
     context, said = make_context(), [str(number) for number in range(100)]
     with Village(tmp_path, context, 1, OWN) as village:

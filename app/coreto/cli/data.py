@@ -88,6 +88,13 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
                     folder=data,
                 )
             )
+        if offline.has_stream:
+            say(
+                _(
+                    "The new cluster keeps its log on the disks of its servers, and does not read the NATS stream. If "
+                    "the stream still works, `coreto move-log --to disk` loses nothing."
+                )
+            )
         chosen = found.chosen
         warning = _(
             "This makes a NEW cluster from the data of {name}, up to entry {last}. Messages that only other servers "
@@ -150,7 +157,7 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
             )
             return _done(options, {"data": str(data.absolute())}, [sentence])
         births, last = (
-            move_to_disk(offline, _Progress()) if to_disk else move_to_stream(offline, options.to, _Progress())
+            move_to_disk(offline, _Progress(), say) if to_disk else move_to_stream(offline, options.to, _Progress())
         )
     return _founded(options, data, births, last)
 

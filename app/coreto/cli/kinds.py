@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coreto.texts import SENTENCES, _
+from coreto.texts.written import UnreadableError, as_typed, read_file
 from coreto.wire.limits import TEXT_BYTES
 from coreto.wire.names import clean_channel, clean_name, clean_text
 from coreto.wire.refusal import RefusalError
@@ -34,6 +35,8 @@ SIZE_MIN = 8
 """Minimum size of a message in bytes."""
 RATE_MAX = 1000.0
 """Maximum messages per second from one bot."""
+DIGITS_MAX = 20
+"""Python refuses to convert thousands of digits."""
 SECONDS_MAX = 86_400.0
 """Longest duration that a command accepts: one day."""
 
@@ -42,7 +45,7 @@ _ADDRESS = re.compile(r"tcp://([^:/\s]+):(\d{1,5}|\*)")
 
 
 def _number(text: str, low: int, high: int) -> int:
-    if not text.isascii() or not text.isdigit() or not low <= int(text) <= high:
+    if not text.isascii() or not text.isdigit() or len(text) > DIGITS_MAX or not low <= int(text) <= high:
         raise ArgumentTypeError(_("'{text}' is not a number from {low} to {high}", text=text, low=low, high=high))
     return int(text)
 
@@ -198,17 +201,16 @@ def new_storage(text: str) -> tuple[str, ...]:
 
 def nats_addresses(text: str) -> tuple[str, ...]:
     """Parse the addresses of NATS servers. If the value is the name of a file, read the addresses from the file."""
-    urls = text.split(",") if "://" in text else _lines(text)
-    if not urls or any(not url.startswith(("nats://", "tls://")) for url in urls):
-        raise ArgumentTypeError(_("write nats://HOST:PORT, or the name of a file with addresses in this form"))
-    return tuple(urls)
+    from coreto.launcher.nats import ADDRESSES_BYTES_MAX
+    from coreto.net.nats_address import read_addresses
 
-
-def _lines(path: str) -> list[str]:
     try:
-        return Path(path).read_text("utf-8").split()
-    except (OSError, UnicodeDecodeError):
-        return []
+        return read_addresses(as_typed(text if "://" in text else read_file(Path(text), ADDRESSES_BYTES_MAX)))
+    except UnreadableError as error:
+        raise ArgumentTypeError(f"{text}: {error}") from None
+    except (OSError, ValueError):
+        sentence = _("write nats://HOST:PORT, or the name of a file with addresses in this form")
+        raise ArgumentTypeError(sentence) from None
 
 
 def peer(text: str) -> tuple[str, str]:

@@ -163,7 +163,7 @@ def _misplaced(places: ServerAddresses) -> str:
 
 def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | None) -> int:
     if options.log:
-        check_client()
+        check_client(options.log)
     birth = read_birth(folder)
     if options.join is not None:
         keep_key(folder, options.join)

@@ -10,7 +10,7 @@ import msgspec
 from coreto.faults.fault import Fault
 from coreto.faults.links import LINK_FAULTS, AnyLinkFault, LinkFault
 from coreto.faults.roles import ROLE_FAULTS, AnyRoleFault, Kill, Pause, RoleFault
-from coreto.journal.events import AddressChanged, DiskRoom, FaultChanged
+from coreto.journal.events import AddressChanged, DiskRoom, FaultChanged, StreamTrouble
 from coreto.texts import _
 
 State = Literal["running", "paused", "killed", "down"]
@@ -30,8 +30,8 @@ class FaultsInForce(msgspec.Struct, frozen=True):
 
     roles: tuple[RoleState, ...]
     links: tuple[AnyLinkFault, ...]
-    warnings: tuple[AddressChanged | DiskRoom, ...] = ()
-    """Problems of the computer on which the roles run."""
+    warnings: tuple[AddressChanged | DiskRoom | StreamTrouble, ...] = ()
+    """Problems of the computer on which the roles run, and of the NATS stream."""
 
 
 BY_CODE: dict[str, type[Fault]] = {fault.code(): fault for fault in (*ROLE_FAULTS, *LINK_FAULTS)}

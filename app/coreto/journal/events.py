@@ -62,6 +62,7 @@ __all__ = [
     "Sent",
     "ServerListed",
     "ServerLost",
+    "StreamTrouble",
     "Suspected",
     "TimerSet",
     "Violated",
@@ -159,6 +160,17 @@ class Halted(Event, frozen=True, kw_only=True, tag="halted"):
 
     `reason` is the key of a translated sentence (see `texts.sentences`), and `fields` are the values for its
     placeholders. In older journals, `reason` is the complete sentence.
+    """
+
+    name: str
+    reason: str
+    fields: dict[str, Sentence | str | int | float] = NO_FIELDS
+
+
+class StreamTrouble(Event, frozen=True, kw_only=True, tag="stream_trouble"):
+    """Reports that a server has a problem with the NATS stream that holds the log, or that the problem is over.
+
+    `reason` and `fields` are as in `Halted`; `reason` is empty when the problem is over.
     """
 
     name: str
@@ -347,6 +359,7 @@ AnyEvent = (
     | DiskRoom
     | ClockSet
     | Halted
+    | StreamTrouble
     | HostSeen
     | Inferred
     | CoordinatorNamed

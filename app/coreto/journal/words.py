@@ -22,6 +22,7 @@ ROLE_REASONS = {
     "voter_promised_newer": N_("a voter has accepted a newer epoch"),
     "no_promises": N_("the promises of a majority did not arrive in time"),
     "no_majority": N_("it got no answer from a majority"),
+    "stream_stalled": N_("NATS has not stored its entries"),
     "not_counted": N_("the committed configuration does not include this server"),
 }
 REFUSAL_REASONS = {

@@ -29,6 +29,7 @@ from coreto.journal.events import (
     FilesScarce,
     RoleEnded,
     RoleStarted,
+    StreamTrouble,
 )
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Ring, Sink
@@ -43,6 +44,7 @@ from coreto.launcher.key_file import own_key
 from coreto.launcher.nats import LogStream
 from coreto.launcher.notices import notice
 from coreto.launcher.requests import EVENTS_TOLD_MAX, Events, Info, InForce, RefusalError, ShowPage
+from coreto.launcher.stream_troubles import StreamTroubles
 from coreto.launcher.surroundings import Surroundings
 from coreto.machines.settings import DEFAULTS, Settings
 from coreto.net.files import files_max
@@ -146,7 +148,8 @@ class BaseCluster(ABC):
         self._recorder = Recorder("cluster", self._sink)
         self._temporary = tempfile.TemporaryDirectory(prefix="coreto-") if plan.data is None else None
         self.folder = DataFolder(plan.data or Path(self._temporary.name if self._temporary else ""))
-        self._stream = LogStream(self.folder.stream, plan.addresses, self._marked)
+        self._stream = LogStream(self.folder.stream, plan.addresses, self._marked, plan.say)
+        self._troubles = StreamTroubles()
         every_role = ChainMap[str, Any](cast(dict[str, Any], roles), self._joined, self._stream.servers)
         self._injector = FaultInjector(
             every_role, self._server_names, self._start_again, self._wipe, self._role_gone, self._recorder.note
@@ -186,9 +189,9 @@ class BaseCluster(ABC):
             self._gatekeeper = Gatekeeper(self._context, self.key)
             self._gatekeeper.start()
         self._births = self._find_births()
-        self._stream.open(self._plan.log)
-        if sentence := self._stream.promise(self._cluster):
-            self._plan.say(sentence)
+        if self._plan.log or self.folder.stream.exists():
+            read = list(self.folder.bookmarks().values()) if self.folder.has_run() else []
+            self._stream.open_for(self._cluster, self._plan.log, read)
         self._control.start()
         if self._plan.addresses.transport != "inproc":
             places = [self._plan.addresses.tcp(ports.JOURNAL)]
@@ -209,6 +212,8 @@ class BaseCluster(ABC):
             if 2 * len(halted) > len(self._births):
                 sentence = N_("The cluster cannot start: {count} of {total} servers have stopped, as explained above.")
                 raise StartError(_(sentence, count=len(halted), total=len(self._births)))
+            if time.monotonic() >= deadline and (troubles := self._troubles.in_force()):
+                raise StartError(notice(troubles[0]))
             if time.monotonic() >= deadline:
                 raise StartError(
                     _(
@@ -304,11 +309,11 @@ class BaseCluster(ABC):
         births = self.folder.births(self._plan.say)
         if not births:
             return self.folder.genesis(self._plan.servers)
-        if self._plan.log and not self.folder.stream.exists():
+        if self._plan.log and not self.folder.stream.exists() and self.folder.has_run():
             raise StartError(
                 _(
-                    "The servers in {folder} keep the log on their own disks: leave out --log, or choose another "
-                    "folder with --data.",
+                    "The servers in {folder} keep the log on their own disks: leave out --log, move the log with "
+                    "`coreto move-log`, or choose another folder with --data.",
                     folder=self.folder.path,
                 )
             )
@@ -385,7 +390,7 @@ class BaseCluster(ABC):
             case Events():
                 return {"events": msgspec.to_builtins(self._events(request))}
             case InForce():
-                warnings = tuple(self._surroundings.warnings.values())
+                warnings = (*self._troubles.in_force(), *self._surroundings.warnings.values())
                 return {**self._injector.handle(request), "warnings": msgspec.to_builtins(warnings)}
             case ShowPage(share=share):
                 return self.on_page(share=share)
@@ -422,6 +427,8 @@ class BaseCluster(ABC):
 
     def _joined_changed(self, name: str) -> None:
         server = self._journal.find(name) if self._journal else None
+        if server is None or not server.is_alive():
+            self._troubles.forget(name)
         if server is None:
             self._joined.pop(name, None)
         elif server.is_alive():
@@ -489,6 +496,7 @@ class BaseCluster(ABC):
             self._recorder.note(FilesScarce(role="cluster", name=name, most=files_max()))
 
     def _role_gone(self, name: str) -> None:
+        self._troubles.forget(name)
         self._tell_others(name, Gone(name))
 
     def _wipe(self, name: str) -> None:
@@ -523,7 +531,8 @@ class BaseCluster(ABC):
         elif isinstance(event, ClockRound) and event.agreed:
             corrected = [clock.name for clock in event.clocks if clock.adjustment is not None]
             self._injector.compared(corrected, time.monotonic() - self._plan.settings.sync_deadline)
-        if sentence := notice(event):
+        is_news = not isinstance(event, StreamTrouble) or self._troubles.note(event)
+        if is_news and (sentence := notice(event)):
             self._plan.say(sentence)
         self.ring.record(event)
         self._plan.sink(event)

@@ -20,6 +20,7 @@ empty folder or the old one.
 from __future__ import annotations
 
 import os
+import re
 import secrets
 import shutil
 import sys
@@ -30,12 +31,14 @@ from pathlib import Path
 from typing import IO
 
 from coreto.launcher.key_file import KEY_FILE
+from coreto.machines.consensus.stream import Bookmark
+from coreto.machines.ports import DamageError
 from coreto.store.database import StoreError, delete_database
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
-from coreto.store.server import FILE_NAME, LONE_REMEDY, Birth, opened, read_birth
+from coreto.store.server import FILE_NAME, LONE_REMEDY, Birth, ServerStore, opened, read_birth
 from coreto.texts import ExplainedError, Sentence, _
-from coreto.wire.log import Config, Voter, majority
+from coreto.wire.log import Config, Voter, chain_at, majority
 
 SERVERS = "servers"
 PEOPLE = "people"
@@ -43,6 +46,12 @@ STREAM = "stream"
 _NEW, _NEXT, _OLD = "servers.new", "servers.next", "servers.old-"
 _LOCK = "lock"
 _OURS = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, "history", PEOPLE, KEY_FILE})
+_STRAY = frozenset(
+    {".ds_store", ".localized", ".directory", ".spotlight-v100", ".fseventsd", ".trashes", "__macosx", "icon\r"}
+    | {"thumbs.db", "desktop.ini", "system volume information", "$recycle.bin", "lost+found", "@eadir"}
+)
+"""What systems put into any folder, or at the top of any disk. A folder with only these counts as empty."""
+_SERVER_NAME = re.compile(r"s\d+")
 
 
 class FolderError(ExplainedError):
@@ -90,6 +99,7 @@ class DataFolder:
         try:
             make_folder(self.path)
             foreign = sorted(entry.name for entry in self.path.iterdir() if not _is_ours(entry.name))
+            foreign = [name for name in foreign if not _is_stray(name)]
             if foreign and not self._lock.path.exists():
                 raise FolderError(
                     _(
@@ -147,7 +157,29 @@ class DataFolder:
     def server_folders(self) -> list[Path]:
         """Return the folders of the servers, sorted by name."""
         folder = self.path / SERVERS
-        return sorted(entry for entry in folder.iterdir() if entry != self.stream) if folder.is_dir() else []
+        entries = folder.iterdir() if folder.is_dir() else ()
+        return sorted(entry for entry in entries if entry != self.stream and _may_be_server(entry))
+
+    def bookmarks(self) -> dict[str, Bookmark]:
+        """Return how far each intact server has read the NATS stream, by the name of its folder."""
+        found = {}
+        for folder in self.server_folders():
+            with suppress(StoreError, DamageError):
+                if read_birth(folder) is not None:
+                    with opened(folder) as store:
+                        found[folder.name] = bookmark_of(store)
+        return found
+
+    def has_run(self) -> bool:
+        """Whether any server has ever been started. If a file cannot be read, assume so."""
+        try:
+            for folder in self.server_folders():
+                with opened(folder) as store:
+                    if store.has_run():
+                        return True
+        except (StoreError, DamageError):
+            return True
+        return False
 
     def genesis(self, count: int) -> list[Birth]:
         """Create `count` servers in a folder that has none, and return them."""
@@ -282,6 +314,32 @@ def conceive(count: int) -> list[Birth]:
     return [Birth(voter.name, voter.replica, cluster, config, rank) for rank, voter in enumerate(config.voters, 1)]
 
 
+def bookmark_of(store: ServerStore) -> Bookmark:
+    """Return how far a stopped server has read the NATS stream."""
+    place, index = store.place()
+    batch = store.log.batch_at(index)
+    if batch is None:
+        return Bookmark(place)
+    before = store.log.batch_at(batch.first - 1)
+    return Bookmark(place, chain_at(batch, index, before.chain if before else 0))
+
+
+def _may_be_server(entry: Path) -> bool:
+    """Whether an entry of `servers/` is a server's folder, or a link to one on a disk that is not there at the moment.
+
+    File managers and programs that synchronise add their own files and folders.
+    """
+    if entry.name.startswith((".", "@", "$")) or entry.name.casefold() in _STRAY:
+        return False
+    if entry.is_symlink():
+        return True
+    return entry.is_dir() and (_SERVER_NAME.fullmatch(entry.name) is not None or (entry / FILE_NAME).exists())
+
+
+def _is_stray(name: str) -> bool:
+    return name.casefold() in _STRAY or name.startswith("._")
+
+
 def _is_blank(folder: Path) -> bool:
     """Whether a folder is missing or contains no server, or only one whose creation was interrupted."""
     try:
@@ -319,7 +377,7 @@ class FolderLock:
         make_private(self.path)  # any user who can open the file can lock it
         file = self.path.open("ab")
         for left in reversed(range(TAKE_TRIES)):
-            if _try_lock(file):
+            if try_lock(file):
                 self._file = file
                 return True
             if left:
@@ -331,7 +389,7 @@ class FolderLock:
         """Whether a running program holds the lock."""
         try:
             with self.path.open("rb+") as file:
-                return not _try_lock(file)
+                return not try_lock(file)
         except OSError:
             return False
 
@@ -342,7 +400,7 @@ class FolderLock:
             self._file = None
 
 
-def _try_lock(file: IO[bytes]) -> bool:
+def try_lock(file: IO[bytes]) -> bool:
     try:
         if sys.platform != "win32":
             import fcntl

@@ -6,10 +6,13 @@ kept.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 from coreto.launcher.addresses import Addresses, free_base_port
-from coreto.launcher.folder import STREAM, FolderError
+from coreto.launcher.folder import STREAM, FolderError, bookmark_of
 from coreto.launcher.nats import LogStream
 from coreto.launcher.offline import OfflineFolder, nothing_usable, populate, refuse_minority, surveys
 from coreto.machines.effects import Persist
@@ -17,8 +20,11 @@ from coreto.net.reach import LOOPBACK
 from coreto.store.copies import Progress
 from coreto.store.log import StoredLog
 from coreto.store.server import FILE_NAME, Birth, ServerStore, opened
-from coreto.texts import _
+from coreto.texts import ExplainedError, Sentence, _
 from coreto.wire.log import Batch, is_intact
+
+if TYPE_CHECKING:
+    from coreto.roles.stream_tools import Stream
 
 MESSAGE_BYTES = 256 * 1024
 """Batches are combined into messages of up to this many bytes."""
@@ -29,18 +35,16 @@ def move_to_stream(offline: OfflineFolder, place: Sequence[str], progress: Progr
 
     `place`: the addresses of the NATS servers, or `OWN` to run them on this computer.
     """
-    from coreto.roles.stream import write_stream  # only this needs the NATS client
-
     found, problems = surveys(offline)
     refuse_minority(offline.path, found, problems, single=False)
     aside = offline.cluster.aside()
     births, last = populate(aside, found[0].folder / FILE_NAME, progress, single=False)
-    stream = _open(LogStream(aside / STREAM, _addresses(), _ignore), place)
     try:
-        with opened(aside / births[0].name) as store:
-            end = write_stream(stream.urls, births[0].cluster, _messages(store.log))
-    finally:
-        stream.close()
+        with _opened_stream(aside / STREAM, place) as nats, opened(aside / births[0].name) as store:
+            end = nats.stream(births[0].cluster).write(_messages(store.log))
+    except ExplainedError:
+        offline.cluster.aside()
+        raise
     for birth in births:
         with opened(aside / birth.name) as store:
             store.store_place(end, last + 1)  # the last entry has the voters of the new cluster
@@ -48,27 +52,38 @@ def move_to_stream(offline: OfflineFolder, place: Sequence[str], progress: Progr
     return births, last
 
 
-def move_to_disk(offline: OfflineFolder, progress: Progress) -> tuple[list[Birth], int]:
-    """Move the log back to the disks of the servers; return the servers and the length of the log."""
+def move_to_disk(
+    offline: OfflineFolder, progress: Progress, say: Callable[[str], None] = lambda sentence: None
+) -> tuple[list[Birth], int]:
+    """Move the log back to the disks of the servers; return the servers and the length of the log.
+
+    If the stream is gone or older than the servers' files, those files have all that is left, and `say` reports that.
+    """
     found, problems = surveys(offline)
     if not found:
         raise nothing_usable(offline.path, problems)
-    stream = _open(LogStream(offline.cluster.stream, _addresses(), _ignore), ())
-    try:
-        with opened(found[0].folder) as store:
-            _read_on(store, stream, found[0].birth.cluster)
-    finally:
-        stream.close()
-    made = populate(offline.cluster.aside(), found[0].folder / FILE_NAME, progress, single=False)
+    best = found[0]
+    with _opened_stream(offline.cluster.stream, ()) as nats, opened(best.folder) as store:
+        if not _read_on(store, nats.stream(best.birth.cluster)):
+            say(
+                _(
+                    "The NATS stream is gone, or older than the files of {name}. The log is taken from these files, "
+                    "up to entry {last}; later messages are lost, if there were any.",
+                    name=best.birth.name,
+                    last=store.place()[1],
+                )
+            )
+    made = populate(offline.cluster.aside(), best.folder / FILE_NAME, progress, single=False)
     offline.cluster.replace_servers()
     return made
 
 
-def _read_on(store: ServerStore, stream: LogStream, cluster: str) -> None:
-    """Append to a server's log the entries that only the stream has, as the running server would do."""
-    from coreto.roles.stream import read_stream
+def _read_on(store: ServerStore, stream: Stream) -> bool:
+    """Append to a server's log the entries that only the stream has, as the running server would do. Return False if
+    the stream is missing, or ends before the server's log."""
+    from coreto.roles.stream_tools import NoStreamError  # only this needs the NATS client
 
-    place, index = store.place()
+    _place, index = store.place()
     last = store.log.last_batch()
     if last is not None and last.last > index:
         store.persist(Persist(0, (index + 1,)))
@@ -78,13 +93,22 @@ def _read_on(store: ServerStore, stream: LogStream, cluster: str) -> None:
         first, chain = (before.last + 1, before.chain) if before else (1, 0)
         for batch in batches:
             if batch.first != first or not is_intact(batch, chain):
-                raise FolderError(
-                    _("Message {number} of the NATS stream does not match the log: nothing was moved.", number=number)
-                )
+                raise NoStreamError(Sentence("stream_differs", {"place": number}))
             first, chain = batch.last + 1, batch.chain
+        if not batches:
+            raise NoStreamError(Sentence("stream_differs", {"place": number}))
         store.persist(Persist(0, batches, (("stream", (number, first - 1)),)))
 
-    read_stream(stream.urls, cluster, place, take)
+    try:
+        stream.read(bookmark_of(store), take)
+    except NoStreamError as error:
+        if error.why.code in ("stream_missing", "stream_older"):
+            return False
+        advice = _(
+            "Nothing was moved. To go on without the messages that only NATS has, run `coreto recover --new-cluster`."
+        )
+        raise FolderError(f"{error} {advice}") from None
+    return True
 
 
 def _messages(log: StoredLog) -> Iterator[tuple[Batch, ...]]:
@@ -98,14 +122,11 @@ def _messages(log: StoredLog) -> Iterator[tuple[Batch, ...]]:
             batches = []
 
 
-def _open(stream: LogStream, place: Sequence[str]) -> LogStream:
-    stream.open(place)
-    return stream
-
-
-def _addresses() -> Addresses:
-    return Addresses("tcp", LOOPBACK, free_base_port(LOOPBACK))
-
-
-def _ignore(_name: str, _number: int) -> None:
-    """Do nothing: no faults are injected while a log is moved."""
+@contextmanager
+def _opened_stream(folder: Path, place: Sequence[str]) -> Iterator[LogStream]:
+    stream = LogStream(folder, Addresses("tcp", LOOPBACK, free_base_port(LOOPBACK)))
+    try:
+        stream.open(place)
+        yield stream
+    finally:
+        stream.close()

@@ -12,10 +12,11 @@ from coreto.journal.events import (
     FilesScarce,
     LogDamaged,
     LogMended,
+    StreamTrouble,
     VoterMissing,
 )
 from coreto.journal.words import write_span
-from coreto.texts import N_, _
+from coreto.texts import N_, Sentence, _
 
 
 def notice(event: Event) -> str:
@@ -57,6 +58,8 @@ def notice(event: Event) -> str:
             return _address(event)
         case DiskRoom():
             return _(_ROOM[event.state], folder=event.folder, room=event.free // 1024**2)
+        case StreamTrouble(name=name, reason=reason, fields=fields):
+            return f"{name}: {Sentence(reason, fields)}" if reason else _("The NATS stream works again.")
         case _:
             return ""
 

@@ -31,6 +31,7 @@ from typing import Self
 import msgspec
 
 from coreto.launcher.folder import SERVERS, DataFolder, FolderError, FolderLock, conceive
+from coreto.launcher.nats import end_orphans
 from coreto.store.copies import Progress, Survey, copy_file, enter_new_cluster, epoch_above, has_wal, survey
 from coreto.store.database import DamagedFileError, StoreError, delete_database
 from coreto.store.files import make_folder, move, sync_directory, write_whole
@@ -75,6 +76,7 @@ class OfflineFolder:
                     folder=self.path,
                 )
             )
+        end_orphans(self.cluster.stream)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: object, trace: TracebackType | None) -> None:
@@ -103,9 +105,14 @@ class OfflineFolder:
                 )
             )
 
+    @property
+    def has_stream(self) -> bool:
+        """Whether this is the folder of a cluster whose log is in a NATS stream."""
+        return not self.is_single and self.cluster.stream.exists()
+
     def refuse_stream(self) -> None:
         """Raise `FolderError` if the log is in a stream."""
-        if not self.is_single and self.cluster.stream.exists():
+        if self.has_stream:
             raise FolderError(
                 _(
                     "The log of {folder} is in a NATS stream, so the latest messages may be missing on the servers: "
@@ -197,7 +204,9 @@ def surveys(offline: OfflineFolder) -> tuple[list[Survey], dict[str, str]]:
             found.extend([one] if one is not None else [])
     if obstacle is not None and not found:
         raise obstacle
-    return sorted(found, key=lambda each: each.last, reverse=True), problems
+    # In a stream, a coordinator's last entries may never have been stored, so only what a server has read counts.
+    read = offline.cluster.bookmarks() if offline.has_stream else {}
+    return sorted(found, key=lambda each: (read.get(each.folder.name, (0,))[0], each.last), reverse=True), problems
 
 
 def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, list[str]]:
@@ -399,11 +408,10 @@ class Survivor(msgspec.Struct, frozen=True):
 def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
     """Return the server with this name, or the one with the best log if `name` is None. Raise `FolderError` if there is
     no such server."""
-    offline.refuse_stream()
     found, problems = surveys(offline)
     for each in found:
         if name in (None, each.birth.name):
-            needless = majority({one.birth.replica for one in found}, found[0].config)
+            needless = not offline.has_stream and majority({one.birth.replica for one in found}, found[0].config)
             return Survivor(each, tuple(problems.values()), needless)
     if name in problems:
         raise FolderError(problems[name])
@@ -484,6 +492,8 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
         if problems:
             raise nothing_usable(offline.path, problems)
         return
+    if offline.has_stream:
+        _refuse_furthest(offline, wiped)
     config = found[0].config
     # The first voters were created in this folder. If one of them has no folder now, its data is lost.
     here = {folder.name for folder in offline.server_folders()} | {one.name for one in found[0].birth.genesis.voters}
@@ -498,6 +508,21 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
                 names=", ".join(sorted(wiped)),
                 count=len(left & {voter.replica for voter in config.voters}),
                 voters=len(config.voters),
+            )
+        )
+
+
+def _refuse_furthest(offline: OfflineFolder, wiped: set[str]) -> None:
+    """Raise `FolderError` if only these servers have read the last messages. The stream may have lost them."""
+    places = {name: mark.place for name, mark in offline.cluster.bookmarks().items()}
+    left = max((place for name, place in places.items() if name not in wiped), default=0)
+    if ahead := sorted(name for name in wiped if places.get(name, 0) > left):
+        raise FolderError(
+            _(
+                "Nothing was wiped: {names} may have the only copy of the last messages. Start the cluster once, so "
+                "that the other servers read them from the NATS stream; if the stream has lost them, run `coreto "
+                "move-log --to disk`.",
+                names=", ".join(ahead),
             )
         )
 

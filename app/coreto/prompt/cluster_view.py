@@ -14,6 +14,7 @@ import msgspec
 from coreto.client.refusals import conflict_of
 from coreto.client.survey import Look
 from coreto.faults.in_force import FaultsInForce, State
+from coreto.journal.events import Event, StreamTrouble
 from coreto.launcher.notices import notice
 from coreto.texts import N_, _
 
@@ -106,7 +107,17 @@ def view_of(look: Look, faults: FaultsInForce | None = None, doubted: Collection
         is_closed=_is_closed(status.get("moderation")),
         cluster=str(status.get("cluster") or ""),
     )
-    return msgspec.structs.replace(view, trouble=_trouble(look, view, certain=faults is not None))
+    trouble = _trouble(look, view, certain=faults is not None)
+    causes = [notice(event) for event in faults.warnings if _stops_writes(event)] if faults else []
+    if trouble and causes and not view.coordinator and 2 * view.alive > view.total:
+        # The servers would elect a coordinator at once, if they could use the stream.
+        warnings = tuple(warning for warning in view.warnings if warning != causes[0])
+        return msgspec.structs.replace(view, trouble=causes[0], warnings=warnings)
+    return msgspec.structs.replace(view, trouble=trouble)
+
+
+def _stops_writes(event: Event) -> bool:
+    return isinstance(event, StreamTrouble) and event.reason != "stream_incomplete"
 
 
 def _is_closed(moderation: object) -> bool:

@@ -326,7 +326,11 @@ class Serving:
 
     def _receive_others(self, now: float) -> None:
         if self._stream is not None and not self.node.is_applying:  # messages read too early would fill the memory
-            for place, batches in self._stream.messages():
+            for item in self._stream.messages():
+                if not isinstance(item, tuple):
+                    self.node.on_stream_trouble(item, now)
+                    continue
+                place, batches = item
                 self.node.on_stream(place, batches, now)
                 if self._traffic:
                     self._traffic.from_stream(batches)

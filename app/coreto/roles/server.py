@@ -202,7 +202,7 @@ class ServerRole(Role):
 
         if self._stream is not None:  # from before a repair
             self._stream.close()
-        self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.stream_place)
+        self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.bookmark)
         return self._stream
 
     def _begin_repair(self, stored: Stored, store: ServerStore, lines: ServerLines) -> Phase:

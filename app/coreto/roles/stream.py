@@ -6,94 +6,70 @@ stream, in order, to the server's thread through an inproc socket. It also sends
 As soon as a message is stored, NATS publishes it to all servers. So they receive it immediately, and fetch only the
 messages that they have missed. If an append fails, the server's entries do not appear in the stream, so the server
 tries again.
+
+Once a second, unless messages arrive, the thread compares the stream with what the server has read. It reports a
+problem that lasts, and its end, through the same socket.
 """
 
 from __future__ import annotations
 
 import asyncio
 import itertools
-import logging
-import os
-import ssl
+import json
 import threading
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
-from functools import partial
-from typing import Any, TypeVar
-from zlib import crc32
 
 import msgspec
-import nats
 import zmq
 from nats.aio.client import Client
-from nats.errors import NoRespondersError
+from nats.aio.msg import Msg
+from nats.errors import MaxPayloadError
 from nats.js import JetStreamContext
-from nats.js.api import RePublish, StorageType, StreamInfo
-from nats.js.errors import APIError, NotFoundError
 
-from coreto.net.sockets import Context, Frames, Socket
+from coreto.machines.consensus.stream import STREAM_PATIENCE, Bookmark
+from coreto.net.sockets import Context, Socket
 from coreto.net.worker import Worker
+from coreto.roles import stream_api as api
 from coreto.roles.role import DRAIN_MAX
-from coreto.texts import ExplainedError, _
-from coreto.wire.codec import MALFORMED
+from coreto.roles.stream_api import AGAIN_SECONDS, ANSWER_SECONDS, FETCHED_MAX, TROUBLE
+from coreto.texts import Sentence
 from coreto.wire.log import Batch
 
-REPLICAS = 3
-"""Copies of the stream, each on a different NATS server."""
-ONLY_ONE_SERVER = 10074
-"""The error code if several copies are requested from a single NATS server."""
-ANSWER_SECONDS = 1.0
-"""Maximum wait for a reply from NATS."""
-AGAIN_SECONDS = 0.1
-"""Seconds before a retry."""
 PING_SECONDS = 1
 """Connect to another NATS server if three pings at this interval get no reply: a suspended server keeps its
 connections."""
 QUIET_SECONDS = 1.0
 """After this many seconds without a message, check whether this server has missed one."""
-FETCHED_MAX = 32
-"""Maximum messages that are fetched at once or wait for the server; each may be up to 1 MiB long."""
 SOON_SECONDS = 0.005
 """Pause before a missed message is fetched again, or while the server's queue is full."""
-PATIENCE_SECONDS = 30.0
-"""Maximum wait for NATS to store or return one message while a log is being moved."""
 STOP_SECONDS = 2.0
 """Maximum wait for the end of the thread."""
-LOGIN_FILES = {"NATS_CREDS": "user_credentials", "NATS_NKEY": "nkeys_seed"}
-"""Environment variables with the paths of credential files, and the library's names for these files."""
-TROUBLE = (nats.errors.Error, TimeoutError, OSError)
-"""The errors of a failed request to NATS."""
-
-Result = TypeVar("Result")
+LASTING_SECONDS = {
+    "stream_differs": 0.0,
+    "stream_refused": 0.0,
+    "stream_gap": 5.0,
+    "stream_unreachable": 5.0,
+    "stream_silent": STREAM_PATIENCE,
+}
+"""How long a problem must last until it is reported. While NATS elects a leader it does not answer, and for a moment
+its new leader may lack the last messages."""
+LASTING_DEFAULT = 2.0
+REFUSAL_SECONDS = 30.0
+"""A refusal is over when NATS stores a message as long as the refused one, or any message after this many seconds. A
+full account may still accept short messages."""
+_NO_MESSAGE = 0
+"""Stands in for the number of a message in front of a problem. Messages are numbered from 1."""
 
 _numbers = itertools.count(1)
-
-
-class NoStreamError(ExplainedError):
-    """Raised if a stream cannot be used. The error message says why, and what to do."""
-
-
-async def connect(urls: Sequence[str], **options: Any) -> Client:  # noqa: ANN401
-    """Connect to NATS. The credentials are in the addresses, or in the files that NATS's own tools also use
-    (`LOGIN_FILES`)."""
-    files = {option: os.environ[name] for name, option in LOGIN_FILES.items() if os.environ.get(name)}
-    if any("@" in url for url in urls):
-        files = {}
-    authority, certificate = (os.environ.get(name) for name in ("NATS_CA", "NATS_CERT"))
-    if (authority or certificate) and any(url.startswith("tls://") for url in urls):
-        options["tls"] = ssl.create_default_context(cafile=authority)
-        if certificate:
-            options["tls"].load_cert_chain(certificate, os.environ.get("NATS_KEY"))
-        logging.getLogger("asyncio").setLevel(logging.ERROR)  # it warns about the library whenever a connection ends
-    return await nats.connect(list(urls), error_cb=_ignore, **files, **options)
 
 
 class StreamLink:
     """Reads a cluster's stream and appends to it. Call its public methods only from the server's thread."""
 
-    def __init__(self, worker: Worker, context: Context, urls: Sequence[str], cluster: str, after: int) -> None:
-        """Read a cluster's stream, beginning after message `after`. Create the stream if it is missing."""
+    def __init__(self, worker: Worker, context: Context, urls: Sequence[str], cluster: str, read: Bookmark) -> None:
+        """Read a cluster's stream, beginning after the message in `read`."""
         address = f"inproc://stream/{next(_numbers)}"
         self._worker = worker
         self._socket = context.socket(zmq.PULL)
@@ -101,25 +77,32 @@ class StreamLink:
         self._socket.bind(address)
         worker.listen(self._socket, tells=True)
         self._urls = list(urls)
-        self._name = _name_of(cluster)
-        self._after = after
+        self._name = api.name_of(cluster)
+        self._after = read.place
         """The sequence number of the last message that was handed to the server."""
+        self._first, self._last_body = read, b""
         self._appends: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(1)
         """The next message for the stream. A newer one replaces it, because the server repeats entries that are
         missing."""
+        self._connection: Client | None = None
+        self._errors = api.Errors()
+        self._troubles = Troubles()
+        self._compared: object = None
+        """Identifies the stream, the connection and the message of the latest comparison of contents."""
+        self._is_direct = True
         self._over = asyncio.Event()
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._run, args=(context, address), name="coreto-stream", daemon=True)
         self._thread.start()
 
-    def messages(self) -> Iterator[tuple[int, tuple[Batch, ...]]]:
+    def messages(self) -> Iterator[tuple[int, tuple[Batch, ...]] | Sentence | None]:
         """Yield the sequence number of each message that has arrived, and a tuple of its entries. The tuple is empty if
-        the entries cannot be read."""
-        for number, body in self._worker.receive(self._socket, DRAIN_MAX):
-            batches: tuple[Batch, ...] = ()
-            with suppress(*MALFORMED):
-                batches = msgspec.msgpack.decode(body, type=tuple[Batch, ...])
-            yield int.from_bytes(number), batches
+        the entries cannot be read. Yield a sentence when a problem begins, and None when it is over."""
+        for head, body in self._worker.receive(self._socket, DRAIN_MAX):
+            if (number := int.from_bytes(head)) != _NO_MESSAGE:
+                yield number, api.batches_of(body)
+            else:
+                yield msgspec.msgpack.decode(body, type=Sentence) if body else None
 
     def append(self, after: int, batches: tuple[Batch, ...]) -> None:
         """Append a message with these entries, if message `after` is the last one in the stream."""
@@ -145,227 +128,182 @@ class StreamLink:
             self._loop.run_until_complete(self._live(inside))
 
     async def _live(self, inside: Socket) -> None:
-        work = asyncio.create_task(self._work(inside))
+        ours = {asyncio.create_task(self._work(inside)), asyncio.create_task(self._watch(inside))}
         await self._over.wait()
-        work.cancel()
-        with suppress(asyncio.CancelledError):
-            await work
+        # The library sometimes swallows a cancellation, and may leave tasks of its own.
+        while left := {task for task in ours if not task.done()} or asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in left:
+                task.cancel()
+            await asyncio.wait(left, timeout=ANSWER_SECONDS + AGAIN_SECONDS)
 
     async def _work(self, inside: Socket) -> None:
         """Read messages from the stream, and append the server's entries to it. Reconnect if the library gives up on a
         connection."""
         while True:
-            connection = await self._connect()
+            connection = self._connection = await self._connect()
             try:
+                await self._check(inside)  # before the first append
                 async with asyncio.TaskGroup() as tasks:
                     tasks.create_task(self._send(connection))
                     tasks.create_task(self._read(connection, inside))
             except* TROUBLE:
                 await asyncio.sleep(AGAIN_SECONDS)
             finally:
-                with suppress(*TROUBLE):  # it might wait for a server that does not reply
-                    await asyncio.wait_for(connection.close(), ANSWER_SECONDS)
+                await api.close(connection)
 
     async def _connect(self) -> Client:
+        options = {"max_reconnect_attempts": -1, "reconnect_time_wait": AGAIN_SECONDS, "ping_interval": PING_SECONDS}
         while True:
-            with suppress(*TROUBLE):
-                return await connect(
-                    self._urls,
-                    max_reconnect_attempts=-1,
-                    reconnect_time_wait=AGAIN_SECONDS,
-                    ping_interval=PING_SECONDS,
-                )
+            try:
+                return await api.connect(self._urls, self._errors, **options)
+            except TROUBLE as error:
+                self._errors.latest = error
             await asyncio.sleep(AGAIN_SECONDS)
 
+    # Appending.
+
     async def _send(self, connection: Client) -> None:
-        """Send the server's entries to the stream, without waiting for a reply."""
+        """Send the server's entries to the stream. Only a refusal matters in the reply, so nothing waits for it."""
+        inbox = connection.new_inbox()
+        await connection.subscribe(f"{inbox}.*", cb=self._on_reply)
         while True:
             after, body = await self._appends.get()
-            with suppress(*TROUBLE):
-                await connection.publish(self._name, body, headers={"Nats-Expected-Last-Sequence": str(after)})
+            headers = {"Nats-Expected-Last-Sequence": str(after)}
+            try:
+                # Only a coordinator whose majority has read nothing appends after 0, so no history is replaced.
+                if after == 0:
+                    await api.create(connection.jetstream(timeout=ANSWER_SECONDS), self._name)
+                await connection.publish(self._name, body, f"{inbox}.{len(body)}", headers)
+            except TROUBLE as error:
+                if (why := api.not_answered(self._name, error, self._errors)).code == "stream_refused":
+                    self._troubles.refuse(why, len(body) if isinstance(error, MaxPayloadError) else 0)
+
+    async def _on_reply(self, reply: Msg) -> None:
+        if b'"error"' in reply.data:
+            with suppress(ValueError, LookupError, TypeError):
+                error = json.loads(reply.data)["error"]
+                if error["err_code"] not in api.NOT_NOW:
+                    self._troubles.refuse(api.refused(error["description"]), int(reply.subject.rpartition(".")[2]))
+
+    # Reading.
 
     async def _read(self, connection: Client, inside: Socket) -> None:
         """Pass each message to the server's thread as soon as the stream has stored it."""
         stream = connection.jetstream(timeout=ANSWER_SECONDS)
-        stored = await connection.subscribe(_stored(self._name))
-        newest = 0
+        stored = await connection.subscribe(api.stored_subject(self._name))
+        behind_until = 0.0
         while True:
             await self._fetch(stream, inside)
             with suppress(TimeoutError):
                 while True:
-                    message = await stored.next_msg(SOON_SECONDS if self._after < newest else QUIET_SECONDS)
+                    message = await stored.next_msg(SOON_SECONDS if time.monotonic() < behind_until else QUIET_SECONDS)
                     newest = int((message.headers or {}).get("Nats-Sequence", 0))
                     if newest > self._after + 1:
+                        behind_until = time.monotonic() + QUIET_SECONDS
                         break
                     if newest == self._after + 1:
+                        behind_until = 0.0
                         await self._hand_over(inside, message.data)
 
     async def _fetch(self, stream: JetStreamContext, inside: Socket) -> None:
         """Fetch all messages that this server has missed, and pass them to the server's thread."""
         count = 1
-        while True:
-            try:
-                for body in await _fetch(stream, self._name, self._after, count):
+        with suppress(*TROUBLE):
+            while True:
+                for body in await api.fetch(stream, self._name, self._after, count, direct=self._is_direct):
                     await self._hand_over(inside, body)
-            except NoRespondersError:
-                with suppress(*TROUBLE):
-                    await _create(stream, self._name)
-                await asyncio.sleep(AGAIN_SECONDS)
-            except TROUBLE:
-                return
-            count = min(2 * count, FETCHED_MAX)
+                count = min(2 * count, FETCHED_MAX)
 
     async def _hand_over(self, inside: Socket, body: bytes) -> None:
-        """Send the next message to the server's thread; wait while its queue is full."""
-        frames: Frames = [(self._after + 1).to_bytes(8), body]
-        while not self._over.is_set():
+        await self._pass(inside, self._after + 1, body)
+        self._after, self._last_body = self._after + 1, body
+        self._troubles.stored(len(body))
+
+    async def _pass(self, inside: Socket, number: int, body: bytes) -> None:
+        """Send something to the server's thread; wait while its queue is full."""
+        while True:
             try:
-                inside.send_multipart(frames, zmq.DONTWAIT)
+                inside.send_multipart([number.to_bytes(8), body], zmq.DONTWAIT)
             except zmq.Again:
-                await asyncio.sleep(SOON_SECONDS)
+                pass
             except zmq.ContextTerminated:  # the process ends without waiting for this thread
                 self._over.set()
             else:
-                self._after += 1
                 return
+            await asyncio.sleep(SOON_SECONDS)
 
+    # Watching.
 
-def count_copies(urls: Sequence[str], cluster: str) -> int:
-    """Return how many NATS servers store the stream of a cluster; raise `NoStreamError` if that fails."""
+    async def _watch(self, inside: Socket) -> None:
+        while True:
+            before = self._after
+            await asyncio.sleep(QUIET_SECONDS)
+            if self._after == before or self._troubles.suspected:
+                await self._check(inside)
+            else:
+                await self._report(inside, None)
 
-    async def count(stream: JetStreamContext, name: str) -> int:
+    async def _check(self, inside: Socket) -> None:
+        await self._report(inside, await self._diagnose())
+
+    async def _report(self, inside: Socket, found: Sentence | None) -> None:
+        if self._troubles.update(found, time.monotonic()):
+            reported = self._troubles.reported
+            await self._pass(inside, _NO_MESSAGE, msgspec.msgpack.encode(reported) if reported else b"")
+
+    async def _diagnose(self) -> Sentence | None:
+        connection = self._connection
+        if connection is None or not connection.is_connected:
+            return api.not_connected(self._urls, self._errors.latest)
+        batches = api.batches_of(self._last_body)
+        read = Bookmark(self._after, batches[-1].chain) if batches else self._first
+        moment = connection, connection.stats["reconnects"], read
+        is_known = moment == self._compared and not self._troubles.suspected
         try:
-            found = await stream.stream_info(name)
-        except NotFoundError:
-            found = await _create(stream, name)
-        return found.config.num_replicas or 1
-
-    return _run(_with_stream(urls, cluster, count, ANSWER_SECONDS))
-
-
-async def _create(stream: JetStreamContext, name: str) -> StreamInfo:
-    """Create the stream if it is missing, and return its description. Raise one of the errors in `TROUBLE` if that
-    fails."""
-    create = partial(
-        stream.add_stream,
-        name=name,
-        subjects=[name],
-        storage=StorageType.FILE,
-        allow_direct=True,
-        republish=RePublish(src=name, dest=_stored(name)),
-    )
-    try:
-        return await create(num_replicas=REPLICAS)
-    except APIError as error:
-        if error.err_code != ONLY_ONE_SERVER:
-            raise
-        return await create(num_replicas=1)
+            stream = connection.jetstream(timeout=ANSWER_SECONDS)
+            found, info = await api.inspect(stream, self._name, read, thorough=not is_known)
+        except TROUBLE as error:
+            return api.not_answered(self._name, error, self._errors)
+        if "permissions violation" in str(self._errors.latest).lower():
+            self._troubles.refuse(api.refused(self._errors.latest), 0)
+        self._compared, self._errors.latest = moment, None
+        if info is None:
+            return found if read.place else Sentence("stream_absent", {"stream": self._name})
+        self._is_direct = bool(info.config.allow_direct)
+        return found
 
 
-async def _fetch(stream: JetStreamContext, name: str, after: int, count: int) -> list[bytes]:
-    """Return up to `count` messages that follow message `after`, in order. Raise one of the errors in `TROUBLE` if the
-    first message cannot be fetched."""
-    answers = [stream.get_msg(name, number, direct=True) for number in range(after + 1, after + 1 + count)]
-    found: list[bytes] = []
-    for answer in await asyncio.gather(*answers, return_exceptions=True):
-        if isinstance(answer, BaseException):
-            if found:
-                break
-            raise answer
-        found.append(answer.data or b"")
-    return found
+class Troubles:
+    """Decides which problem to report: one that has lasted, or else a recent refusal."""
 
+    def __init__(self) -> None:
+        self.suspected = ""
+        """The code of the problem that the latest check has found."""
+        self.reported: Sentence | None = None
+        self._since = 0.0
+        self._lasting: Sentence | None = None
+        self._refusal: Sentence | None = None
+        self._refused_bytes = 0
+        self._refused_at = 0.0
 
-def _name_of(cluster: str) -> str:
-    """Return the name of the stream, and the subject for its messages."""
-    return f"coreto-{cluster}"
+    def refuse(self, why: Sentence, size: int) -> None:
+        self._refusal, self._refused_at = why, time.monotonic()
+        self._refused_bytes = max(self._refused_bytes, size)
 
+    def stored(self, size: int) -> None:
+        if self._refusal and (size >= self._refused_bytes or time.monotonic() > self._refused_at + REFUSAL_SECONDS):
+            self._refusal, self._refused_bytes = None, 0
 
-def _stored(name: str) -> str:
-    """Return the subject under which NATS publishes the messages that are stored."""
-    return f"{name}.stored"
-
-
-def write_stream(urls: Sequence[str], cluster: str, messages: Iterable[tuple[Batch, ...]]) -> int:
-    """Store a whole log in a new stream, and read it back to check it. Return the sequence number of the last message.
-
-    Raise `NoStreamError` if NATS does not store a message within `PATIENCE_SECONDS`, or returns a different one.
-    """
-
-    async def write(stream: JetStreamContext, name: str) -> int:
-        await _patiently(partial(_create, stream, name))
-        sums: list[int] = []
-        for batches in messages:
-            body = msgspec.msgpack.encode(batches)
-            await _patiently(partial(_store, stream, name, len(sums), body))
-            sums.append(crc32(body))
-        number = 0
-        while number < len(sums):
-            for body in await _patiently(partial(_fetch, stream, name, number, FETCHED_MAX)):
-                number += 1
-                if crc32(body) != sums[number - 1]:
-                    raise OSError(f"message {number} of the stream is not what was stored")
-        return number
-
-    return _run(_with_stream(urls, cluster, write))
-
-
-def read_stream(urls: Sequence[str], cluster: str, after: int, take: Callable[[int, tuple[Batch, ...]], None]) -> None:
-    """Call `take` with the sequence number and the entries of each message that follows message `after`. Raise
-    `NoStreamError` if that fails."""
-
-    async def read(stream: JetStreamContext, name: str) -> None:
-        state = (await _patiently(partial(stream.stream_info, name))).state
-        number = after
-        while number < state.last_seq:
-            for body in await _patiently(partial(_fetch, stream, name, number, FETCHED_MAX)):
-                number += 1
-                take(number, msgspec.msgpack.decode(body, type=tuple[Batch, ...]))
-
-    _run(_with_stream(urls, cluster, read))
-
-
-def _run(work: Coroutine[Any, Any, Result]) -> Result:
-    try:
-        return asyncio.run(work)
-    except TROUBLE as error:
-        raise NoStreamError(
-            _(
-                "The request to NATS failed ({error}): check the NATS servers, and try again.",
-                error=str(error) or repr(error),
-            )
-        ) from None
-
-
-async def _with_stream(
-    urls: Sequence[str],
-    cluster: str,
-    work: Callable[[JetStreamContext, str], Awaitable[Result]],
-    seconds: float = PATIENCE_SECONDS,
-) -> Result:
-    """Connect to NATS, call `work` with the stream, and return its result. Retry the connection for up to `seconds`."""
-    options = {"allow_reconnect": False, "max_reconnect_attempts": 1, "reconnect_time_wait": AGAIN_SECONDS}
-    async with await _patiently(partial(connect, urls, **options), seconds) as connection:
-        return await work(connection.jetstream(timeout=ANSWER_SECONDS), _name_of(cluster))
-
-
-async def _store(stream: JetStreamContext, name: str, after: int, body: bytes) -> None:
-    """Store a message directly after message `after`, unless an earlier attempt has already stored it."""
-    if (await stream.stream_info(name)).state.last_seq == after:
-        await stream.publish(name, body, headers={"Nats-Expected-Last-Sequence": str(after)})
-
-
-async def _patiently(attempt: Callable[[], Awaitable[Result]], seconds: float = PATIENCE_SECONDS) -> Result:
-    """Call `attempt` and return its result. If it fails, try again for up to `seconds`."""
-    until = time.monotonic() + seconds
-    while True:
-        try:
-            return await attempt()
-        except TROUBLE:
-            if time.monotonic() > until:
-                raise
-        await asyncio.sleep(AGAIN_SECONDS)
-
-
-async def _ignore(_error: Exception) -> None:
-    """Ignore an error. The library reconnects by itself."""
+    def update(self, found: Sentence | None, now: float) -> bool:
+        """Take the result of a check; return whether `reported` has changed."""
+        code = found.code if found else ""
+        if code != self.suspected:
+            self.suspected, self._since = code, now
+        if found is None or now >= self._since + LASTING_SECONDS.get(code, LASTING_DEFAULT):
+            self._lasting = found
+        is_minor = self._lasting is None or self._lasting.code in ("stream_incomplete", "stream_absent")
+        due = (self._refusal or self._lasting) if is_minor else self._lasting
+        if (due and due.code) == (self.reported and self.reported.code):
+            return False
+        self.reported = due
+        return True

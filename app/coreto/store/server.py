@@ -144,6 +144,10 @@ class ServerStore:
         values = {key: msgspec.msgpack.encode(value) for key, value in first.items()}
         self._write_meta({**values, "birth": msgspec.msgpack.encode(birth)})
 
+    def has_run(self) -> bool:
+        """Whether the server has ever been started, or has got a log in another way."""
+        return self.birth() is not None and (int(self._value("incarnation")[0]) > 0 or not self.log.is_blank())
+
     def place(self) -> tuple[int, int]:
         """Return the sequence number of the last message read from the NATS stream, and the index of the last log entry
         at that point."""

@@ -57,9 +57,46 @@ SENTENCES = {
         "investigation, and wipe this server with `coreto reset NAME`."
     ),
     "stream_differs": N_(
-        "Message {place} of the NATS stream does not match the log of this server: check who else writes to the "
-        "stream. If only the files of this server are wrong, wipe them with `coreto reset NAME`."
+        "Message {place} of the NATS stream does not match this server's log: the stream was replaced, or another "
+        "program writes to it. Keep this server's files, which may have the only copy of acknowledged messages. Put "
+        "the right stream back, or go on from these files with `coreto recover --new-cluster --from NAME`."
     ),
+    "stream_gap": N_(
+        "Message {place} was removed from the NATS stream {stream} (by a limit, a purge or a deletion), so a server "
+        "that lacks it cannot go on. Wipe no server: stop the cluster, and run `coreto move-log --to disk`."
+    ),
+    "stream_incomplete": N_(
+        "The NATS stream {stream} has lost messages ({count}) to a limit, a purge or a deletion, so new or wiped "
+        "servers cannot copy the log. Wipe no server: stop the cluster, and run `coreto move-log --to disk`."
+    ),
+    "stream_older": N_(
+        "The NATS stream {stream} ends at message {last}, but a server has read message {place}: NATS has lost "
+        "messages, or runs on an older copy. Nothing is written, and no server may be wiped. Put the newer stream "
+        "back, or stop the cluster and go on from the servers' files with `coreto move-log --to disk`."
+    ),
+    "stream_missing": N_(
+        "NATS no longer has the stream {stream}: it was deleted, or NATS has lost its folder. Nothing is written, and "
+        "no server may be wiped. Put the stream back, or stop the cluster and go on from the servers' files with "
+        "`coreto move-log --to disk`."
+    ),
+    "stream_absent": N_(
+        "NATS has no stream {stream}. If the cluster has run before, check that --log names the same NATS servers and "
+        "account as for its other servers."
+    ),
+    "stream_drops": N_(
+        "NATS will remove old messages from the stream {stream} ({limits}), and then no server can be added or "
+        "replaced: remove these limits."
+    ),
+    "stream_altered": N_("NATS has returned something else for message {place} than it was given: nothing was moved."),
+    "stream_refused": N_(
+        "NATS refuses to store the log ({reason}): raise the limits or the permissions of its account and stream."
+    ),
+    "stream_silent": N_(
+        "NATS does not answer for the stream {stream} ({reason}): check that JetStream is enabled, and that most of "
+        "the NATS servers are running."
+    ),
+    "stream_unreachable": N_("NATS at {address} cannot be reached ({reason}): check the address, and that it runs."),
+    "stream_login": N_("NATS at {address} refuses the login ({reason}): check the user and the password in --log."),
     "log_in_stream": N_(
         "The log of this cluster is in a NATS stream: add `--log FILE`, where FILE is servers/stream/addresses in the "
         "data folder of `coreto up`."

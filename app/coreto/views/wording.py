@@ -81,6 +81,8 @@ SENTENCES: dict[Variant, str] = {
     (ev.RoleEnded, ""): N_("{who} is down: {why}"),
     (ev.RoleEnded, "more"): N_("{who} is down: {why} ({detail})"),
     (ev.Halted, ""): N_("{who} stops for good: {why}"),
+    (ev.StreamTrouble, ""): N_("{who} can use the NATS stream again"),
+    (ev.StreamTrouble, "more"): N_("{who} reports: {why}"),
     (ev.LogDamaged, ""): N_("{who} finds damaged entries in its log: {first} to {last}"),
     (ev.LogMended, ""): N_("{who} has repaired its log"),
     (ev.VoterMissing, ""): N_("{voter} has not answered for a minute"),
@@ -148,6 +150,8 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.HandoverChanged, "told"): (N_("hands over"), N_("to {asker}")),
     (ev.HandoverChanged, "in_vain"): (N_("gave up waiting for"), "{asker}"),
     (ev.Halted, ""): (N_("stops for good"),),
+    (ev.StreamTrouble, ""): (N_("NATS works again"),),
+    (ev.StreamTrouble, "more"): (N_("problem with NATS"),),
     (ev.LogDamaged, ""): (N_("log damaged"), "{span}"),
     (ev.LogMended, ""): (N_("log repaired"),),
     (ev.VoterMissing, ""): (N_("voter does not answer"), "{voter}"),
@@ -261,6 +265,7 @@ def _variant(event: Event) -> Variant:
             | ev.ClusterRefused(other=detail)
             | ev.AddressChanged(host=detail)
             | ev.ClockJumped(name=detail)
+            | ev.StreamTrouble(reason=detail)
         ):
             code = "more" if detail else ""
         case ev.Heard(first=first, last=last):
@@ -293,7 +298,7 @@ def _fields(event: Event) -> dict[str, Any]:
     fields["its_role"] = in_words(ROLE_NAMES, event.role)
     fields["excerpt"] = fields.get("text", "")[:EXCERPT_CHARACTERS]
     match event:
-        case ev.Halted(reason=reason, fields=more):
+        case ev.Halted(reason=reason, fields=more) | ev.StreamTrouble(reason=reason, fields=more):
             fields["why"] = str(Sentence(reason, more)).removesuffix(".")
         case ev.Violated():
             fields["why"] = describe_violation(event)

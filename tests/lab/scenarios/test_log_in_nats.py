@@ -1,19 +1,20 @@
 """The scenarios judge a log in a stream of real NATS servers by the same rules."""
 
-import shutil
-
 import pytest
 
 from coreto.cli.scenario import PromptHand
 from coreto.journal.sink import nowhere
 from coreto.lab.scenarios.reading import read
 from coreto.lab.scenarios.run import RunOptions, run_scenario
-from coreto.launcher.nats import OWN, PROGRAM
+from coreto.launcher.nats import OWN
+from tests.support.tools import needs
 
 
-@pytest.mark.full
-@pytest.mark.skipif(not shutil.which(PROGRAM), reason="nats-server is not installed")
-@pytest.mark.parametrize("name", ["coordinator-killed", "split-brain", "blank-disk"])
+@needs("nats-server")
+@pytest.mark.parametrize(
+    "name",
+    ["coordinator-killed", *(pytest.param(name, marks=pytest.mark.full) for name in ("split-brain", "blank-disk"))],
+)
 def test_verdict_of_a_scenario_is_valid_if_the_log_is_in_nats(name):
     options = RunOptions(name, "en", PromptHand(), lambda _line: None, nowhere, OWN)
     report = run_scenario(read(name, PromptHand()), options)

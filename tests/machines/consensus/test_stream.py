@@ -1,14 +1,18 @@
 """A server whose log is in a stream (machines/consensus/stream)."""
 
+import msgspec
 import pytest
 
+from coreto.journal.events import RoleChanged
 from coreto.machines.consensus.replica import Role
 from coreto.machines.consensus.stream import APPEND_AGAIN, STREAM_PATIENCE
 from coreto.machines.effects import AppendStream
 from coreto.machines.settings import DEFAULTS
+from coreto.texts import Sentence
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Noop, make_batch
-from tests.support.machines import Server, entry, epoch, login, request
+from coreto.wire.peer import Call, CallAnswer
+from tests.support.machines import Server, entry, epoch, from_peer, login, promise, request, stand
 
 
 @pytest.fixture
@@ -99,7 +103,7 @@ def test_restarted_server_keeps_only_the_entries_that_it_had_read_from_the_strea
     a.wait(DEFAULTS.flush_after)
     assert a.node.log.last.index > 1
     a.start()
-    assert (a.node.stream_place, a.node.log.last.index) == (1, 1)
+    assert (a.node.bookmark.place, a.node.log.last.index) == (1, 1)
 
 
 @pytest.mark.parametrize("first", [1, 3])
@@ -107,3 +111,42 @@ def test_stream_message_that_does_not_continue_the_log_halts_the_server(a, first
     establish(a)
     read(a, 2, make_batch(first, epoch(1), [entry(Noop())], 0))
     assert "stream" in a.halted
+
+
+def test_new_coordinator_appends_nothing_until_it_has_read_as_far_as_its_voters():
+    server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
+    stand(server, "b", "c", rank=1)
+    server.hear(msgspec.structs.replace(promise(server, "b"), commit=1))
+    server.wait(2 * APPEND_AGAIN)
+    assert server.plays(Role.ESTABLISHING)
+    assert not [effect for effect in server.others if isinstance(effect, AppendStream)]
+    read(server, 1, make_batch(1, epoch(0, "b"), [entry(login(1), 7)], 0))
+    assert appended(server).after == 1
+
+
+def test_stalled_stream_is_not_blamed_on_the_majority(a):
+    establish(a)
+    a.ask(request("login", user="ana"))
+    a.wait(STREAM_PATIENCE + 0.1)
+    assert [event.reason for event in a.events if isinstance(event, RoleChanged) and event.state == "follower"] == [
+        "stream_stalled"
+    ]
+
+
+def test_server_that_cannot_read_the_stream_does_not_run_for_coordinator_until_it_can(a):
+    establish(a)
+    a.node.on_stream_trouble(Sentence("stream_unreachable"), a.time.now)
+    a.ask(request("login", user="ana"))
+    a.wait(2 * STREAM_PATIENCE + 5)
+    assert a.plays(Role.FOLLOWER)
+    a.node.on_stream_trouble(None, a.time.now)
+    a.wait(1)
+    assert a.plays(Role.ESTABLISHING)
+
+
+def test_server_that_cannot_read_the_stream_lets_no_lower_rank_wait_for_it():
+    server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
+    for trouble in (None, Sentence("stream_login")):
+        server.node.on_stream_trouble(trouble, server.time.now)
+        server.hear(from_peer("b", Call(round=1, rank=1, counter_seen=0)))
+    assert [answer.eligible for _to, answer in server.said(CallAnswer)] == [True, False]

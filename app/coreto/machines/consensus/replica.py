@@ -124,6 +124,11 @@ class Replica:
         return self._me in self.log.voters
 
     @property
+    def is_eligible(self) -> bool:
+        """Whether we could become the coordinator, so that servers of lower rank should wait for us."""
+        return self.is_voter
+
+    @property
     def coordinates(self) -> bool:
         """Whether this server is the coordinator, or will be once its noop is committed."""
         return self.tenure is not None

@@ -14,20 +14,29 @@ number of the last message that it knows. If the stream already has a newer mess
 
 A coordinator may have been replaced without knowing it. Once the noop of its successor is in the stream, the stream
 refuses all messages of the old coordinator.
+
+The stream may lose messages: somebody restores an older copy, or NATS did not sync before a power cut. A server that
+was behind would find nothing wrong, and begin a second history. So each promise says how far its sender has read, and
+the new coordinator appends nothing until it has read as far. With an older stream it never does, and writes stop.
+
+A server that cannot read the stream still votes, but does not run for coordinator: it would keep the others waiting.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from math import inf
+from typing import NamedTuple
 
 import msgspec
 
+from coreto.journal.events import StreamTrouble
 from coreto.machines.consensus.context import Context
 from coreto.machines.consensus.election import Election
 from coreto.machines.consensus.replica import Replica, Role
 from coreto.machines.consensus.tenure import Progress, Tenure
-from coreto.machines.effects import AppendStream
+from coreto.machines.effects import AppendStream, Report
+from coreto.texts import Sentence
 from coreto.wire.log import POSITION_ZERO, Batch, Epoch, is_intact
 from coreto.wire.peer import Promise
 
@@ -40,6 +49,19 @@ MESSAGE_BYTES = 900_000
 """Maximum bytes of entries in one message. A NATS server accepts 1 MiB by default."""
 ENTRIES_FIT = 128
 """This many entries always fit into one message."""
+FATAL = frozenset({"stream_differs", "stream_gap"})
+"""Problems after which a server can never follow the stream again."""
+UNREADABLE = frozenset({"stream_unreachable", "stream_login", "stream_missing", "stream_older"})
+"""Problems that keep a server from reading the stream for as long as they last."""
+
+
+class Bookmark(NamedTuple):
+    """How far a server has read the stream."""
+
+    place: int = 0
+    """The number of the last message that it has read."""
+    chain: int = 0
+    """The chain hash of the log up to the end of that message."""
 
 
 class StreamError(RuntimeError):
@@ -57,6 +79,8 @@ class StreamTenure(Tenure):
         super().__init__(context, epoch, now, commit)
         self.place = 0
         """The number of the last message that this server has read."""
+        self.is_behind = False
+        """Whether this server must not append: it cannot read the stream, or a voter has read further."""
         self._asked_after = -1
         """The number of the message after which we last tried to append our entries."""
         self._asked_since = self._asked_at = -inf
@@ -65,13 +89,9 @@ class StreamTenure(Tenure):
     def count(self) -> None:
         """Do nothing: an entry is committed when we have read it from the stream."""
 
-    def has_quorum(self, now: float) -> bool:
-        """Whether a majority of the servers answers, and the stream stores our entries."""
-        return super().has_quorum(now) and not self._is_stalled(now)
-
     def is_late(self, now: float) -> bool:
-        """Whether our noop should have been in the stream by now."""
-        return not self.established and self._is_stalled(now)
+        """Whether our entries should have been in the stream by now."""
+        return self._is_waiting and now >= self._asked_since + STREAM_PATIENCE
 
     def extend_timers(self, gap: float) -> None:
         super().extend_timers(gap)
@@ -84,7 +104,8 @@ class StreamTenure(Tenure):
             self._asked_since, self._asked_at = now, -inf
         if self._log.last.index > self.commit and now >= self._asked_at + APPEND_AGAIN:
             self._asked_after, self._asked_at = self.place, now
-            self._outbox.emit(AppendStream(self.place, self._next_message()))
+            if not self.is_behind:
+                self._outbox.emit(AppendStream(self.place, self._next_message()))
 
     def next_heartbeat(self) -> float:
         """Return the time at which `flush` must be called next."""
@@ -94,9 +115,6 @@ class StreamTenure(Tenure):
     def _is_waiting(self) -> bool:
         """Whether entries are on their way to the stream."""
         return self._log.last.index > self.commit and self.place == self._asked_after
-
-    def _is_stalled(self, now: float) -> bool:
-        return self._is_waiting and now >= self._asked_since + STREAM_PATIENCE
 
     def _next_message(self) -> tuple[Batch, ...]:
         batches = self._log.read_range(self.commit, self._log.last.index)
@@ -127,6 +145,9 @@ class StreamReplica(Replica):
         """`read`: the number of the last message that this server has read, and the log index of the last entry in that
         message."""
         self.place, index = read
+        self._others_read = 0
+        """The last entry that a voter had read when it promised our epoch."""
+        self._is_unreadable = False
         if context.log.last.index > index:
             context.log.truncate(index + 1, index)
         super().__init__(context, election, promised, index, stable)
@@ -140,20 +161,52 @@ class StreamReplica(Replica):
         """
         return self.is_established and super().takes_commands
 
+    @property
+    def bookmark(self) -> Bookmark:
+        return Bookmark(self.place, self.log.chain_at(self.commit))
+
+    @property
+    def is_eligible(self) -> bool:
+        return self.is_voter and not self._is_unreadable
+
+    def become_candidate(self, now: float, *, handover: bool = False) -> None:
+        if self._is_unreadable:
+            self._election.stop_calling()
+            return
+        self._others_read = 0
+        super().become_candidate(now, handover=handover)
+
     def become_follower(self, now: float, reason: str) -> None:
         """Stop being a candidate or the coordinator. Drop the log entries that we have not read from the stream."""
         super().become_follower(now, reason)
         if self.log.last.index > self.commit:
             self.log.truncate(self.commit + 1, self.commit)
 
+    def tick(self, now: float) -> None:
+        if self.tenure is not None and self.tenure.is_late(now):
+            self.become_follower(now, "stream_stalled")
+        super().tick(now)
+
     def flush(self, now: float) -> None:
         if isinstance(self.tenure, StreamTenure):
             self.tenure.place = self.place
+            self.tenure.is_behind = self.commit < self._others_read or self._is_unreadable
         super().flush(now)
 
     def on_promise(self, message: Promise, now: float) -> None:
-        """Count a promise for our candidacy. The sender's log does not matter."""
+        """Count a promise for our candidacy. We read the sender's entries from the stream, not from the sender."""
+        if message.epoch == self.promised:
+            self._others_read = max(self._others_read, message.commit)
         super().on_promise(msgspec.structs.replace(message, last=POSITION_ZERO), now)
+
+    def on_trouble(self, trouble: Sentence | None, now: float) -> None:
+        """Report a problem with the stream that is not in `FATAL`, or with None that the problem is over."""
+        was_unreadable = self._is_unreadable
+        self._is_unreadable = trouble is not None and trouble.code in UNREADABLE
+        if was_unreadable and not self._is_unreadable and self.role is Role.FOLLOWER and not self.is_live(now):
+            self._election.forget_coordinator(now, at_once=True)
+        why, name = trouble or Sentence(""), self._context.identity.name
+        self._outbox.emit(Report(StreamTrouble(role="server", name=name, reason=why.code, fields=why.fields)))
 
     def on_stream(self, place: int, batches: Sequence[Batch], now: float) -> None:
         """Handle the next message in the stream. Raise `StreamError` if the message does not continue our log after the
@@ -182,6 +235,9 @@ class StreamReplica(Replica):
             self._become_establishing(now)  # the last entries of our predecessor: our noop goes behind them
         else:
             self.become_follower(now, "newer_coordinator")
+
+    def _outranks_coordinator(self) -> bool:
+        return self.is_eligible and super()._outranks_coordinator()
 
     def _adopt(self, batch: Batch) -> bool:
         """Put a batch into our log; return whether the log had it already."""

@@ -27,7 +27,7 @@ from coreto.machines.consensus.membership import Membership
 from coreto.machines.consensus.outbox import BrokerOrigin, DirectOrigin, Identity, Origin, Outbox, PeerOrigin
 from coreto.machines.consensus.peer_memory import DuplicateFilter, Introduction, MessageFilter, PeerMemory
 from coreto.machines.consensus.replica import Replica, Role
-from coreto.machines.consensus.stream import StreamError, StreamReplica
+from coreto.machines.consensus.stream import FATAL, Bookmark, StreamError, StreamReplica
 from coreto.machines.effects import Effect, Halt, Route
 from coreto.machines.ports import LogView, TableView, Value
 from coreto.machines.server.contact import Contact
@@ -190,10 +190,19 @@ class Node:
         return True
 
     @property
-    def stream_place(self) -> int:
-        """The number of the last message that this server has read from the stream, or 0 if the log is not in a
-        stream."""
-        return self.replica.place if isinstance(self.replica, StreamReplica) else 0
+    def bookmark(self) -> Bookmark:
+        """How far this server has read the stream that holds the log."""
+        assert isinstance(self.replica, StreamReplica)
+        return self.replica.bookmark
+
+    def on_stream_trouble(self, trouble: Sentence | None, now: float) -> None:
+        """Handle a problem with the stream, or with None its end."""
+        assert isinstance(self.replica, StreamReplica)
+        if trouble is not None and trouble.code in FATAL:
+            self._halted = True
+            self._outbox.emit(Halt(trouble))
+        else:
+            self.replica.on_trouble(trouble, now)
 
     def on_stream(self, place: int, batches: Sequence[Batch], now: float) -> None:
         """Handle message number `place` in the stream that holds the log."""
@@ -426,7 +435,7 @@ class Node:
 
     def _on_call(self, message: Call, now: float) -> None:
         live = self.replica.is_live(now)
-        self.election.on_call(message, now, live=live, eligible=self.replica.is_voter)
+        self.election.on_call(message, now, live=live, eligible=self.replica.is_eligible)
 
     def _on_forward(self, message: Forward, now: float) -> None:
         if message.epoch > self._promised_before and self._duplicates.admits(message.sender, message.number):

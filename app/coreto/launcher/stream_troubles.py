@@ -1,0 +1,39 @@
+"""Collects the problems that the servers report about the NATS stream, so that the user reads each of them once."""
+
+from __future__ import annotations
+
+import threading
+
+from coreto.journal.events import StreamTrouble
+
+SERVERS_MAX = 256
+"""Maximum servers whose problem is kept."""
+
+
+class StreamTroubles:
+    """The current problem of each server. Any thread may call the methods."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._by_server: dict[str, StreamTrouble] = {}
+
+    def note(self, event: StreamTrouble) -> bool:
+        """Keep a report. Return whether it is news: a problem that no server had, or the end of the last problem."""
+        with self._lock:
+            before = {one.reason for one in self._by_server.values()}
+            self._by_server.pop(event.name, None)
+            if not event.reason:
+                return bool(before) and not self._by_server
+            if len(self._by_server) < SERVERS_MAX:
+                self._by_server[event.name] = event
+            return event.reason not in before
+
+    def forget(self, name: str) -> None:
+        """Drop the report of a server that has stopped."""
+        with self._lock:
+            self._by_server.pop(name, None)
+
+    def in_force(self) -> tuple[StreamTrouble, ...]:
+        """Return one report for each different problem."""
+        with self._lock:
+            return tuple({one.reason: one for one in self._by_server.values()}.values())

@@ -1,0 +1,47 @@
+"""The addresses of NATS servers, as people write them: `nats://USER:PASSWORD@HOST:PORT`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import NamedTuple
+
+ADDRESSES_MAX = 64
+
+_ADDRESS = re.compile(r"(nats|tls)://(?:(.*)@)?((?:\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?)/?")
+_BETWEEN = re.compile(r",?\s+|,(?=\w+://)|,$")
+"""A comma that no address follows is part of a password."""
+
+
+class NatsAddress(NamedTuple):
+    """The parts of an address."""
+
+    server: str
+    """The address without the login; it may be shown."""
+    login: str
+    """`USER:PASSWORD`, a token, or an empty string, as it was written."""
+
+
+def split_address(url: str) -> NatsAddress:
+    """Raise `ValueError` if this is no address. A password may contain any character, also `@` and `/`."""
+    found = _ADDRESS.fullmatch(url)
+    if found is None or not 0 < int(found[4] or 1) < 2**16:
+        raise ValueError("not an address of a NATS server")
+    return NatsAddress(f"{found[1]}://{found[3]}", found[2] or "")
+
+
+def read_addresses(text: str) -> tuple[str, ...]:
+    """Return the addresses in a text, in which commas or white space separate them, and `#` begins a line of comment.
+    Raise `ValueError` if there is none, or anything else."""
+    lines = [line for line in map(str.strip, text.split("\n")) if not line.startswith("#")]
+    urls = tuple(filter(None, _BETWEEN.split("\n".join(lines))))
+    if not 0 < len(urls) <= ADDRESSES_MAX:
+        raise ValueError("no addresses, or too many")
+    for url in urls:
+        split_address(url)
+    return urls
+
+
+def shown(urls: Iterable[str]) -> str:
+    """Return the addresses without their passwords."""
+    return ", ".join(split_address(url).server for url in urls)

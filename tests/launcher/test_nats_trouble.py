@@ -1,0 +1,338 @@
+"""Whatever happens to the NATS stream, there is one history, the cause is named, and a way out keeps the messages."""
+
+import socket
+import subprocess
+from contextlib import contextmanager
+
+import msgspec
+import pytest
+
+from coreto.client.client import Client
+from coreto.faults.roles import Kill, Restart
+from coreto.journal.events import Halted, StreamTrouble
+from coreto.launcher.addresses import NATS, Addresses
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.folder import FolderError
+from coreto.launcher.moving import move_to_disk
+from coreto.launcher.nats import OWN, LogStream, NatsError, check_client, end_orphans
+from coreto.launcher.nats_server import NatsServer, find_program
+from coreto.launcher.offline import OfflineFolder, recover, refuse_too_few, survivor
+from coreto.net.nats_address import read_addresses, shown
+from coreto.roles.stream import Troubles
+from coreto.roles.stream_tools import NoStreamError
+from coreto.texts import ExplainedError, Sentence
+from tests.support.nats import Nats
+from tests.support.plain import NoAnswerError, PlainClient
+from tests.support.ports import accepts, free_base_port, free_port
+from tests.support.running import plan, running
+from tests.support.tools import needs
+from tests.support.waiting import wait_until
+
+with_nats = needs("nats-server")
+SECONDS = 60.0
+
+
+class Chat:
+    """A running cluster, with what it has told the user."""
+
+    def __init__(self, cluster, client, said):
+        self.cluster, self.client, self.said = cluster, client, said
+        self.control = ControlClient(cluster.folder.control)
+
+    def write(self, *texts):
+        self.client.login("ana")
+        if "geral" not in self.client.channels():
+            self.client.create_channel("geral")
+        for text in texts:
+            self.client.publish("ana", "geral", text)
+
+    def history(self):
+        return [row.message for row in self.client.history(channel="geral")]
+
+    def wait_told(self, words):
+        wait_until(lambda: words in " ".join(self.said), f"the user reads '{words}'", SECONDS)
+
+    def wait_stored(self, *names):
+        """Wait until these servers have applied all that the coordinator has."""
+        servers = {row["name"]: row["address"] for row in self.cluster.info()["servers"]}
+
+        def applied(name):
+            with PlainClient(self.cluster.context, servers[name]) as client:
+                return client.ask("status")["applied"]
+
+        wait_until(lambda: len(set(map(applied, names))) == 1, "the servers are level", SECONDS)
+
+
+@contextmanager
+def chat(data, *log, servers=3):
+    said = list[str]()
+    wanted = msgspec.structs.replace(plan(data=data, servers=servers, say=said.append), log=log)
+    with running(wanted) as cluster, Client(cluster.broker, context=cluster.context) as client:
+        yield Chat(cluster, client, said)
+
+
+def refusal(data, *log, servers=3):
+    with pytest.raises(ExplainedError) as caught, chat(data, *log, servers=servers):
+        pass
+    return str(caught.value)
+
+
+def moved_to_disk(data):
+    said = list[str]()
+    with OfflineFolder(data) as offline:
+        move_to_disk(offline, lambda share: None, said.append)
+    with chat(data, servers=1) as again:
+        return again.history(), " ".join(said)
+
+
+@pytest.fixture
+def data(tmp_path):
+    return tmp_path / "data"
+
+
+@pytest.fixture
+def nats(tmp_path):
+    with Nats(tmp_path) as server:
+        yield server
+
+
+@with_nats
+def test_older_stream_stops_writes_and_the_newer_one_lets_them_go_on(nats, data):
+    with chat(data, nats.url) as one:
+        one.write("old")
+        one.control.ask(Kill("s3"))
+        one.write("old too")
+        older = nats.copy("older")
+        one.write("acknowledged")
+        one.wait_stored("s1", "s2")
+        newer = nats.copy("newer")
+        nats.restore(older)
+        one.control.ask(Restart("s3"))  # it has the highest rank, and nothing tells it that the stream is old
+        one.wait_told("runs on an older copy")
+        assert [type(warning) for warning in one.control.in_force().warnings] == [StreamTrouble]
+        nats.restore(newer)
+        one.wait_told("works again")
+        one.write("new")
+        assert one.history() == ["old", "old too", "acknowledged", "new"]
+        assert "reset" not in " ".join(one.said)
+
+
+@with_nats
+def test_cluster_does_not_start_on_an_older_stream_and_its_servers_files_rescue_it(nats, data):
+    with chat(data, nats.url) as one:
+        one.write("old")
+        one.control.ask(Kill("s3"))
+        one.write("old too")
+        older = nats.copy("older")
+        one.write("acknowledged")
+        one.wait_stored("s1", "s2")
+        wait_until(lambda: _has_stored(one, "s2", b"acknowledged"), "s2 has written its log", SECONDS)
+    nats.restore(older)
+    assert "runs on an older copy" in refusal(data)
+    with OfflineFolder(data) as offline, pytest.raises(FolderError, match="only copy of the last messages"):
+        refuse_too_few(offline, ["s1", "s2"])
+    history, said = moved_to_disk(data)
+    assert history == ["old", "old too", "acknowledged"]
+    assert "older than the files" in said
+
+
+def _has_stored(one, name, text):
+    return any(text in file.read_bytes() for file in one.cluster.folder.server(name).glob("server.db*"))
+
+
+@with_nats
+def test_deleted_stream_is_named_and_not_created_again(nats, data):
+    with chat(data, nats.url, servers=1) as one:
+        one.write("kept")
+        nats.operate(lambda jetstream, config: jetstream.delete_stream(config.name))
+        one.wait_told("no longer has the stream")
+        wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
+    assert "no longer has the stream" in refusal(data, servers=1)
+    assert nats.operate(lambda jetstream, _config: jetstream.streams_info()) == []
+    assert moved_to_disk(data)[0] == ["kept"]
+
+
+@with_nats
+def test_server_that_lacks_a_removed_message_halts_and_the_others_go_on(nats, data):
+    with chat(data, nats.url) as one:
+        one.write("first")
+        with pytest.raises(Exception, match="not permitted"):
+            nats.operate(lambda jetstream, config: jetstream.purge_stream(config.name))
+        one.control.ask(Kill("s3"))
+        one.write("second", "third")
+        one.wait_stored("s1", "s2")
+        nats.operate(lambda jetstream, config: jetstream.update_stream(config, max_msgs=2, discard="old"))
+        one.wait_told("has lost messages")
+        one.control.ask(Restart("s3"))
+        one.wait_told("s3 stopped for good")
+        assert [event.reason for event in one.control.events() if isinstance(event, Halted)] == ["stream_gap"]
+        one.write("fourth")
+        assert one.history() == ["first", "second", "third", "fourth"]
+    assert moved_to_disk(data)[0] == ["first", "second", "third", "fourth"]
+
+
+@with_nats
+def test_refusal_of_nats_is_reported_in_its_own_words_and_writes_go_on_when_the_limit_is_raised(nats, data):
+    with chat(data, nats.url, servers=1) as one:
+        one.write("short")
+        nats.operate(lambda jetstream, config: jetstream.update_stream(config, max_msg_size=1000))
+        with PlainClient(one.cluster.context, one.cluster.broker, 1.0) as hasty, pytest.raises(NoAnswerError):
+            hasty.write("publish", user="ana", channel="geral", message="x" * 2000)
+        one.wait_told("NATS refuses to store the log (message size exceeds maximum allowed)")
+        nats.operate(lambda jetstream, config: jetstream.update_stream(config, max_msg_size=-1))
+        one.write("y" * 3000)
+        one.wait_told("works again")
+
+
+@with_nats
+def test_wrong_log_flag_changes_nothing_and_a_new_address_of_the_same_stream_is_adopted(nats, data, tmp_path):
+    with chat(data, nats.url, servers=1) as one:
+        one.write("one")
+    assert f"is in NATS at {nats.url}: leave out --log" in refusal(data, *OWN, servers=1)
+    with Nats(tmp_path) as other:
+        assert "does not have the log of this cluster" in refusal(data, other.url, servers=1)
+        assert [path.name for path in (data / "servers/stream").iterdir()] == ["addresses"]
+        assert (data / "servers/stream/addresses").read_text().split() == [nats.url]
+        other.restore(nats.copy("copy"))
+        with chat(data, other.url, servers=1) as again:
+            assert again.history() == ["one"]
+        assert (data / "servers/stream/addresses").read_text().split() == [other.url]
+
+
+@with_nats
+def test_cluster_whose_nats_is_gone_for_good_can_be_recovered(tmp_path, data):
+    with Nats(tmp_path) as nats, chat(data, nats.url, servers=1) as one:
+        one.write("kept")
+        wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
+    with OfflineFolder(data) as offline:
+        with pytest.raises(FolderError, match=r"cannot be reached.*coreto recover"):
+            move_to_disk(offline, lambda share: None)
+        recover(offline, survivor(offline, None).chosen, lambda share: None)
+    with chat(data, servers=1) as again:
+        assert again.history() == ["kept"]
+
+
+@with_nats
+def test_failed_first_start_can_be_repeated(nats, data):
+    said = refusal(data, f"nats://ana:secret@127.0.0.1:{free_port()}", servers=1)
+    assert "cannot be reached" in said
+    assert "secret" not in said
+    assert not (data / "servers/stream").exists()
+    with chat(data, nats.url, servers=1) as one:
+        one.write("one")
+
+
+def described(tmp_path, url, said=None):
+    stream = LogStream(
+        tmp_path / "stream", Addresses("tcp", "127.0.0.1", 0), say=(said if said is not None else []).append
+    )
+    stream.open_for("test", (url,), [])
+
+
+@with_nats
+@pytest.mark.parametrize(("password", "written"), [("p@ss/1,", "p@ss/1,"), ("p@ss/1", "p%40ss%2F1"), ("5%41", "5%41")])
+def test_password_may_be_written_raw_or_encoded(tmp_path, password, written):
+    with Nats(tmp_path, f'authorization {{ user: u, password: "{password}" }}', f"u:{written}") as nats:
+        described(tmp_path, *read_addresses(nats.url))
+        with pytest.raises(NoStreamError, match=r"refuses the login \(Authorization Violation\)"):
+            described(tmp_path, nats.url.replace("u:", "u:x"))
+
+
+@with_nats
+def test_account_that_demands_a_size_gets_one_and_the_user_is_told(tmp_path):
+    account = (
+        "accounts { A { jetstream { max_bytes_required: true, max_file: 100M }, users: [{user: u, password: p}] } }"
+    )
+    said = list[str]()
+    with Nats(tmp_path, account, "u:p") as nats:
+        described(tmp_path, nats.url, said)
+    assert "holds at most 64 MiB" in said[-1]
+
+
+@with_nats
+def test_tls_address_never_falls_back_to_plain_text(nats, tmp_path):
+    with pytest.raises(NoStreamError, match="secure connection"):
+        described(tmp_path, nats.url.replace("nats:", "tls:"))
+
+
+def test_client_that_may_fall_back_to_plain_text_is_refused_for_tls(monkeypatch):
+    monkeypatch.setattr("nats.aio.client.__version__", "2.9.0")
+    check_client(["nats://a"])
+    with pytest.raises(NatsError, match=r"without encryption.*nats-py"):
+        check_client(["tls://a"])
+
+
+def own(folder, base):
+    return LogStream(folder, Addresses("tcp", "127.0.0.1", base))
+
+
+@with_nats
+def test_busy_port_of_our_nats_servers_is_named_at_once(tmp_path):
+    base = free_base_port()
+    with socket.create_server(("127.0.0.1", base + NATS + 1)), pytest.raises(NatsError, match=str(base + NATS + 1)):
+        own(tmp_path / "stream", base).open_for("test", OWN, [])
+    assert not (tmp_path / "stream").exists()
+
+
+@with_nats
+def test_nats_server_that_cannot_start_is_given_up_with_its_own_words(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port, log = taken.getsockname()[1], (tmp_path / "log").as_posix()
+        (tmp_path / "settings.conf").write_text(f'listen: "127.0.0.1:{port}"\nlog_file: "{log}"')
+        server = NatsServer(find_program(), tmp_path, lambda name, number: None)
+        server.start()
+        wait_until(lambda: not server.start_if_needed(), "the server is given up")
+    assert "address already in use" in server.failure
+    assert (tmp_path / "log").read_text().count("Starting nats-server") == 3
+
+
+@with_nats
+def test_next_start_ends_orphans_and_keeps_the_password(tmp_path):
+    folder, base = tmp_path / "João" / "stream", free_base_port()
+    first, second = own(folder, base), own(folder, base)
+    try:
+        first.open(OWN)
+        wait_until(lambda: all(accepts(base + NATS + number) for number in range(3)), "NATS listens")
+        orphans = [server._process for server in first.servers.values()]
+        for server in first.servers.values():
+            server._is_wanted = False
+        second.open(())
+        assert all(orphan.wait(SECONDS) is not None for orphan in orphans)
+        assert second.urls == first.urls
+    finally:
+        first.close()
+        second.close()
+
+
+def test_process_that_has_the_id_of_a_former_nats_server_is_left_alone(tmp_path):
+    (tmp_path / "n1").mkdir()
+    (tmp_path / "n1/output").touch()
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
+        (tmp_path / "n1/pid").write_text(str(other.pid))
+        end_orphans(tmp_path)
+    assert other.returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("text", "servers"),
+    [
+        ("nats://a:1,nats://u:p,@/@b:2", "nats://a:1, nats://b:2"),
+        ("# ours\ntls://token@[::1]:4222/\n\n nats://b, nats://c,", "tls://[::1]:4222, nats://b, nats://c"),
+    ],
+)
+def test_addresses_are_read_as_people_write_them(text, servers):
+    assert shown(read_addresses(text)) == servers
+
+
+@pytest.mark.parametrize(
+    "text", ["", "nats://", "nats://a:99999", "nats://a:x", "http://a", "nats://a b", "nats://a " * 99]
+)
+def test_text_that_is_no_list_of_addresses_is_refused(text):
+    with pytest.raises(ValueError, match="address"):
+        read_addresses(text)
+
+
+def test_problem_is_reported_only_if_it_lasts():
+    troubles, older = Troubles(), Sentence("stream_older")
+    changes = [troubles.update(found, now) for now, found in enumerate([older, None, older, older, older, older, None])]
+    assert changes == [False, False, False, False, True, False, True]

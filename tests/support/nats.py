@@ -1,0 +1,65 @@
+"""One real NATS server, as somebody else would operate it."""
+
+import asyncio
+import shutil
+import subprocess
+from pathlib import Path
+
+import nats
+
+from coreto.launcher.nats_server import find_program
+from tests.support.ports import accepts, free_port
+from tests.support.waiting import wait_until
+
+
+class Nats:
+    """A NATS server with JetStream on a free port. `login` goes into its address."""
+
+    def __init__(self, folder: Path, settings: str = "", login: str = "") -> None:
+        self.port = free_port()
+        self.url = f"nats://{login}{'@' if login else ''}127.0.0.1:{self.port}"
+        self.store = folder / f"nats-{self.port}"
+        self._settings = self.store.with_suffix(".conf")
+        self.configure(settings)
+
+    def configure(self, settings: str) -> None:
+        store = self.store.as_posix()
+        self._settings.write_text(f'listen: "127.0.0.1:{self.port}"\njetstream {{ store_dir: "{store}" }}\n{settings}')
+
+    def start(self) -> None:
+        self._process = subprocess.Popen([find_program(), "-c", self._settings], stderr=subprocess.DEVNULL)
+        wait_until(lambda: accepts(self.port), "NATS listens")
+
+    def stop(self) -> None:
+        self._process.terminate()
+        self._process.wait()
+
+    def copy(self, name: str) -> Path:
+        """Stop for a moment, and copy the files."""
+        self.stop()
+        made = shutil.copytree(self.store, self.store.with_name(name))
+        self.start()
+        return made
+
+    def restore(self, copy: Path) -> None:
+        self.stop()
+        shutil.rmtree(self.store)
+        shutil.copytree(copy, self.store)
+        self.start()
+
+    def operate(self, work):
+        """Return the result of `work(jetstream, config)` for the only stream; `config` is None if there is none."""
+
+        async def run():
+            async with await nats.connect(self.url) as connection:
+                jetstream = connection.jetstream(timeout=30)
+                return await work(jetstream, next((info.config for info in await jetstream.streams_info()), None))
+
+        return asyncio.run(run())
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_error) -> None:
+        self.stop()
