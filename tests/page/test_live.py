@@ -85,7 +85,7 @@ def test_cluster_without_a_page_explains_how_to_get_one(bare):
 
 
 def test_page_that_crashes_again_and_again_is_closed(bare, monkeypatch):
-    monkeypatch.setattr("coreto.page.live.program", lambda: [sys.executable, "-c", "raise SystemExit(3)"])
+    monkeypatch.setattr("coreto.launcher.spawn.program", lambda: [sys.executable, "-c", "raise SystemExit(3)"])
     page, troubles = LivePage(), list[str]()
     address = page.open(bare, plan().addresses, None, troubles.append)
     try:

@@ -23,7 +23,7 @@ from coreto.check.exchange import Ended, Printed, Typed
 from coreto.check.limits import Limits, ProcessTree
 from coreto.check.recorder import Recorder
 from coreto.check.shell import ON_WINDOWS, CommandError
-from coreto.launcher.child import apart
+from coreto.launcher.spawn import apart
 from coreto.texts import _
 
 READ_BYTES = 65536

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import subprocess
 import tempfile
 from pathlib import Path
 
@@ -12,7 +11,7 @@ import msgspec
 from coreto.check.checker import run_check
 from coreto.check.enclosure import enclosing_command
 from coreto.check.report import Job, Report
-from coreto.launcher.child import program
+from coreto.launcher.spawn import run_child
 from coreto.texts import _, activate
 
 JOB, REPORT = "job.json", "report.json"
@@ -28,21 +27,12 @@ def run_enclosed(job: Job) -> Report:
         folder = Path(name)
         (folder / JOB).write_bytes(msgspec.json.encode(job))
         limit = job.limits.seconds * LONGER
-        process = subprocess.Popen(
-            [*before, *program(), "check", "client", "--prepared", name],
-            stdin=subprocess.DEVNULL,
-            stderr=subprocess.PIPE,
-        )
-        try:
-            _output, errors = process.communicate(timeout=limit)
-        except subprocess.TimeoutExpired:
+        finished = run_child(["check", "client", "--prepared", name], limit, before=before)
+        if finished is None:
             return Report(job.kind, job.seed, trouble=_("The check took more than {limit} s.", limit=int(limit)))
-        finally:
-            process.kill()
-            process.wait()
         with contextlib.suppress(OSError, msgspec.DecodeError):
             return msgspec.json.decode((folder / REPORT).read_bytes(), type=Report)
-        lines = errors.decode("utf-8", "replace").strip().splitlines()
+        lines = finished.errors.splitlines()
         return Report(job.kind, job.seed, trouble=lines[-1] if lines else _("The checker exited."))
 
 

@@ -35,7 +35,6 @@ from coreto.net.sockets import AddressError, Context, end_context, make_context
 from coreto.net.worker import STOP, KilledError, Worker
 from coreto.roles.role import HaltError
 from coreto.roles.server import ServerRole
-from coreto.store.database import StoreError
 from coreto.texts import ExplainedError, _
 
 SLICE_SECONDS = 1.0
@@ -71,11 +70,6 @@ def run_role(
         if journal and not options.steered:
             made = _Joined(make, describe, around, key, options.name, journal)
         return made.run(sink, detailed=detailed)
-
-
-def tell_parent(error: Exception) -> None:
-    """Report to the parent why a role did not start."""
-    Steering().report(ChildEnded(str(error), isinstance(error, StoreError)))
 
 
 def _address_to_watch(options: argparse.Namespace, binds: Sequence[str], *, moves: bool) -> tuple[str, bool]:

@@ -68,19 +68,21 @@ def ask_direct(
     *,
     timestamp: TimestampKind = "float",
     key: ClusterKey | None = None,
+    patience_ms: int = 0,
     **data: Any,  # noqa: ANN401 -- the fields of any service
 ) -> Answer:
     """Send a request to the reference or server at `address`; raise `ClientError` if it fails.
 
     `timestamp` is the format of the time in the request. Some external programs accept only one format. If there is a
-    `key`, the request goes to the port for peers, which also accepts membership changes.
+    `key`, the request goes to the port for peers, which also accepts membership changes. `patience_ms`
+    replaces the usual waits for the connection and for the reply.
     """
     socket, monitor = _connected(context, zmq.DEALER, _inner(address, key), patient=True, key=key)
     try:
-        _wait_connected(monitor, address)
+        _wait_connected(monitor, address, patience_ms)
         asked = time.monotonic()
         socket.send_multipart((DELIMITER, write_request(service, data, 1, time.time(), timestamp)))
-        if not socket.poll(ANSWER_MS):
+        if not socket.poll(patience_ms or ANSWER_MS):
             raise TimedOutError(
                 _("{address} received the request, but did not answer in time: try again.", address=address), "unknown"
             )
@@ -143,10 +145,10 @@ def _connected(
     return socket, socket.get_monitor_socket()
 
 
-def _wait_connected(monitor: Socket, address: str) -> None:
+def _wait_connected(monitor: Socket, address: str, patience_ms: int = 0) -> None:
     if address.startswith("inproc:"):
         return  # inside one process there is no handshake and no event
-    deadline, is_connected = time.monotonic() + CONNECT_MS / 1000, False
+    deadline, is_connected = time.monotonic() + (patience_ms or CONNECT_MS) / 1000, False
     while monitor.poll(max(0, int((deadline - time.monotonic()) * 1000))):
         event, value = _EVENT.unpack(monitor.recv_multipart()[0])
         if event == zmq.EVENT_HANDSHAKE_SUCCEEDED:

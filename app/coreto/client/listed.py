@@ -70,13 +70,14 @@ def find(servers: Iterable[Listed], wanted: str) -> Listed:
 
 
 def ask_each(
-    context: Context, servers: Sequence[Listed], service: str, timestamp: TimestampKind = "float"
+    context: Context, servers: Sequence[Listed], service: str, timestamp: TimestampKind = "float", patience_ms: int = 0
 ) -> list[ServerAnswer]:
     """Send a request to several servers at the same time; return a reply or an error for each."""
 
     def ask_one(server: Listed) -> ServerAnswer:
         try:
-            return ServerAnswer(server, ask_direct(context, server.address, service, timestamp=timestamp))
+            answer = ask_direct(context, server.address, service, timestamp=timestamp, patience_ms=patience_ms)
+            return ServerAnswer(server, answer)
         except ClientError as error:
             return ServerAnswer(server, None, error)
 

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.launcher.child import apart
+from coreto.launcher.spawn import apart
 from coreto.texts import ExplainedError, _
 
 COMMAND_SECONDS = 120.0

@@ -35,7 +35,6 @@ from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Ring, Sink
 from coreto.launcher import addresses as ports
 from coreto.launcher.addresses import Addresses
-from coreto.launcher.child import STOP_SECONDS
 from coreto.launcher.control import ControlWorker
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.injector import ControlledRole, FaultInjector
@@ -44,6 +43,7 @@ from coreto.launcher.key_file import own_key
 from coreto.launcher.nats import LogStream
 from coreto.launcher.notices import notice
 from coreto.launcher.requests import EVENTS_TOLD_MAX, Events, Info, InForce, RefusalError, ShowPage
+from coreto.launcher.spawn import STOP_SECONDS
 from coreto.launcher.stream_troubles import StreamTroubles
 from coreto.launcher.surroundings import Surroundings
 from coreto.machines.settings import DEFAULTS, Settings

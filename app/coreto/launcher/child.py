@@ -7,26 +7,22 @@ killed.
 
 from __future__ import annotations
 
-import contextlib
 import os
 import signal
-import subprocess
 import sys
 import threading
 from collections.abc import Callable, Sequence
-from typing import Any
 
 import msgspec
 
 from coreto.journal.events import AnyEvent, Event
+from coreto.launcher.spawn import STOP_SECONDS, ChildProcess
 from coreto.net.worker import PAUSE, RESUME
-from coreto.texts import _
+from coreto.store.database import StoreError
 from coreto.wire.codec import typed_decoder
 
 INPUT, OUTPUT = 0, 1
 """File descriptors. Python's buffered streams are not used, because their locks could keep the process from exiting."""
-STOP_SECONDS = 5.0
-"""A child that has not stopped after this many seconds is killed."""
 STUCK = 70
 _READ_BYTES = 4096
 _PR_SET_PDEATHSIG = 1
@@ -133,9 +129,7 @@ class Child:
         self._marked = marked
         self._ended = ended
         self._ready = threading.Event()
-        self._process = subprocess.Popen(
-            [*program(), *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE, **apart()
-        )
+        self._process = ChildProcess(arguments)
         self._reader = threading.Thread(target=self._read, name=f"coreto-child-{name}", daemon=True)
         self._reader.start()
 
@@ -144,7 +138,7 @@ class Child:
         return self._process.pid
 
     def is_alive(self) -> bool:
-        return self._process.poll() is None
+        return self._process.is_alive()
 
     def wait_ready(self, seconds: float) -> bool:
         """Wait until the role is ready; return False if it exited or was not ready in time."""
@@ -152,10 +146,7 @@ class Child:
 
     def tell(self, message: bytes) -> None:
         """Send a command to the process. Do nothing if it has exited."""
-        assert self._process.stdin is not None
-        with contextlib.suppress(OSError, ValueError):
-            self._process.stdin.write(message + b"\n")
-            self._process.stdin.flush()
+        self._process.send(message)
 
     def pause(self) -> None:
         """Pause the process, or the role inside it if the system cannot pause processes."""
@@ -170,20 +161,18 @@ class Child:
 
     def stop(self) -> None:
         """Stop the process normally, by closing its standard input."""
-        assert self._process.stdin is not None
-        with contextlib.suppress(OSError):
-            self._process.stdin.close()
+        self._process.end_input()
 
     def join(self, seconds: float = STOP_SECONDS) -> bool:
         """Wait until the process has exited. Kill it if that takes more than `seconds`."""
-        wait_or_kill(self._process, seconds)
+        self._process.wait(seconds)
         self._reader.join()
         self.stop()
         return True
 
     def how(self) -> str:
-        """Return why the process has ended (see `how_ended`)."""
-        return how_ended(self._process)
+        """Return why the process has ended (see `ChildProcess.how_ended`)."""
+        return self._process.how_ended()
 
     def _signal(self, name: str, order: bytes) -> None:
         number = getattr(signal, name, None)
@@ -193,51 +182,20 @@ class Child:
             self._process.send_signal(number)
 
     def _read(self) -> None:
-        assert self._process.stdout is not None
-        with self._process.stdout as output:
-            for raw in output:
-                line = read_line(raw)
-                if isinstance(line, ChildReady):
-                    self._ready.set()
-                elif isinstance(line, ChildMarked):
-                    self._marked(self.name, line.number)
-                elif isinstance(line, ChildEnded):
-                    self.reason, self.halted = line.sentence, line.halted
-                elif line is not None:
-                    self._heard(line)
-        self._process.wait()
+        for raw in self._process.lines():
+            line = read_line(raw)
+            if isinstance(line, ChildReady):
+                self._ready.set()
+            elif isinstance(line, ChildMarked):
+                self._marked(self.name, line.number)
+            elif isinstance(line, ChildEnded):
+                self.reason, self.halted = line.sentence, line.halted
+            elif line is not None:
+                self._heard(line)
         self._ready.set()
         self._ended(self.name)
 
 
-def wait_or_kill(process: subprocess.Popen[bytes], seconds: float) -> None:
-    """Wait until a process has exited. Kill it if that takes more than `seconds`."""
-    try:
-        process.wait(seconds)
-    except subprocess.TimeoutExpired:
-        process.kill()
-        process.wait()
-
-
-def how_ended(process: subprocess.Popen[bytes]) -> str:
-    """Return the name of the signal that killed a process, or its exit status."""
-    status = process.returncode
-    if status == 0:
-        return _("somebody stopped it")
-    if status is not None and status < 0:
-        with contextlib.suppress(ValueError):
-            return signal.Signals(-status).name
-    return f"status {status}"
-
-
-def program() -> list[str]:
-    """Return the command line that starts this program: the packaged program, or the Python interpreter with
-    `-m coreto`."""
-    return [sys.executable] if getattr(sys, "frozen", False) else [sys.executable, "-m", "coreto"]
-
-
-def apart() -> dict[str, Any]:
-    """Return the options that protect the child from Ctrl-C in the terminal."""
-    if sys.platform != "win32":
-        return {"start_new_session": True}
-    return {"creationflags": subprocess.CREATE_NEW_PROCESS_GROUP}
+def tell_parent(error: Exception) -> None:
+    """Report to the parent why a role did not start."""
+    Steering().report(ChildEnded(str(error), isinstance(error, StoreError)))

@@ -18,9 +18,10 @@ import msgspec
 import zmq
 
 from coreto.journal.event import Event
-from coreto.launcher.child import STOP_SECONDS, ChildMarked, read_line
+from coreto.launcher.child import ChildMarked, read_line
 from coreto.launcher.reporting import KILL, START, Report
 from coreto.launcher.requests import Events, InForce
+from coreto.launcher.spawn import STOP_SECONDS
 from coreto.machines.broker.rate_limit import RateLimit
 from coreto.machines.effects import Route
 from coreto.net.entrances import bind_entrances

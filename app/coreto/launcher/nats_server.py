@@ -18,8 +18,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from coreto.launcher.child import apart, wait_or_kill
 from coreto.launcher.folder import FolderLock, try_lock
+from coreto.launcher.spawn import apart, wait_or_kill
 from coreto.net.orders import Mark, read_order
 from coreto.texts.written import excerpt
 

@@ -8,7 +8,8 @@ from typing import Any
 
 from coreto.launcher import addresses as ports
 from coreto.launcher.base import TRANSLATED, BaseCluster, Plan, StartError, not_ready
-from coreto.launcher.child import STOP_SECONDS, Child
+from coreto.launcher.child import Child
+from coreto.launcher.spawn import STOP_SECONDS
 from coreto.store.server import Birth
 from coreto.texts import _
 

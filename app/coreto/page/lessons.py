@@ -9,15 +9,13 @@ takes less than 0.1 s. So a browser can go back and try another branch.
 
 from __future__ import annotations
 
-import contextlib
 import os
-import subprocess
 import threading
 from typing import IO, TYPE_CHECKING, Any, Literal
 
 import msgspec
 
-from coreto.launcher.child import apart, program
+from coreto.launcher.spawn import ChildProcess, write_line
 from coreto.texts import _, speaking
 from coreto.wire.codec import MALFORMED
 
@@ -49,26 +47,15 @@ class Lessons:
     """Runs the lessons in a child process; may be used from any thread."""
 
     def __init__(self) -> None:
-        self._child: subprocess.Popen[bytes] | None = None
+        self._child: ChildProcess | None = None
         self._lock = threading.Lock()
 
     def ask(self, asked: Asked) -> bytes:
         """Return the answer to a request, as JSON (see `answer`)."""
         with self._lock:
             child = self._running()
-            assert child.stdin is not None
-            assert child.stdout is not None
-            late = threading.Timer(ANSWER_SECONDS, child.kill)
-            late.start()
-            try:
-                child.stdin.write(msgspec.json.encode(asked) + b"\n")
-                child.stdin.flush()
-                line = child.stdout.readline()
-            except OSError:
-                line = b""
-            finally:
-                late.cancel()
-            if line:
+            child.send(asked)
+            if line := child.receive(ANSWER_SECONDS):
                 return line
             self._stop()
         with speaking(asked.lang):
@@ -82,22 +69,16 @@ class Lessons:
         with self._lock:
             self._stop()
 
-    def _running(self) -> subprocess.Popen[bytes]:
-        if self._child is None or self._child.poll() is not None:
+    def _running(self) -> ChildProcess:
+        if self._child is None or not self._child.is_alive():
             self._stop()
-            command = [*program(), "play", "--steered"]
-            self._child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, **apart())
+            self._child = ChildProcess(["play", "--steered"])
         return self._child
 
     def _stop(self) -> None:
         child, self._child = self._child, None
         if child is not None:
-            child.kill()
-            for pipe in (child.stdin, child.stdout):
-                if pipe is not None:
-                    with contextlib.suppress(OSError):
-                        pipe.close()
-            child.wait()
+            child.close(0)
 
 
 # The child's side.
@@ -111,8 +92,7 @@ def serve(requests: IO[bytes], answers: IO[bytes]) -> None:
         os.nice(PRIORITY)
     lessons = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}
     for raw in requests:
-        answers.write(msgspec.json.encode(answer(lessons, raw)) + b"\n")
-        answers.flush()
+        write_line(answers, answer(lessons, raw))
 
 
 def answer(lessons: dict[str, Lesson], raw: bytes) -> dict[str, Any]:

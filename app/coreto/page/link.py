@@ -13,7 +13,6 @@ import socket
 import sys
 from collections import deque
 from collections.abc import Sequence
-from typing import IO
 
 import msgspec
 
@@ -61,12 +60,6 @@ class Fetch(msgspec.Struct, frozen=True):
 
 
 _events = msgspec.json.Decoder(list[AnyEvent])
-
-
-def write_line(pipe: IO[bytes], data: object) -> None:
-    """Send one line. Raise `OSError` if the other process has ended."""
-    pipe.write(msgspec.json.encode(data) + b"\n")
-    pipe.flush()
 
 
 def read_events(line: bytes) -> Sequence[Event]:

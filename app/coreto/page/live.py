@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 import select
 import socket
-import subprocess
 import sys
 import threading
 import time
@@ -24,14 +23,14 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.launcher.addresses import PAGE, Addresses
 from coreto.launcher.base import BaseCluster, Restarts
-from coreto.launcher.child import STOP_SECONDS, apart, how_ended, program, wait_or_kill
 from coreto.launcher.control_client import PAGE_CLOSED
 from coreto.launcher.requests import RefusalError
+from coreto.launcher.spawn import STOP_SECONDS, ChildProcess
 from coreto.net.reach import EVERY_INTERFACE, LOOPBACK
 from coreto.net.security import OwnerSecret
 from coreto.page.browser import open_browser
 from coreto.page.keys import KEY_HEADER, Keys
-from coreto.page.link import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, lend, listen, write_line
+from coreto.page.link import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, lend, listen
 from coreto.texts import _, language
 
 SLICE_SECONDS = 0.25
@@ -55,7 +54,7 @@ class LivePage:
         self._closed = threading.Event()
         self._is_wanted = threading.Event()
         """Whether a browser will connect soon."""
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: ChildProcess | None = None
         self._thread: threading.Thread | None = None
 
     def open(
@@ -171,23 +170,18 @@ class LivePage:
         Return how the process ended, or an empty string if it ended normally.
         """
         inherited = () if sys.platform == "win32" else (self._listening.fileno(),)
-        command = [*program(), "open", self._folder, "--steered", "--lang", language()]
-        process = self._process = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=inherited, **apart()
-        )
-        assert process.stdin is not None
-        assert process.stdout is not None
-        with process.stdout:
-            with suppress(OSError, ValueError), process.stdin:  # it has crashed
-                listening = lend(self._listening, int(process.stdout.readline()))
-                write_line(process.stdin, msgspec.structs.replace(self._setup, listening=listening))
-                earlier = list(self._sent)
-                while not self._closed.is_set() and (line := process.stdout.readline()):
-                    write_line(process.stdin, [*earlier, *self._answer(msgspec.json.decode(line, type=Fetch))])
-                    earlier = []
-            self._queue.takes_messages = False
-            wait_or_kill(process, STOP_SECONDS)
-        return how_ended(process) if process.returncode else ""
+        arguments = ["open", self._folder, "--steered", "--lang", language()]
+        process = self._process = ChildProcess(arguments, inherited=inherited)
+        with suppress(OSError, ValueError):  # it has crashed
+            listening = lend(self._listening, int(process.receive()))
+            process.send(msgspec.structs.replace(self._setup, listening=listening))
+            earlier = list(self._sent)
+            while not self._closed.is_set() and (line := process.receive()):
+                process.send([*earlier, *self._answer(msgspec.json.decode(line, type=Fetch))])
+                earlier = []
+        self._queue.takes_messages = False
+        process.close()
+        return process.how_ended() if process.has_failed else ""
 
     def _answer(self, fetch: Fetch) -> list[Event]:
         for sentence in fetch.troubles:

@@ -20,11 +20,12 @@ from coreto.client.errors import ClientError
 from coreto.client.inbox import InboxWorker
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import DataFolder
+from coreto.launcher.spawn import write_line
 from coreto.net.reach import INTERNET, own_host
 from coreto.net.security import OwnerSecret, read_code
 from coreto.net.sockets import Context, connected_socket, end_context, make_context, receive_all
 from coreto.page.feed import Feed
-from coreto.page.link import Fetch, Setup, borrow, read_events, write_line
+from coreto.page.link import Fetch, Setup, borrow, read_events
 from coreto.page.people import People
 from coreto.page.server import PageServer
 

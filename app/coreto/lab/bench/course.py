@@ -9,13 +9,10 @@ import itertools
 import json
 import os
 import platform
-import queue
 import random
 import signal
 import sqlite3
 import statistics
-import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -34,9 +31,9 @@ from coreto.faults.roles import Kill, Restart
 from coreto.lab.bench.load import MS, Job, Load, Sample, medians, publications, why_void
 from coreto.launcher.addresses import free_base_port
 from coreto.launcher.base import StartError
-from coreto.launcher.child import program
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import DataFolder
+from coreto.launcher.spawn import ChildProcess, run_child
 from coreto.net.reach import LOOPBACK
 from coreto.net.sockets import make_context
 from coreto.texts import _
@@ -128,18 +125,16 @@ def case_name(case: Case) -> str:
 
 def run_elsewhere(job: Job, language: str) -> Sample:
     """Run a workload in a separate process; raise `ClientError` if it fails."""
-    command = [*program(), "bench", "load", "--lang", language, "--job", json.dumps(msgspec.to_builtins(job))]
+    command = ["bench", "load", "--lang", language, "--job", json.dumps(msgspec.to_builtins(job))]
     limit = JOB_SECONDS + job.seconds + job.warmup
-    try:
-        done = subprocess.run(command, capture_output=True, timeout=limit, check=False)
-    except subprocess.TimeoutExpired:
-        raise TimedOutError(_("A load generator did not exit within {seconds} s.", seconds=int(limit))) from None
-    if done.returncode != 0:
-        said = done.stderr.decode("utf-8", "replace").strip()
-        error = ClientError(said or _("A load generator exited with status {status}.", status=done.returncode))
-        error.status = done.returncode
+    done = run_child(command, limit)
+    if done is None:
+        raise TimedOutError(_("A load generator did not exit within {seconds} s.", seconds=int(limit)))
+    if done.status != 0:
+        error = ClientError(done.errors or _("A load generator exited with status {status}.", status=done.status))
+        error.status = done.status
         raise error
-    return msgspec.json.decode(done.stdout, type=Sample)
+    return msgspec.json.decode(done.output, type=Sample)
 
 
 def _cases(course: Course) -> Iterator[Case]:
@@ -248,48 +243,27 @@ def own_cluster(wanted: Wanted) -> Iterator[Target]:
             control = DataFolder(folder / "data").control
             yield Target(ready["broker"], ready["proxy"], folder, control, process.pid, seconds)
         finally:
-            _end(process)
+            process.send_signal(signal.SIGTERM)
+            process.close(STOP_SECONDS)
 
 
-def _begin(wanted: Wanted, folder: Path) -> subprocess.Popen[bytes]:
+def _begin(wanted: Wanted, folder: Path) -> ChildProcess:
     base = free_base_port(LOOPBACK)
     flags = ["--data", str(folder / "data"), "--base-port", str(base), "--servers", str(wanted.servers)]
     flags += ["--processes"] if wanted.processes else []
     flags += ["--log", wanted.log] if wanted.log else []
     with (folder / "said").open("wb") as said:
-        return subprocess.Popen(
-            [*program(), "up", "--no-repl", "--ready-json", *flags],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=said,
-        )
+        return ChildProcess(["up", "--no-repl", "--ready-json", *flags], errors=said, is_apart=False)
 
 
-def _wait_ready(process: subprocess.Popen[bytes], folder: Path) -> dict[str, Any]:
-    lines: queue.SimpleQueue[bytes] = queue.SimpleQueue()
-    assert process.stdout is not None
-    threading.Thread(target=lambda out: lines.put(out.readline()), args=(process.stdout,), daemon=True).start()
-    try:
-        line = lines.get(timeout=READY_SECONDS)
-    except queue.Empty:
-        line = b""
+def _wait_ready(process: ChildProcess, folder: Path) -> dict[str, Any]:
+    line = process.receive(READY_SECONDS)
     if not line:
         said = (folder / "said").read_text("utf-8", "replace").strip()
         raise StartError(
             _("The cluster for the measurement did not start: {said}", said=said or _("The program gave no reason."))
         )
     return dict(json.loads(line))
-
-
-def _end(process: subprocess.Popen[bytes]) -> None:
-    process.send_signal(signal.SIGTERM) if sys.platform != "win32" else process.terminate()
-    try:
-        process.wait(STOP_SECONDS)
-    except subprocess.TimeoutExpired:
-        process.kill()
-        process.wait()
-    if process.stdout is not None:
-        process.stdout.close()
 
 
 PROBE_BYTES = 4096

@@ -1,0 +1,162 @@
+"""The one way to start a child Coreto: lines of JSON in both directions, a deadline, and an orderly stop."""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator, Sequence
+from typing import IO, Any, NamedTuple
+
+import msgspec
+
+from coreto.texts import _
+
+STOP_SECONDS = 5.0
+"""A child that has not stopped after this many seconds is killed."""
+
+
+class Finished(NamedTuple):
+    """The result of a child that ran to its end."""
+
+    status: int
+    output: bytes
+    errors: str
+
+
+class ChildProcess:
+    """A running child. Ctrl-C in the terminal does not reach it; it stops at the end of its input."""
+
+    def __init__(
+        self,
+        arguments: Sequence[str],
+        *,
+        before: Sequence[str] = (),
+        errors: IO[bytes] | int | None = None,
+        inherited: Sequence[int] = (),
+        is_apart: bool = True,
+    ) -> None:
+        """`before` is a command that starts the child, such as `unshare`. `errors` receives its standard error.
+        `inherited` are file descriptors that it may use. A child that does not watch its input needs `is_apart=False`,
+        so that it ends with the terminal."""
+        self._process = subprocess.Popen(
+            [*before, *program(), *arguments],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=errors,
+            pass_fds=inherited,
+            **(apart() if is_apart else {}),
+        )
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        self._input, self._output = self._process.stdin, self._process.stdout
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    def is_alive(self) -> bool:
+        return self._process.poll() is None
+
+    def send(self, data: object) -> None:
+        """Send one line: bytes as they are, anything else as JSON. Do nothing if the child has ended."""
+        with contextlib.suppress(OSError, ValueError):
+            write_line(self._input, data)
+
+    def receive(self, seconds: float | None = None) -> bytes:
+        """Return the next line, or `b""` if the child has ended. A child that needs more than `seconds` is killed."""
+        if seconds is None:
+            return self._output.readline()
+        late = threading.Timer(seconds, self.kill)
+        late.start()
+        try:
+            return self._output.readline()
+        finally:
+            late.cancel()
+
+    def lines(self) -> Iterator[bytes]:
+        """Yield every line until the child has ended."""
+        with self._output:
+            yield from self._output
+        self._process.wait()
+
+    def finish(self, seconds: float) -> Finished | None:
+        """Wait for the end of a child that needs no input. Return None if it was killed after `seconds`."""
+        with self._process:
+            try:
+                output, errors = self._process.communicate(timeout=seconds)
+            except subprocess.TimeoutExpired:
+                return None
+            finally:
+                self.kill()
+        return Finished(self._process.returncode, output, (errors or b"").decode("utf-8", "replace").strip())
+
+    def send_signal(self, number: int) -> None:
+        self._process.send_signal(number)
+
+    def kill(self) -> None:
+        self._process.kill()
+
+    def end_input(self) -> None:
+        """Ask the child to stop, without waiting."""
+        with contextlib.suppress(OSError):
+            self._input.close()
+
+    def wait(self, seconds: float = STOP_SECONDS) -> None:
+        """Wait until the child has ended. Kill it if that takes more than `seconds`."""
+        wait_or_kill(self._process, seconds)
+
+    def close(self, seconds: float = STOP_SECONDS) -> None:
+        """Stop the child, and close its pipes. No other thread may be reading."""
+        self.end_input()
+        self.wait(seconds)
+        self._output.close()
+
+    @property
+    def has_failed(self) -> bool:
+        return bool(self._process.returncode)
+
+    def how_ended(self) -> str:
+        """Return the name of the signal that killed the child, or its exit status."""
+        status = self._process.returncode
+        if status == 0:
+            return _("somebody stopped it")
+        if status is not None and status < 0:
+            with contextlib.suppress(ValueError):
+                return signal.Signals(-status).name
+        return f"status {status}"
+
+
+def run_child(arguments: Sequence[str], seconds: float, *, before: Sequence[str] = ()) -> Finished | None:
+    """Run a child to its end. Return None if it was killed after `seconds`."""
+    return ChildProcess(arguments, before=before, errors=subprocess.PIPE, is_apart=False).finish(seconds)
+
+
+def write_line(pipe: IO[bytes], data: object) -> None:
+    """Send one line: bytes as they are, anything else as JSON. Raise `OSError` if the other process has ended."""
+    pipe.write((data if isinstance(data, bytes) else msgspec.json.encode(data)) + b"\n")
+    pipe.flush()
+
+
+def wait_or_kill(process: subprocess.Popen[bytes], seconds: float) -> None:
+    """Wait until a process has exited. Kill it if that takes more than `seconds`."""
+    try:
+        process.wait(seconds)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        process.wait()
+
+
+def program() -> list[str]:
+    """Return the command line that starts this program: the packaged program, or the Python interpreter with
+    `-m coreto`."""
+    return [sys.executable] if getattr(sys, "frozen", False) else [sys.executable, "-m", "coreto"]
+
+
+def apart() -> dict[str, Any]:
+    """Return the options that protect a child from Ctrl-C in the terminal."""
+    if sys.platform != "win32":
+        return {"start_new_session": True}
+    return {"creationflags": subprocess.CREATE_NEW_PROCESS_GROUP}
