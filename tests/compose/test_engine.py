@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from coreto.cli.doctor import check_docker
 from coreto.compose.engine import Engine, EngineError
 
 pytestmark = pytest.mark.skipif(os.name != "posix", reason="the stand-in is a shell script")
@@ -27,3 +28,6 @@ def test_each_lack_has_its_own_sentence(code, tmp_path, monkeypatch):
         Engine.find()
     assert error.value.code == code
     assert "Docker" in str(error.value)
+    (finding,) = check_docker()
+    assert str(error.value) in finding.found + finding.advice
+    assert finding.level == ("ok" if code == "missing" else "warn")

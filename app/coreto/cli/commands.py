@@ -141,7 +141,11 @@ PERSON = (
 SCRIPT = value("--script", "FILE", None, N_("read prompt commands from a file"))
 PLAIN = switch("--plain", N_("read and print line by line, without completion or colours"))
 SERVER = value("server", "NAME", None, N_("name or rank of the server"))
-KEY = (JOIN, value("--key-folder", None, None, argparse.SUPPRESS))
+NO_KEY = typed(
+    "--no-key",
+    N_("use no cluster key: every program that reaches this one can disrupt the cluster; for a network of containers"),
+)
+KEY = (JOIN, NO_KEY, value("--key-folder", None, None, argparse.SUPPRESS))
 """`--key-folder` is for a parent process that passes the key to its children."""
 CLUSTER = value("--cluster", None, None, argparse.SUPPRESS, default="")
 """For a parent process that knows which cluster its broker and its reference serve."""
@@ -221,6 +225,8 @@ TALK_COMMANDS = (
     Command("bot", N_("let bots chat in a running cluster"), "talk:run_bot", (
         HOST, BASE_PORT, BROKER,
         value("--count", "N", kinds.positive, N_("number of bots (default: 1)"), default=1),
+        value("--prefix", "NAME", kinds.name, N_("what comes before the number in a bot's name (default: bot)"),
+              default="bot"),
         value("--rate", "R", kinds.rate, N_("messages per second from each bot (default: 1)"), default=1.0),
         value("--messages", "N", kinds.messages, N_("stop after this many messages from each bot")),
         TIMESTAMP,

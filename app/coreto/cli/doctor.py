@@ -28,6 +28,7 @@ from coreto.cli.printing import show
 from coreto.cli.statuses import DONE, FAILED
 from coreto.client.direct import ask_direct
 from coreto.client.errors import ClientError
+from coreto.compose.engine import Engine, EngineError
 from coreto.launcher import addresses as ports
 from coreto.launcher.addresses import is_free, next_base_port
 from coreto.launcher.control_client import find_running
@@ -68,6 +69,7 @@ NAMES = {
     "other": N_("other machine"),
     "folder": N_("data folder"),
     "sync": N_("disk sync"),
+    "docker": N_("Docker"),
 }
 """The checks, in display order."""
 
@@ -96,6 +98,19 @@ def _checks(options: argparse.Namespace, folder: Path) -> Iterator[Callable[[], 
         yield lambda: check_other(options.host, options.base_port)
     yield lambda: check_folder(folder)
     yield lambda: check_sync(folder)
+    yield check_docker
+
+
+def check_docker() -> Iterator[Finding]:
+    """Only projects need Docker, so a computer without it has no problem."""
+    try:
+        yield Finding("docker", OK, _("Docker {version} is running, with Compose.", version=Engine.find().version))
+    except EngineError as error:
+        needed = _("Only `coreto tap FOLDER` and `coreto check system` need Docker.")
+        if error.code == "missing":
+            yield Finding("docker", OK, f"{needed} {error}")
+        else:
+            yield Finding("docker", WARN, needed, str(error))
 
 
 def _told(finding: Finding) -> str:

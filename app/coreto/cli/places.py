@@ -9,12 +9,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from coreto.cli.printing import say
-from coreto.cli.statuses import CommandError
+from coreto.cli.statuses import USAGE, CommandError
 from coreto.launcher import addresses as ports
 from coreto.launcher.key_file import own_key, own_secret, read_key
 from coreto.machines.broker.rate_limit import CLIENT_RATE
 from coreto.net.reach import EVERY_INTERFACE, INTERNET, LOOPBACK, host_of, is_known, is_loopback, own_host
-from coreto.net.security import PEER_PORT_STEP, PORT_MAX, ClusterKey, is_open
+from coreto.net.security import PEER_PORT_STEP, PORT_MAX, ClusterKey, is_network_trusted, is_open, trust_network
 from coreto.store.files import make_folder
 from coreto.texts import _
 
@@ -180,7 +180,12 @@ def run_key(options: argparse.Namespace) -> int:
 
 def role_key(options: argparse.Namespace, folder: Path | None = None) -> ClusterKey | None:
     """Return the key for a role: from --join, from its parent process, or from its folder; raise `KeyFileError` if the
-    key cannot be read."""
+    key cannot be read. With --no-key there is none, and the process trusts its network from now on."""
+    if getattr(options, "no_key", False):
+        if options.join is not None:
+            raise CommandError(_("--no-key and --join exclude each other: leave out one of them."), USAGE)
+        trust_network()
+        return None
     if options.join is not None:
         key: ClusterKey = options.join
         return key
@@ -199,7 +204,7 @@ def lacks_key(key: ClusterKey | None, others: Sequence[str]) -> str:
     """Return an error message if `others` contains an address on another computer, but there is no key; else an empty
     string."""
     far = [address for address in others if not is_loopback(host_of(address))]
-    if not far or key is not None:
+    if not far or key is not None or is_network_trusted():
         return ""
     return _(
         "{far} is on another machine and requires the cluster key. Run `coreto key` on that machine, then pass its "

@@ -88,8 +88,8 @@ def run_broker(options: argparse.Namespace) -> int:
     backs = [] if foreign and not options.backend else here(options, options.backend, ports.BACKEND)
     rate = client_rate(options, [host_of(front) for front in fronts])
     settings = Settings(dialect=chosen_dialect(options), client_rate=rate)
-    owner = own_secret(secret_file())
     key = role_key(options)
+    owner = own_secret(secret_file())
     return run_role(
         lambda context, sink: BrokerRole(
             Shared(context, _catalogue(options), sink, settings),

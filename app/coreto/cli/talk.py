@@ -84,7 +84,7 @@ def run_chat(options: argparse.Namespace) -> int:
 def run_bot(options: argparse.Namespace) -> int:
     """Run bots until each has sent the requested number of messages, or until they are stopped."""
     broker = there(options, options.broker, ports.BROKER)
-    talkers = [_Talker(broker, f"bot{number}", options) for number in range(1, options.count + 1)]
+    talkers = [_Talker(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
     counting = CountingLine(sys.stderr)
     for talker in talkers:
         talker.thread.start()

@@ -9,7 +9,7 @@ import stat
 from pathlib import Path
 
 from coreto.journal.new_file import keep_beside
-from coreto.net.security import ClusterKey, KeyCodeError, OwnerSecret, make_key, read_code
+from coreto.net.security import ClusterKey, KeyCodeError, OwnerSecret, is_network_trusted, make_key, read_code
 from coreto.store.files import make_folder, make_private, write_whole
 from coreto.texts import ExplainedError, _
 from coreto.texts.written import UnreadableError, read_file
@@ -51,7 +51,12 @@ def read_key(folder: Path) -> ClusterKey | None:
 
 
 def own_secret(file: Path) -> OwnerSecret | None:
-    """Return the secret that this user's programs share through this file, or None if the file cannot be created."""
+    """Return the secret that this user's programs share through this file, or None if the file cannot be created.
+
+    In a trusted network there is none either: each container would have a secret of its own.
+    """
+    if is_network_trusted():
+        return None
     aside = file.with_name(f"{file.name}.{secrets.token_hex(8)}")
     try:
         make_folder(file.parent)

@@ -16,6 +16,9 @@ for the same reason.
 On loopback, every user of the computer can reach the ports. So the programs of one user share a secret that only this
 user can read (`OwnerSecret`). Servers derive the routing ids of their connections from it, and ignore messages from
 peers on any other connection.
+
+With `--no-key`, the user declares a network private, such as that of a compose project (`trust_network`). The role then
+needs neither key nor secret, and the tap can read its traffic.
 """
 
 from __future__ import annotations
@@ -117,6 +120,19 @@ def show(key: ClusterKey, socket: zmq.Socket[bytes]) -> None:
     socket.curve_secretkey = key.secret
     socket.curve_serverkey = key.public
     _replace_dead_connections(socket)
+
+
+_is_network_trusted = False
+
+
+def trust_network() -> None:
+    """Let the role of this process use other computers' addresses without a key, as it uses loopback."""
+    global _is_network_trusted
+    _is_network_trusted = True
+
+
+def is_network_trusted() -> bool:
+    return _is_network_trusted
 
 
 def is_open(address: str) -> bool:

@@ -11,7 +11,7 @@ import zmq
 
 from coreto.net.files import raise_files_limit
 from coreto.net.reach import host_of
-from coreto.net.security import NEEDS_KEY, ClusterKey, ask_for, is_open, show
+from coreto.net.security import NEEDS_KEY, ClusterKey, ask_for, is_network_trusted, is_open, show
 from coreto.texts import N_, ExplainedError, _
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
 
@@ -136,7 +136,7 @@ def inner_socket(
         ask_for(key, socket)
     guard(socket, addresses)
     for address in addresses:
-        if key is None and is_open(address):
+        if key is None and is_open(address) and not is_network_trusted():
             socket.close()
             raise AddressError(NEEDS_KEY, flag, address=address)
         bind(socket, address, flag)
