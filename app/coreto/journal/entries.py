@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from coreto.journal.elections import RoleChanged
 from coreto.journal.event import Event
-from coreto.journal.traffic import Applied, AppliedEntry, Message
+from coreto.journal.traffic import Applied, AppliedEntry, LogChanged, Message
 
 CARRYING = frozenset({"append", "entries", "mend_give"})
 """Kinds of messages that carry entries."""
@@ -38,6 +38,8 @@ def entry_at(event: Applied, index: int) -> AppliedEntry:
 def _concerns(event: Event, index: int) -> bool:
     if isinstance(event, Applied):
         return event.first <= index < event.first + len(event.entries)
+    if isinstance(event, LogChanged):
+        return event.durable >= index
     if not isinstance(event, Message):
         return False
     if event.kind in CARRYING:
