@@ -216,7 +216,7 @@ class Conversations:
         origin = self._origin(message, message.body)
         # Also if the receiver is a worker whose REQ socket has asked for work: it gets a request in reply.
         is_work = origin is not None and origin.pattern == "request" and not origin.answered and socket != "REP"
-        is_work = is_work and (socket != "ROUTER" or message.envelope not in side.back.open)
+        is_work = is_work and (socket != "ROUTER" or peer_socket == "REQ" or message.envelope not in side.back.open)
         request = None if is_work else self._settle(side.back, message.envelope)
         if is_work:
             message.pattern, message.origin = "request", origin

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import os
+import re
 import zlib
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -33,6 +34,7 @@ PROTOS_MAX, FOLDERS_MAX = 200, 5000
 """Maximum `.proto` files that are read, and folders in which they are looked for."""
 
 _GZIP = b"\x1f\x8b"
+_NOT_ASCII = re.compile(r"[^\x00-\x7f]")
 _SUFFIXES = (".pcap", ".pcapng", ".cap")
 _NOT_THE_PROJECT = frozenset({"node_modules", "site-packages", "venv", "vendor", "google"})
 
@@ -93,8 +95,9 @@ def read_protos(places: Iterable[Path]) -> Schema:
             try:
                 with path.open("rb") as file:
                     raw = file.read(TEXT_BYTES_MAX)
-                # Names are ASCII, so a comment in an old Windows encoding does no harm.
-                schema.add(raw.decode(encoding_of(raw), "replace").replace("\r\n", "\n").replace("\r", "\n"))
+                # Names are ASCII, so no other character matters, in whatever encoding.
+                text = _NOT_ASCII.sub(" ", raw.decode(encoding_of(raw), "replace"))
+                schema.add(text.replace("\r\n", "\n").replace("\r", "\n"))
             except OSError as error:
                 reason = reason_of(error)
                 schema.problems.append(_("{file} cannot be used: {reason}", file=path, reason=reason))

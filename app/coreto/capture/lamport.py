@@ -30,7 +30,7 @@ FOLLOWED_MIN = 3
 OVERTAKEN_MAX = 5
 """A thread may send its message when the clock of its host is this much further on."""
 STEP_MAX = 200
-"""A field that on average rises by more than this from message to message is a time or an amount."""
+"""A field that usually rises by more than this from message to message is a time or an amount."""
 
 _CLOCK = re.compile(r"(?i)lamport|logic|l[oó]gico|clock|rel[oó]gio|^lc$")
 _NO_CLOCK = re.compile(r"(?i)offset|diff|adjust|ajuste|delta|f[ií]sic|physical|wall|_ms$")
@@ -132,7 +132,7 @@ def _rising(rows: list[_Row]) -> list[tuple[str, str]]:
             fits = len(rises) > falls or not steps
         else:
             fits = bool(rises) and len(rises) >= RISING_SHARE * len(steps) and not _TIME.search(key)
-            fits = fits and (bool(way) or rises[len(rises) // 2] <= STEP_MAX)
+            fits = fits and rises[len(rises) // 2] <= STEP_MAX
         if fits:
             found[way, key] = sum(map(len, senders.values()))
     return sorted(found, key=lambda field: -found[field])

@@ -89,7 +89,7 @@ class Tap:
         self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
         self._down: set[Host] = set()
         self._resolved: set[str] = set()
-        self._failed: dict[str, set[Host]] = {}
+        self._failed: dict[str, dict[Host, str]] = {}
         self._with_unread: set[Host] | None = None
         self._looked = 0.0
         self._now = 0.0
@@ -276,8 +276,12 @@ class Tap:
         key = ("unresolved", (host,), label)
         # The name of a container resolves only while it runs, which is no news.
         is_container = any(label == other.name.lower() for other in self._hosts.all)
-        if not (label in self._resolved or is_container or self._findings.has(key)) and len(self._failed) < NAMES_MAX:
-            self._failed.setdefault(label, set()).add(host)
+        if label in self._resolved or is_container or len(self._failed) >= NAMES_MAX:
+            return
+        names = self._failed.setdefault(label, {})
+        if host not in names or len(wanted) < len(names[host]):
+            names[host] = wanted
+            self._findings.withdraw(key)
             self._findings.add(key, time, wanted=wanted[:253])
 
     # Inference.

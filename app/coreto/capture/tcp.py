@@ -82,6 +82,12 @@ class Stream:
         is_behind = self.acknowledged is not None and 1 < (self.acknowledged - self.first - self._next) & _WRAP < _HALF
         return "gap" if self._held or is_behind else ""
 
+    def may_begin_at(self, first: int) -> bool:
+        """Whether a SYN can belong to this direction: as a copy, or because it was captured late."""
+        if self.first is not None:
+            return self.first == first
+        return not self.zmtp.trouble and all((sequence - first) & _WRAP < HELD_BYTES_MAX for sequence, _ in self._held)
+
     def begin(self, first: int) -> None:
         if self.first is None:
             self.first = first & _WRAP
@@ -176,7 +182,7 @@ class Connections:
         return found
 
     def _synchronize(self, stream: Stream | None, way: Way, first: int, *, connects: bool) -> Stream:
-        if stream is not None and stream.first != first and (stream.first is not None or stream.is_ended):
+        if stream is not None and not stream.may_begin_at(first):
             self._forget(stream)  # a new connection between the same ports
             stream = None
         stream = stream or self._new(way)
