@@ -72,21 +72,21 @@ class Lamport:
     def read(self, payload: Payload) -> tuple[str, int] | None:
         """Return the key and the Lamport value of a message, or None if it has none."""
         for key in self._choice.get("") or self._choice.get(payload.way, ()):
-            if key in payload.numbers:
+            if (value := payload.number(key)) is not None:
                 self.was_found = True
-                return key, payload.numbers[key]
+                return key, value
         return None
 
-    def above(self, earlier: Payload, later: Payload, found: tuple[str, int]) -> int:
-        """Return the Lamport value of `earlier` if it is greater than the one `found` in `later`; else 0.
+    def is_above(self, earlier: Payload, later: Payload, found: tuple[str, int]) -> bool:
+        """Whether the Lamport value of `earlier` is greater than the one `found` in `later`.
 
         A value that is nested deeper than the other one belongs to a quoted message, and does not count.
         """
         before = self.read(earlier)
         if before is None or before[1] <= found[1]:
-            return 0
+            return False
         depths = {path_to(one.value, key).count(".") for one, key in ((earlier, before[0]), (later, found[0]))}
-        return before[1] if len(depths) == 1 else 0
+        return len(depths) == 1
 
     def add(self, sender: object, payload: Payload, before: Payload | None) -> None:
         """Offer a message for the sample. `before` is a message that the sender certainly read before it sent this."""

@@ -29,6 +29,12 @@ _DNS_PORT = b"\x00\x35"
 _ipv4 = Struct("!BxHxxHxBxx4s4s").unpack_from
 _ipv6 = Struct("!4xHBx16s16s").unpack_from
 _tcp = Struct("!HHIIBB").unpack_from
+_NEWS = FIN | SYN | RST
+_USUAL_HEADERS = {link: end for link, (_where, end) in _WITH_TYPE.items()}
+_USUAL = {
+    link: Struct(f"!{where}xH{end - where - 2}xBxHxxHxBxx4s4sHHIIBB").unpack_from
+    for link, (where, end) in _WITH_TYPE.items()
+}
 
 
 @lru_cache(maxsize=1024)
@@ -49,6 +55,22 @@ class Network:
 
     def take(self, time: float, link: int, packet: bytes) -> None:
         self.now, self.began = time, self.began or time
+        at = _USUAL_HEADERS.get(link, 0)
+        if at and len(packet) >= at + 40:
+            # Nearly all packets are whole TCP segments in IPv4 without options, and half of them have no data.
+            kind, first, length, fragment, protocol, source, target, out, into, sequence, acknowledged, words, flags = (
+                _USUAL[link](packet)
+            )
+            if kind == 0x0800 and first == 0x45 and protocol == _TCP and not fragment & 0x3FFF and (
+                40 <= length <= len(packet) - at
+            ):  # fmt: skip
+                data = packet[at + 20 + (words >> 4) * 4 : at + length]
+                if data or flags & _NEWS:
+                    self._on_segment(time, (source, out, target, into), sequence, acknowledged, flags, data)
+                return
+        self._take_any(time, link, packet)
+
+    def _take_any(self, time: float, link: int, packet: bytes) -> None:
         if link in _WITH_TYPE:
             where, at = _WITH_TYPE[link]
             kind = packet[where : where + 2]
@@ -85,7 +107,7 @@ class Network:
             if len(data) >= 20:
                 source_port, target_port, sequence, acknowledged, words, flags = _tcp(data)
                 data = data[(words >> 4) * 4 :]
-                if data or flags & (FIN | SYN | RST):
+                if data or flags & _NEWS:
                     self._on_segment(
                         time, (source, source_port, target, target_port), sequence, acknowledged, flags, data
                     )

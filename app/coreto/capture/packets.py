@@ -103,7 +103,7 @@ class Packets:
 
     def _read_records(self, data: bytes) -> int:
         unpack, at, size = Struct(self._order + "IIII").unpack_from, 0, len(data)
-        self._needed = 16
+        self._needed, unit, link, on_packet = 16, self._unit, self._link, self._on_packet
         while at + 16 <= size:
             seconds, fraction, length, on_wire = unpack(data, at)
             if not 0 < length <= PACKET_BYTES_MAX or not on_wire:
@@ -113,7 +113,13 @@ class Packets:
             if end > size:
                 self._needed = end - at
                 break
-            self._deliver(seconds + fraction * self._unit, self._link, data[at + 16 : end])
+            time = seconds + fraction * unit
+            if time >= self._time:  # the usual case of `_deliver`
+                self._time = time
+                self.count += 1
+                on_packet(time, link, data[at + 16 : end])
+            else:
+                self._deliver(time, link, data[at + 16 : end])
             at = end
         return at
 

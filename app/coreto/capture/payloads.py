@@ -27,24 +27,41 @@ TIME_MIN = 10**9
 _KIND_KEYS = ("service", "type", "action", "op", "operation", "cmd", "command", "method", "kind", "event", "func",
               "function", "msg_type", "message_type", "tipo", "acao", "servico", "operacao", "comando",
               "funcao")  # fmt: skip
+_KIND_SET = frozenset(_KIND_KEYS)
 _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
 _NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
+_MAY_BEGIN = frozenset([*range(0x80, 0xE0), *b"{[\xef"])
+"""First bytes of a map, list or string in MessagePack, and of JSON with or without a byte order mark."""
+_JSON = re.compile(rb"\s+[{\[]")
 _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 
 
 class Payload:
     """A decoded body. Every hop of a message has the same one."""
 
-    __slots__ = ("_numbers", "format", "kind", "value", "way")
+    __slots__ = ("_numbers", "format", "kind", "stamp", "value", "way")
 
     def __init__(self, form: str, value: Any, kind: str = "") -> None:  # noqa: ANN401 -- any value may come in
         self.format = form
         self.value = value
         self.kind = kind
         """The word that says what the message is for, or an empty string."""
+        self.stamp = 0
+        """Its Lamport value by what was inferred when it was sent, or 0."""
         self.way = ""
         """The socket and port over which it was first sent. A field's number means the same only on the same way."""
         self._numbers: dict[str, int] | None = None
+
+    def number(self, key: str) -> int | None:
+        """Return `numbers.get(key)`, without listing all fields if it is in one of the usual places."""
+        fields = self.value
+        if type(fields) is dict:
+            value = fields.get(key)
+            if value is None and type(data := fields.get("data")) is dict and not key.isdigit():
+                value = data.get(key)
+            if type(value) is int and 0 <= value < TIME_MIN:
+                return value
+        return self.numbers.get(key)
 
     @property
     def numbers(self) -> dict[str, int]:
@@ -65,17 +82,17 @@ def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str =
     first = body[0]
     if len(body) > DECODED_BYTES_MAX or only == "bytes":
         return Payload("bytes", body)
-    if only in ("msgpack", "json") or (
-        not only and (0x80 <= first <= 0xDF or body.lstrip()[:1] in b"{[" or first == 0xEF)
-    ):
+    if only in ("msgpack", "json") or (not only and (first in _MAY_BEGIN or (first <= 32 and _JSON.match(body)))):
         try:
             value, form = decode(body)
             return Payload(form, value, _kind(value))
         except UndecodableError:
             pass
-    text = None if only == "protobuf" else as_printable(body)
-    if only in ("", "protobuf") and (text is None or first == 0x0A) and (fields := protobuf.decode(body, pattern)):
+    # Short texts are often valid Protobuf too, but no text begins with a control character.
+    is_protobuf = only == "protobuf" or (not only and (first < 32 or as_printable(body) is None))
+    if is_protobuf and (fields := protobuf.decode(body, pattern)):
         return Payload("protobuf", fields, _kind(fields))
+    text = as_printable(body)
     if text is None:
         return Payload("bytes", body)
     word = _WORD.match(text)
@@ -148,7 +165,7 @@ def _key(key: object) -> str:
 
 
 def _kind(value: object) -> str:
-    if type(value) is dict:
+    if type(value) is dict and not _KIND_SET.isdisjoint(value):
         for key in _KIND_KEYS:
             if key in value and type(kind := value[key]) is str:
                 return kind[:WORD_MAX]

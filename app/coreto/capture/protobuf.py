@@ -19,6 +19,7 @@ SHAPES_MAX = 4096
 """Maximum sets of fields whose types are remembered."""
 
 _VARINT, _FIXED64, _BYTES, _FIXED32 = 0, 1, 2, 5
+_SIGN = 1 << 63
 _NUMBER_MAX = (1 << 29) - 1
 _FIXED = {"double": "<d", "fixed64": "<Q", "sfixed64": "<q", "float": "<f", "fixed32": "<I", "sfixed32": "<i"}
 _WIRES = {
@@ -32,7 +33,7 @@ _OPPOSITE = {
     "reply": re.compile(r"(Req|Request|Requisicao)(?![a-z])"),
 }
 """Words in the name of a type that is not meant for a request, or not for a reply."""
-_SPACES = dict.fromkeys(map(ord, "\t\n\r\u00a0\u200d\ufeff"), " ")
+_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 
 _Raw = tuple[int, int, Any]
 """The number of a field, its wire type, and its integer or bytes."""
@@ -44,7 +45,7 @@ def as_printable(raw: bytes) -> str | None:
         text = raw.decode()
     except UnicodeDecodeError:
         return None
-    return text if text.isprintable() or text.translate(_SPACES).isprintable() else None
+    return text if text.isprintable() or not _CONTROL.search(text) else None
 
 
 class Protobuf:
@@ -198,7 +199,11 @@ def _integer(kind: str, number: int) -> int:
 def _guessed(fields: list[_Raw], depth: int) -> dict[str, Any]:
     found: dict[str, Any] = {}
     for number, wire, value in fields:
-        _put(found, str(number), _guess(wire, value, depth))
+        key, guess = str(number), value if wire == _VARINT and value < _SIGN else _guess(wire, value, depth)
+        if key in found:
+            _put(found, key, guess)
+        else:
+            found[key] = guess
     return found
 
 

@@ -225,15 +225,18 @@ class Tap:
         self._formats[payload.format] += 1
         before = message.request.payload if message.request else side.last_reply
         if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
-            return self._lamport.read(payload)
+            found = self._lamport.read(payload)
+            payload.stamp = found[1] if found else 0
+            return found
         self._lamport.add(message.sender, payload, before)
         found = self._lamport.read(payload)
         if found and found[1]:
-            for code, earlier in (("clock_fell", side.last_stamped), ("clock_ignored", before)):
-                if earlier and (stamp := self._lamport.above(earlier, payload, found)):
-                    self._watch.on_lower_stamp(code, message, stamp, found[1])
-                    break
-            side.last_stamped = payload
+            stamp = payload.stamp = found[1]
+            last, side.last_stamped = side.last_stamped, payload
+            if last and last.stamp > stamp and self._lamport.is_above(last, payload, found):
+                self._watch.on_lower_stamp("clock_fell", message, last.stamp, stamp)
+            elif before and before.stamp > stamp and self._lamport.is_above(before, payload, found):
+                self._watch.on_lower_stamp("clock_ignored", message, before.stamp, stamp)
         return found
 
     def _on_election_topic(self, message: WireMessage) -> None:

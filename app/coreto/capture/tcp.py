@@ -27,6 +27,7 @@ KEPT_BYTES_MAX = 48 << 20
 SEGMENT_BYTES = 120
 """What a held segment costs in memory besides its data."""
 
+_ACK_OR_RST, _ENDS = ACK | RST, FIN | RST
 _WRAP, _HALF = 0xFFFF_FFFF, 0x8000_0000
 
 
@@ -95,7 +96,15 @@ class Stream:
             for sequence, data in held:
                 self.add(sequence, data)
 
-    def add(self, sequence: int, data: bytes) -> None:
+    def add(self, sequence: int, data: bytes) -> bool:
+        """Take a segment; return whether bytes may wait in memory now."""
+        if self.first is not None and sequence == (self.first + self._next) & _WRAP and not self._held:
+            self._next += len(data)
+            return self.zmtp.feed(data)
+        self._place(sequence, data)
+        return True
+
+    def _place(self, sequence: int, data: bytes) -> None:
         if self.zmtp.trouble:
             return
         if self.first is None:
@@ -158,15 +167,14 @@ class Connections:
             if not data:
                 return
             stream = self._new(way)
-        if flags & ACK and not flags & RST:
+        if flags & _ACK_OR_RST == ACK:
             stream.back.acknowledged = acknowledged
-        if data and not flags & RST:
-            stream.add(sequence, data)
+        if data and not flags & RST and (stream.add(sequence, data) or stream.kept):
             self._kept += stream.measure()
             if self._kept > KEPT_BYTES_MAX:
                 stream.give_up("crowded")
                 self._kept += stream.measure()
-        if flags & (FIN | RST) and not stream.is_ended:
+        if flags & _ENDS and not stream.is_ended:
             if flags & RST and stream.first is None and stream.back.connects:
                 self._listener.on_refused(stream.back.way)
             self._end(stream)

@@ -69,19 +69,21 @@ class Zmtp:
         self.trouble = trouble
         self._buffer, self._frames, self._frames_bytes = bytearray(), [], 0
 
-    def feed(self, data: bytes) -> None:
+    def feed(self, data: bytes) -> bool:
+        """Read the next bytes; return whether some wait in memory now."""
         if self.trouble:
-            return
+            return False
         if self._buffer:
             self._buffer += data
             if len(self._buffer) < self._needed:
-                return
+                return True
             data, self._buffer = bytes(self._buffer), bytearray()
         at = 0 if self._is_greeted else self._greeting(data)
         if self._is_greeted:
             at = self._read_frames(data, at)
         if at < len(data) and not self.trouble:
             self._buffer += data[at:]
+        return at < len(data) or bool(self._frames)
 
     def _greeting(self, data: bytes) -> int:
         if data[0] != 0xFF or (len(data) > 9 and not data[9] & 1):
@@ -98,6 +100,8 @@ class Zmtp:
 
     def _read_frames(self, data: bytes, at: int) -> int:
         size, self._needed = len(data), 0
+        if self.socket and not self._frames and not self._skip:
+            at = self._read_short_messages(data, at)
         while at < size and not self.trouble:
             if self._skip:
                 at = self._pass(at, size)
@@ -121,6 +125,20 @@ class Zmtp:
             else:
                 self._frame(flags, data[begin:at])
         return at
+
+    def _read_short_messages(self, data: bytes, at: int) -> int:
+        """Read whole messages of short frames, which is the usual case, with few steps."""
+        size, begin, frames = len(data), at, []
+        while at + 2 <= size and (flags := data[at]) <= _MORE and len(frames) < FRAMES_MAX - 1:
+            end = at + 2 + data[at + 1]
+            if end > size:
+                break
+            frames.append(data[at + 2 : end])
+            at = end
+            if not flags:
+                self._on_message(frames, at - begin - 2 * len(frames))
+                begin, frames = at, []
+        return begin
 
     def _pass(self, at: int, size: int) -> int:
         passed = min(self._skip, size - at)
