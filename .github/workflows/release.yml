@@ -10,12 +10,15 @@ permissions:
   contents: read
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
   build:
     strategy:
       fail-fast: false
       matrix:
         include:
-          - { system: ubuntu-22.04 } # the oldest C library among the hosted ones: programs run on newer systems too
+          - { system: ubuntu-24.04 } # a program needs the C library of the system that built it, or a newer one
           - { system: windows-latest }
           - { system: macos-latest }
           - { system: macos-15-intel }
@@ -46,8 +49,8 @@ jobs:
 
   publish:
     if: github.ref_type == 'tag'
-    needs: build
-    runs-on: ubuntu-22.04
+    needs: [test, build]
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
       contents: write

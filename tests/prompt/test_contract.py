@@ -25,7 +25,7 @@ OTHER_ROWS = 3
 """What was typed, the line of the status, and the line being typed."""
 OFFLINE = {
     "tour",
-    "lab",
+    "learn",
     "plain",
     "up",
     "ignore",

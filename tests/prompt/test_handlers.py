@@ -9,6 +9,7 @@ import pytest
 from coreto.client.errors import RefusedError, TimedOutError, UnreachableError
 from coreto.client.inbox import ChannelChange
 from coreto.client.survey import Report
+from coreto.output.data import data_of
 from coreto.output.render import render
 from coreto.prompt.errors import ChatError
 from coreto.prompt.execute import execute
@@ -213,7 +214,16 @@ def test_users_and_channels_and_servers_can_be_listed(run):
     run("/join geral")
     assert run("/users") == "Users: 1\n  bia"
     assert run("/channels").splitlines()[-1].split() == ["geral", "yes", "0"]
-    assert run("/servers").splitlines()[3].split() == ["s3", "alive", "3", "tcp://127.0.0.1:5603", "yes"]
+    assert run("/servers").splitlines()[3].split() == [
+        "s3",
+        "alive",
+        "3",
+        "coordinator",
+        "4",
+        "9",
+        "0",
+        "tcp://127.0.0.1:5603",
+    ]
 
 
 def test_status_does_not_say_that_a_server_has_the_whole_log_while_it_lacks_entries(run, chat, monkeypatch):
@@ -604,3 +614,15 @@ def test_leaving_names_the_others_for_whom_the_cluster_has_stopped(run, session)
     assert run("/quit") == ""
     session.people.spoke("bia", time.time())
     assert run("/quit").startswith("The cluster has stopped, also for those who wrote here a moment ago: bia.")
+
+
+def test_servers_and_status_keep_their_released_json_keys(session):
+    row = data_of(execute(session, "/servers"))["rows"][1]
+    assert (row["name"], row["coordinator"], row["part"]) == ("s3", True, "coordinator")
+    status = data_of(execute(session, "/status"))
+    assert (status["facts"]["coordinator"], len(status["rows"])) == ("s3", 3)
+
+
+def test_first_step_of_learn_is_the_tour(run):
+    assert run("/learn").splitlines()[2].split()[:2] == ["0", "tour"]
+    assert run("/learn 0") == run("/tour") == run("/lab tour")

@@ -15,7 +15,7 @@ def go_on(session, control, tmp_path, monkeypatch):
     control.happened = real("kill-3.jsonl")
     session.refresh()
 
-    def go_on(line="/lab"):
+    def go_on(line="/learn"):
         shown = "\n".join(render(execute(session, line)))
         typed = list(session.typed)
         session.typed.clear()
@@ -26,7 +26,7 @@ def go_on(session, control, tmp_path, monkeypatch):
 
 def test_lesson_runs_its_steps_and_then_saves_a_page_about_them(go_on, tmp_path):
     assert "coordinator-killed" in go_on()[0]
-    assert "Watch:" in go_on("/lab coordinator-killed")[0]
+    assert "Watch:" in go_on("/learn coordinator-killed")[0]
     assert go_on()[1] == ["/kill s3"]
     assert go_on()[1] == ["/restart s3"]
     assert "Why may the new coordinator" in go_on()[0]
@@ -39,9 +39,9 @@ def test_lesson_runs_its_steps_and_then_saves_a_page_about_them(go_on, tmp_path)
 
 
 def test_lesson_can_be_chosen_by_its_number(go_on):
-    assert go_on("/lab 1") == go_on("/lab coordinator-killed")
+    assert go_on("/learn 1") == go_on("/learn coordinator-killed")
 
 
 def test_unknown_lesson_is_refused(go_on):
-    with pytest.raises(ChatError, match="type /lab to see all lessons"):
-        go_on("/lab nothing")
+    with pytest.raises(ChatError, match="type /learn to see all lessons"):
+        go_on("/learn nothing")

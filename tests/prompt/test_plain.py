@@ -17,7 +17,7 @@ from coreto.prompt.screen_reader import prefers_plain
 @pytest.mark.parametrize(
     ("line", "said"),
     [
-        ("/servers", "s1: state alive, rank 1, address tcp://127.0.0.1:5601, coordinator no."),
+        ("/servers", "s1: state alive, rank 1, role voter, epoch 4, log 9, behind 0, address tcp://127.0.0.1:5601."),
         ("/help kill", "ROLE: the name of a server, or `reference`, `broker` or `proxy`."),
     ],
 )

@@ -20,7 +20,6 @@ from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError, RefusedError
 from coreto.faults.fault import Request
-from coreto.faults.in_force import FaultsInForce
 from coreto.faults.links import Inject
 from coreto.journal.events import Explained
 from coreto.journal.file import JournalError, read_journal
@@ -38,6 +37,7 @@ from coreto.launcher.signals import request_stop
 from coreto.output.data import data_of
 from coreto.output.results import Column, Rows
 from coreto.output.visible import visible, write_lines
+from coreto.prompt.commands.lab import request_of
 from coreto.prompt.errors import ChatError
 from coreto.prompt.execute import execute
 from coreto.prompt.parse import parse
@@ -265,13 +265,10 @@ class PromptHand:
                     "A scenario cannot use /{name}: type /help lab for the commands that it can use.",
                     name=parsed.command.name,
                 )
-            if parsed.command.group != "lab":
-                return ""
-            fake = _FakeCluster()
-            parsed.command.handler(_session(fake), **parsed.arguments)
+            request = request_of(parsed.command.name, parsed.arguments)
         except (ChatError, ClientError) as error:
             return str(error)
-        unknown = sorted(fake.named - {*roles, *OUTSIDERS})
+        unknown = sorted(_roles_in(request) - {*roles, *OUTSIDERS})
         if unknown:
             return _(
                 "There is no {name} in this cluster: choose from {names}.", name=unknown[0], names=", ".join(roles)
@@ -289,36 +286,11 @@ class PromptHand:
             yield lambda line: _typed(session, line)
 
 
-class _FakeCluster(ControlClient):
-    """Replaces the cluster while the commands of a scenario are checked. It only records which roles the commands
-    mention."""
-
-    def __init__(self) -> None:
-        super().__init__(Path())
-        self.named: set[str] = set()
-
-    def in_force(self) -> FaultsInForce:
-        return FaultsInForce((), ())
-
-    def ask(self, request: Request) -> dict[str, Any]:
-        if isinstance(request, Inject):
-            self.named |= {end for fault in request.faults for end in (fault.source, fault.target)}
-        elif name := getattr(request, "name", ""):
-            self.named.add(name)
-        return {}
-
-
-class _FakeChat(NetworkChat):
-    """A fake chat without a connection, for checking commands."""
-
-    def __init__(self) -> None:
-        pass
-
-
-def _session(control: ControlClient) -> ChatSession:
-    session = ChatSession(_FakeChat())
-    session.control = control
-    return session
+def _roles_in(request: Request | None) -> set[str]:
+    if isinstance(request, Inject):
+        return {end for fault in request.faults for end in (fault.source, fault.target)}
+    name = getattr(request, "name", "")
+    return {name} if name else set()
 
 
 def _typed(session: ChatSession, line: str) -> str:

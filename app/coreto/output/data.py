@@ -28,7 +28,8 @@ def data_of(result: Result) -> dict[str, Any]:
             return {"done": result.text, **_greeting(result)}
         case Rows():
             keys = [column.key for column in result.columns]
-            return {"title": result.title, "rows": [dict(zip(keys, row, strict=True)) for row in result.rows]}
+            rows = [dict(zip(keys, row, strict=True)) for row in result.rows]
+            return {"title": result.title, "rows": rows, **({"facts": result.facts} if result.facts else {})}
         case Facts():
             return {"title": result.title, "facts": {fact.key: fact.value for fact in result.facts}}
         case Drawing():

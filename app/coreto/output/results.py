@@ -24,6 +24,8 @@ class Column(msgspec.Struct, frozen=True):
     label: str
     moment: bool = False
     """Whether its values are Unix seconds."""
+    is_shown: bool = True
+    """False for a column that only programs get."""
 
 
 class Rows(msgspec.Struct, frozen=True):
@@ -33,6 +35,14 @@ class Rows(msgspec.Struct, frozen=True):
     columns: tuple[Column, ...]
     rows: tuple[tuple[object, ...], ...]
     footer: str = ""
+    facts: dict[str, object] = {}
+    """Named values that only programs get."""
+
+    def shown(self) -> Rows:
+        """Return the table without the columns that only programs get."""
+        places = [place for place, column in enumerate(self.columns) if column.is_shown]
+        rows = tuple(tuple(row[place] for place in places) for row in self.rows)
+        return Rows(self.title, tuple(self.columns[place] for place in places), rows, self.footer)
 
 
 class Fact(msgspec.Struct, frozen=True):

@@ -20,6 +20,7 @@ WORDS_MIN = 3
 
 def table_lines(table: Rows, columns: int) -> list[str]:
     """Return the heading and the rows, aligned. `columns`: the available width, or 0 for no limit."""
+    table = table.shown()
     heading = [visible(column.label) for column in table.columns]
     cells = [[cell(value, column) for value, column in zip(row, table.columns, strict=True)] for row in table.rows]
     if not cells:
@@ -39,6 +40,7 @@ def spoken_lines(result: Rows | Facts | Drawing) -> list[str]:
     """Return a table, named values or a diagram as sentences, for a screen reader."""
     match result:
         case Rows():
+            result = result.shown()
             heading = [visible(column.label) for column in result.columns]
             cells = [
                 [cell(value, column) for value, column in zip(row, result.columns, strict=True)] for row in result.rows

@@ -13,6 +13,7 @@ from coreto.output.results import Column, Done, Fact, Rows
 from coreto.prompt.cluster_view import ABSENT, PARTS, STANDINGS, ClusterView, Standing
 from coreto.texts import N_, _
 from coreto.texts.quantities import write_shift
+from coreto.wire.services import read_address
 
 STATUS_LABELS = {
     "server": N_("answered by"),
@@ -65,6 +66,9 @@ SERVER_HEADINGS = {
     "error": N_("problem"),
 }
 
+_DETAILS = ("part", "epoch", "last", "lag")
+"""The columns of /servers that come from the servers themselves."""
+
 CLOCK_HEADINGS = {
     "name": N_("name"),
     "rank": N_("rank"),
@@ -97,6 +101,34 @@ def _label(key: str) -> str:
 
 
 # All servers.
+
+
+def servers_table(listed: Sequence[Mapping[str, Any]], reports: Sequence[Report], view: ClusterView) -> Rows:
+    """Return the table of /servers: each server that the reference lists or that votes, with its state and its log."""
+    entries = {str(server.get("name")): server for server in listed}
+    details = {row["name"]: row for row in server_rows((), reports, view)}
+    names = dict.fromkeys((*entries, *(view.voters or ())))
+    columns = (
+        Column("name", _("name")),
+        Column("state", _("state")),
+        *(Column(key, _(SERVER_HEADINGS[key])) for key in ("rank", *_DETAILS)),
+        Column("address", _("address")),
+        Column("coordinator", _("coordinator"), is_shown=not any(row.get("part") for row in details.values())),
+    )
+    rows = tuple(
+        (
+            name,
+            _(STANDINGS[view.standing(name)]),
+            entries.get(name, {}).get("rank"),
+            *(_shown(key, details.get(name, {}).get(key)) for key in _DETAILS),
+            read_address(entries.get(name, {})) or None,
+            entries.get(name, {}).get("coordinator", False),
+        )
+        for name in names
+    )
+    alive = sum(name in entries and view.standing(name) == "alive" for name in names)
+    title = _("Servers: {alive} of {total} alive", alive=alive, total=len(rows))
+    return Rows(title, columns, rows, " ".join(view.warnings))
 
 
 def server_table(rows: Sequence[Mapping[str, object]]) -> Rows:

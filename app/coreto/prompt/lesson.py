@@ -64,7 +64,7 @@ class Lesson:
         by_number = {str(number): name for number, name in enumerate(known, 1)}
         self._name = by_number.get(wanted, wanted)
         if self._name not in known:
-            raise ChatError(_("There is no lesson {name}: type /lab to see all lessons.", name=wanted))
+            raise ChatError(_("There is no lesson {name}: type /learn to see all lessons.", name=wanted))
         self._scenario = known[self._name]
         self._steps = [step.do for step in self._scenario.steps if step.do]
         self._servers: dict[str, str] = {}
@@ -83,7 +83,7 @@ class Lesson:
         watch = (_("Watch:"), *(f"- {text}" for text in scenario.watch.in_language(lang)))
         begin = _(
             "During the lesson, send messages to the channel and watch what happens to them. To begin the first step, "
-            "type /lab."
+            "type /learn."
         )
         yield Part(scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch, begin))
         for number, lines in enumerate(self._steps, 1):
@@ -92,10 +92,10 @@ class Lesson:
             commands = tuple(str(named(line, servers)) for line in lines)
             self._done += commands
             title = _("Step {number} of {total}", number=number, total=len(self._steps))
-            yield Part(title, (_("Write a message and see what happens. Then type /lab to continue."),), commands)
-        questions = (*scenario.questions.in_language(lang), _("Think first. To see the answers, type /lab."))
+            yield Part(title, (_("Write a message and see what happens. Then type /learn to continue."),), commands)
+        questions = (*scenario.questions.in_language(lang), _("Think first. To see the answers, type /learn."))
         yield Part(_("Questions"), questions)
-        end = _("Type /lab again to get a web page with a diagram of what happened here.")
+        end = _("Type /learn again to get a web page with a diagram of what happened here.")
         yield Part(_("Answers"), (*scenario.answers.in_language(lang), end))
 
     def write_page(self, control: ControlClient) -> list[str]:

@@ -170,7 +170,7 @@ class Dispatch:
         if not self._rate_limit.admits(route[0], now, source if incoming.is_write and source != TEACHER else ""):
             self._rate_limit.refuse(route[0], (route, incoming), now)
         elif isinstance(incoming.request, Refused):
-            self._reply(route, incoming, refusal_data(incoming.request, self._catalogue), now)
+            self._reply(route, incoming, refusal_data(incoming.request, self._catalogue) | self._epoch_data(), now)
         elif incoming.is_write:
             self._take_write(route, incoming, now)
         else:
@@ -179,7 +179,8 @@ class Dispatch:
     def refuse(self, route: Route, rule: str, fields: dict[str, object], now: float) -> None:
         """Refuse a message that cannot be read as a request."""
         incoming = read(b"")
-        self._reply(route, incoming, error_data("bad_request", rule, self._catalogue, **fields), now)
+        data = error_data("bad_request", rule, self._catalogue, **fields)
+        self._reply(route, incoming, data | self._epoch_data(), now)
 
     def on_ready(self, link: bytes, message: Ready, now: float) -> None:
         """Handle a server's heartbeat."""
@@ -419,6 +420,14 @@ class Dispatch:
 
     def _refuse_now(self, route: Route, incoming: Incoming, code: str, now: float) -> None:
         self._reply(route, incoming, error_data(code, code, self._catalogue), now)
+
+    def _epoch_data(self) -> dict[str, Any]:
+        """Return the fields that a server's refusal has, so that the broker's own refusal has the same keys."""
+        server = self._coordinator or next(iter(self._servers.values()), None)
+        if server is None:
+            return {"server": "", "epoch": 0, "epoch_id": ""}
+        ready = server.ready
+        return {"server": ready.name, "epoch": ready.epoch.counter, "epoch_id": ready.epoch.replica}
 
     def _reply(self, route: Route, incoming: Incoming, data: dict[str, Any], now: float) -> None:
         body = write(incoming.shape, incoming.service, data, self._lamport.send(), self._clock.read(now))

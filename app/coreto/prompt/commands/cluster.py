@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
@@ -29,9 +28,9 @@ from coreto.prompt.cluster_tables import (
     risk_of,
     server_rows,
     server_table,
+    servers_table,
     status_facts,
 )
-from coreto.prompt.cluster_view import STANDINGS
 from coreto.prompt.command import BY_NAME, QUOTES, command, placeholder
 from coreto.prompt.drawn import events_around, events_of_entry, last_events
 from coreto.prompt.errors import ChatError, UsageError
@@ -44,7 +43,6 @@ from coreto.views.picture.text import write_text
 from coreto.views.why import why_clock, why_coordinator, why_down, why_order
 from coreto.views.wording import say
 from coreto.wire.names import comparable
-from coreto.wire.services import read_address
 
 MEASURE_SECONDS = 1.0
 """Seconds between the two measurements that give a rate."""
@@ -78,23 +76,8 @@ MESSAGE = "message"
 
 @command("/servers", N_("list the servers and their state"), "/servers", also="servidores")
 def _servers(session: ChatSession) -> Rows:
-    view, listed = session.seen_cluster(), {str(server.get("name")): server for server in session.chat.servers()}
-    names = dict.fromkeys((*listed, *(view.voters or ())))
-    columns = (
-        Column("name", _("name")),
-        Column("state", _("state")),
-        Column("rank", _("rank")),
-        Column("address", _("address")),
-        Column("coordinator", _("coordinator")),
-    )
-    rows = tuple((name, _(STANDINGS[view.standing(name)]), *_listed(listed.get(name, {}))) for name in names)
-    alive = sum(name in listed and view.standing(name) == "alive" for name in names)
-    footer = " ".join(view.warnings)
-    return Rows(_("Servers: {alive} of {total} alive", alive=alive, total=len(rows)), columns, rows, footer)
-
-
-def _listed(server: Mapping[str, Any]) -> tuple[object, ...]:
-    return server.get("rank"), read_address(server) or None, server.get("coordinator", False)
+    view = session.seen_cluster()
+    return servers_table(session.chat.servers(), session.chat.survey(), view)
 
 
 @command("/top", N_("compare the servers: log, entries per second, lag, clock"), "/top", also="comparar")
@@ -108,7 +91,8 @@ def _top(session: ChatSession) -> Rows:
 @command("/status [SERVER]", N_("check the cluster, or one server"), "/status s1", also="estado situacao")
 def _status(session: ChatSession, server: str = "") -> Rows | Facts:
     if not server:
-        return health_table(check_health(session))
+        facts = {fact.key: fact.value for fact in status_facts(session.chat.status())}
+        return msgspec.structs.replace(health_table(check_health(session)), facts=facts)
     told = _report(session, server).status
     keys = [key for key in STATUS_LABELS if key in told]
     others = [key for key in told if key not in STATUS_LABELS]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TypeVar
 
 from coreto.faults.fault import Fault, Request
@@ -13,30 +13,38 @@ from coreto.launcher.control_client import ControlClient
 from coreto.launcher.requests import ShowPage
 from coreto.output.results import Column, Done, Rows
 from coreto.prompt.command import Argument, Command, Handler, command, register
+from coreto.prompt.commands.prompt import tour
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError
 
 Wanted = TypeVar("Wanted", bound=Request)
+TOUR = ("0", "tour")
+"""The number and the name of the first step of /learn."""
+_READERS: dict[str, Callable[..., Request]] = {}
+"""For each command that is a fault: the function from its arguments to its request."""
 
 
 @command(
-    "/lab [LESSON]",
-    N_("run an experiment from the lab guide, here in this chat"),
-    "/lab coordinator-killed",
-    also="guide guia experimento",
+    "/learn [LESSON]",
+    N_("a tour and experiments, in this chat"),
+    "/learn coordinator-killed",
+    also="lab aprender guide guia experimento",
 )
 def _lab(session: ChatSession, lesson: str = "") -> Rows | Done:
     from coreto.prompt.lesson import Lesson, lessons  # many files, which only this command needs
 
+    if lesson.lower() in TOUR:
+        return tour(session)
     if lesson:
         session.lesson = Lesson(lesson)
     elif session.lesson is None:
         columns = Column("number", ""), Column("name", _("name")), Column("title", _("lesson"))
         found = enumerate(lessons().items(), 1)
         rows = tuple((number, name, scenario.title.in_language(language())) for number, (name, scenario) in found)
-        return Rows(_("Experiments for this chat. To begin the first one, type /lab 1."), columns, rows)
+        first = (int(TOUR[0]), TOUR[1], _("What to try first, and what to watch"))
+        return Rows(_("A tour, and experiments for this chat. To begin, type /learn 0."), columns, (first, *rows))
     part = session.lesson.go_on(session.seen_cluster())
     if part is None:
         told, session.lesson = session.lesson.write_page(supervisor(session)), None
@@ -53,8 +61,15 @@ def _faults(session: ChatSession) -> Rows:
     return Rows(title, columns, tuple(told))
 
 
-def _add(fault: type[Fault], handler: Handler, *arguments: Argument) -> None:
+def request_of(name: str, arguments: Mapping[str, str]) -> Request | None:
+    """Return what a command would ask of the cluster, or None if it is no fault. Raise `UsageError` if its arguments
+    cannot be read."""
+    return _read(lambda: _READERS[name](**arguments)) if name in _READERS else None
+
+
+def _add(fault: type[Fault], handler: Handler, read: Callable[..., Request], *arguments: Argument) -> None:
     name, also = fault.command(), tuple(fault.also.split())
+    _READERS[name] = read
     register(Command(name, fault.help, fault.example, handler, arguments, also, "lab", fault.another))
 
 
@@ -70,17 +85,20 @@ def _page(session: ChatSession) -> Done:
 
 
 def _add_of_role(fault: type[AnyRoleFault]) -> None:
+    def read(role: str, amount: str = "", options: str = "") -> AnyRoleFault:
+        return fault.read(role, amount or options)
+
     def inject(session: ChatSession, role: str, amount: str = "", options: str = "") -> Done:
-        return Done(_ask(session, lambda: fault.read(role, amount or options)).reply())
+        return Done(_ask(session, lambda: read(role, amount, options)).reply())
 
     role = Argument("role", "role", N_("ROLE"))
     if fault.label.startswith("--"):
         flags = Argument("options", "options", fault.label, optional=True, rest=True, choices=fault.choices)
-        _add(fault, inject, role, flags)
+        _add(fault, inject, read, role, flags)
     elif fault.label:
-        _add(fault, inject, role, Argument("amount", "amount", fault.label))
+        _add(fault, inject, read, role, Argument("amount", "amount", fault.label))
     else:
-        _add(fault, inject, role)
+        _add(fault, inject, read, role)
 
 
 def _add_of_links(fault: type[AnyLinkFault]) -> None:
@@ -88,7 +106,7 @@ def _add_of_links(fault: type[AnyLinkFault]) -> None:
         _ask(session, lambda: Inject(fault.read(roles)))
         return _faults(session)
 
-    _add(fault, inject, Argument("roles", "roles", fault.label, rest=True))
+    _add(fault, inject, lambda roles: Inject(fault.read(roles)), Argument("roles", "roles", fault.label, rest=True))
 
 
 def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
@@ -96,11 +114,15 @@ def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
     return _faults(session) if roles else Done(_(Heal.done))
 
 
-def _ask(session: ChatSession, read: Callable[[], Wanted]) -> Wanted:
+def _read(read: Callable[[], Wanted]) -> Wanted:
     try:
-        wanted = read()
+        return read()
     except UnreadableError as error:
         raise UsageError(str(error)) from None
+
+
+def _ask(session: ChatSession, read: Callable[[], Wanted]) -> Wanted:
+    wanted = _read(read)
     supervisor(session).ask(wanted)
     session.refresh_faults()
     return wanted
@@ -121,4 +143,4 @@ for _fault in ROLE_FAULTS:
     _add_of_role(_fault)
 for _link_fault in LINK_FAULTS:
     _add_of_links(_link_fault)
-_add(Heal, _heal, Argument("roles", "role", Heal.label, optional=True, rest=True))
+_add(Heal, _heal, lambda roles="": Heal.read(roles), Argument("roles", "role", Heal.label, optional=True, rest=True))

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from textwrap import shorten
 
 import msgspec
 
 from coreto.output.results import Column, Done, Fact, Facts, Leave, Rows
-from coreto.prompt.command import BY_NAME, COMMANDS, GROUPS, MEANINGS, command, command_named, placeholder
+from coreto.prompt.command import BY_NAME, COMMANDS, GROUPS, MEANINGS, Command, command, command_named, placeholder
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.near import nearest
 from coreto.prompt.session import ChatSession
@@ -42,14 +41,25 @@ INPUT_KEYS = (
     ("Ctrl-C", N_("clear the line; if it is already empty, stop waiting for the servers")),
     ("Ctrl-D", N_("leave")),
 )
-EXPLAINED = "chat"
-"""The group whose commands /help explains. For other groups it only lists the names."""
-NAMES_COLUMNS = 33
-"""Maximum columns for the command names of a group in /help."""
+USAGE_COLUMNS = 22
+"""Maximum columns of a usage on the first screen."""
+FIRST_SCREEN = {
+    N_("Chat"): {"login": "", "join": "", "message": "", "history": "", "search": "", "quit": ""},
+    N_("Break the cluster"): {
+        "servers": N_("the state of each server"),
+        "kill": N_("kill a server"),
+        "restart": N_("start it again"),
+        "partition": N_("cut the network"),
+        "heal": N_("mend the network"),
+        "why": N_("explain what happened"),
+    },
+    N_("Learn"): {"page": N_("see it in the browser"), "learn": N_("a tour, and experiments")},
+}
+"""The commands that /help shows, under their headings, each with a shorter help text if it needs one."""
 
 
 @command("/tour", N_("list what to try first, and what to watch"), "/tour", also="passeio roteiro")
-def _tour(_session: ChatSession) -> Rows:
+def tour(_session: ChatSession) -> Rows:
     columns = Column("type", _("type this")), Column("watch", _("and watch"))
     footer = _("To see all of this in three minutes, run `coreto tour` in a shell.")
     return Rows(_("Try this, line by line:"), columns, _translated(TOUR), footer)
@@ -107,8 +117,10 @@ def _translated(rows: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...
 
 
 def _overview() -> Rows:
-    rows = [(item.brief, _(item.help)) for item in COMMANDS if item.group == EXPLAINED]
-    rows += [(_(label), _names(group)) for group, label in GROUPS.items() if group != EXPLAINED]
+    rows: list[tuple[str, str]] = []
+    for heading, commands in FIRST_SCREEN.items():
+        rows.append((f"{_(heading)}:", " "))
+        rows += [(_short_usage(BY_NAME[name]), _(text or BY_NAME[name].help)) for name, text in commands.items()]
     return Rows(
         _("Text goes to the open chat. To begin with /, type //."),
         (Column("usage", _("command")), Column("help", _("what it does"))),
@@ -117,9 +129,8 @@ def _overview() -> Rows:
     )
 
 
-def _names(group: str) -> str:
-    names = " ".join(f"/{item.name}" for item in COMMANDS if item.group == group)
-    return shorten(names, NAMES_COLUMNS, placeholder=" …")
+def _short_usage(item: Command) -> str:
+    return item.brief if len(item.brief) <= USAGE_COLUMNS else f"/{item.name} …"
 
 
 def _group(group: str) -> Rows:
