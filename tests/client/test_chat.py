@@ -8,7 +8,7 @@ from coreto.client.bot import CHANNELS, Bot
 from coreto.client.chat import NetworkChat, ask_reference
 from coreto.client.client import Client
 from coreto.client.errors import RefusedError, UnreachableError
-from coreto.client.inbox import Received
+from coreto.client.inbox import ChannelChange, Received
 from tests.support.waiting import wait_until
 
 SECONDS = 10.0
@@ -53,6 +53,36 @@ def test_publications_are_received_in_order(chat, fresh):
     wait_until(have_all, "the last message")
     assert [message.message for message in got] == [f"text {n}" for n in range(50)]
     assert all(message.confirmed for message in got)
+
+
+def test_subscriber_learns_every_change_of_its_channel_and_misses_no_message(chat, fresh):
+    user, channel, name = fresh("ana"), fresh("channel"), fresh("renamed")
+    chat.login(user)
+    chat.create_channel(channel, user)
+    chat.subscribe(channel, after=0)
+
+    def arrive(*wanted):
+        got = []
+
+        def have_all():
+            got.extend((item.topic, item.message) if isinstance(item, Received) else item for item in chat.arrivals())
+            return len(got) >= len(wanted)
+
+        wait_until(have_all, "the changes")
+        assert got == list(wanted)
+
+    chat.publish(user, channel, "before")
+    arrive((channel, "before"))
+    chat.change_channel(user, channel, rename=name)
+    chat.create_channel(channel)
+    chat.publish(user, channel, "in another channel")
+    chat.publish(user, name, "after")
+    arrive(ChannelChange(channel, "rename", name), (name, "after"))
+    assert [(found.topic, found.seq) for found in chat.search(user, "BEFORE", places=[name])] == [(name, 1)]
+    chat.change_channel(user, name, topic="sexta")
+    arrive(ChannelChange(name, "topic", "sexta"))
+    chat.change_channel(user, name, remove=True)
+    arrive(ChannelChange(name, "remove"))
 
 
 def test_client_can_be_closed_twice(house):

@@ -426,7 +426,7 @@ def test_window_leaves_a_removed_channel(run, session, chat):
         run(line)
     chat.arrived.append(ChannelChange("estudo", "remove"))
     session.take_received()
-    assert (session.place, "estudo" in chat.topics) == ("geral", False)
+    assert (session.place, session.known.joined) == ("geral", ("geral",))
     assert session.notices.take_news() == ["The channel estudo was removed."]
 
 

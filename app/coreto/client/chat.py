@@ -168,12 +168,12 @@ class NetworkChat(Client):
     def arrivals(self) -> list[Received | ChannelChange]:
         """Return the messages and the changes of subscribed channels since the previous call, without waiting.
 
-        A subscription follows a renamed channel to its new name.
+        A subscription follows a renamed channel to its new name, and ends with the removal of its channel.
         """
         return self._inbox.arrivals(self._reader)
 
     def received(self) -> list[Received]:
-        """Like `arrivals`, but drop the changes of channels."""
+        """Return the messages that have arrived since the previous call, without waiting."""
         return self._inbox.received(self._reader)
 
     def close(self) -> None:

@@ -59,6 +59,8 @@ class _Order(msgspec.Struct):
     topic: str = ""
     direct: bool = False
     after: int = LATEST
+    was_removed: bool = False
+    """Whether to unsubscribe only if the subscription is that of a removed channel."""
 
 
 class _Reader:
@@ -106,11 +108,19 @@ class InboxWorker(Worker):
         self.tell(msgspec.msgpack.encode(_Order(reader, False, topic)))
 
     def received(self, reader: int = 0) -> list[Received]:
-        """Like `arrivals`, but drop the changes of channels."""
-        return [item for item in self.arrivals(reader) if isinstance(item, Received)]
+        """Return the messages that have arrived since the previous call, in order, without waiting. If a channel is
+        removed, those of the next channel with its name follow."""
+        return [item for item in self._take(reader) if isinstance(item, Received)]
 
     def arrivals(self, reader: int = 0) -> list[Received | ChannelChange]:
-        """Return the messages and the changes of channels since the previous call, in order, without waiting."""
+        """Like `received`, with the changes of channels. The removal of a channel ends its subscription."""
+        items = self._take(reader)
+        for item in items:
+            if isinstance(item, ChannelChange) and item.change == "remove":
+                self.tell(msgspec.msgpack.encode(_Order(reader, False, item.channel, was_removed=True)))
+        return items
+
+    def _take(self, reader: int) -> list[Received | ChannelChange]:
         known = self._readers.get(reader)
         return [known.received.popleft() for _number in range(len(known.received))] if known else []
 
@@ -129,6 +139,8 @@ class InboxWorker(Worker):
         reader = self._readers[order.reader]
         if order.follow:
             reader.inbox.follow(order.topic, direct=order.direct, now=time.monotonic(), after=order.after)
+        elif order.was_removed:
+            reader.inbox.leave_removed(order.topic)
         else:
             for topic in [order.topic] if order.topic else reader.inbox.names():
                 reader.inbox.leave(topic)

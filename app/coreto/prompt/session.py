@@ -239,6 +239,9 @@ class ChatSession:
             raise ChatError(_("You are not in {channel}.", channel=place))
         if not place.startswith("@"):
             self.chat.unsubscribe(place)
+        self._forget(place)
+
+    def _forget(self, place: str) -> None:
         self.places.forget(place)
         joined = tuple(name for name in self.known.joined if name != place)
         self.known = msgspec.structs.replace(self.known, joined=joined)
@@ -384,13 +387,12 @@ class ChatSession:
             self.place = name
 
     def drop(self, channel: str) -> None:
-        """Forget a channel that no longer has this name. Unlike `leave`, do not tell the servers: the name may belong
-        to another channel by now."""
+        """Forget a channel that no longer has this name. Unlike `leave`, tell neither the servers nor the inbox: the
+        name may belong to another channel by now."""
         self.sharing.rename(channel, "")
         self._seen.pop(channel, None)
         self.known = msgspec.structs.replace(self.known, channels=tuple(c for c in self.known.channels if c != channel))
-        if channel in self.known.joined:
-            self.leave(channel)
+        self._forget(channel)
 
     def _arrive(self, message: Received) -> Spoken | None:
         """Convert a received message for display, and update the number of unread messages. Return None if the message

@@ -16,7 +16,7 @@ from coreto.net.frames import UnframedError, split
 from coreto.net.machines import Machines
 from coreto.net.orders import AnyOrder, RecordMessages
 from coreto.net.reach import has_address
-from coreto.net.security import BROKER, WINDOW, ClusterKey, OwnerSecret
+from coreto.net.security import BROKER, WINDOW, ClusterKey, OwnerSecret, is_open
 from coreto.net.sockets import Socket, bound_socket, inner_socket, send
 from coreto.recording.traffic import BrokerTraffic
 from coreto.roles.foreign_servers import ForeignServers
@@ -75,7 +75,8 @@ class BrokerRole(Role):
             self._context, zmq.ROUTER, self._frontends, "--frontend", from_clients=True, guard=self.guard
         )
         self._clients = self.link(self.listen(frontend, tells=True), CLIENTS)
-        self._machines = self.machines(frontend) if self._shared.settings.client_rate else Machines()
+        has_other_machines = self._shared.settings.client_rate or any(map(is_open, self._frontends))
+        self._machines = self.machines(frontend) if has_other_machines else Machines()
         backend = inner_socket(self._context, zmq.ROUTER, self._backends, "--backend", self._key, guard=self.guard)
         self._backend = self.listen(backend)
         self._foreign: ForeignServers | None = None

@@ -34,6 +34,8 @@ class Publication(msgspec.Struct, frozen=True):
     id: str
     time: float
     clock: int
+    change: str = ""
+    """`topic`, `rename` or `remove` if this is the change of a channel."""
 
 
 class Announcement(msgspec.Struct, frozen=True):
@@ -67,6 +69,8 @@ def publication_maps(item: Publication) -> tuple[dict[str, Any], dict[str, Any]]
     core["timestamp"], core["clock"] = item.time, item.clock
     flat.update(core)
     flat["seq"], flat["index"], flat["id"] = item.seq, item.index, item.id
+    if item.change:
+        flat["change"] = item.change
     return core, flat
 
 
@@ -131,6 +135,7 @@ def read_publication(topic: bytes, raw: bytes) -> Publication:
         str(fields.get("id", "")),
         _seconds(fields.get("timestamp")),
         as_clock(fields.get("clock")) or 0,
+        as_text(fields.get("change")) or "",
     )
 
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.machines.client.inbox import CONFIRM_TRIES, FETCH_AGAIN, FETCH_PACE, LATEST, Fetch, Inbox
+from coreto.machines.client.inbox import CONFIRM_TRIES, FETCH_AGAIN, FETCH_PACE, LATEST, ChannelChange, Fetch, Inbox
 from coreto.machines.settings import DEFAULTS
 from coreto.wire.publication import HistoryPage, Publication
 
@@ -284,3 +284,56 @@ def test_every_message_is_delivered_once_and_in_order_despite_loss_and_repetitio
             give(0)
             asked += inbox.fetches()
     assert seen + shown(inbox) == list(range(1, stored + 1))
+
+
+class Names:
+    """An inbox that follows the channels `a` and `b`, and servers on which these get other names."""
+
+    def __init__(self):
+        self.inbox, self.now = Inbox(DEFAULTS), NOW
+        self.names = {1: "a", 2: "b"}
+        self.texts = {1: [], 2: []}
+        self.about = ""
+        for name in "ab":
+            self.inbox.follow(name, direct=False, now=self.now, after=0)
+        assert self.settle() == []
+
+    def settle(self):
+        """Answer the fetches of a few polls; return what the inbox shows."""
+        for _poll in range(4):
+            self.now += DEFAULTS.tail_poll
+            self.inbox.tick(self.now)
+            for fetch in self.inbox.fetches():
+                self._answer(fetch)
+        return [x if isinstance(x, ChannelChange) else (x.topic, x.message) for x in self.inbox.take()]
+
+    def _answer(self, fetch):
+        created = fetch.created or next((at for at, name in self.names.items() if name == fetch.topic), 0)
+        if created:
+            name = self.names[created]
+            texts = enumerate(self.texts[created][fetch.after :], fetch.after + 1)
+            rows = tuple(Publication(fetch.topic, False, "ana", text, seq, 10 + seq, "", 0.0, 0) for seq, text in texts)
+            renamed = name if name != fetch.topic else ""
+            self.inbox.on_history(fetch, HistoryPage(rows, False, 0, created, self.about, renamed, not name), self.now)
+
+
+@pytest.mark.parametrize(
+    ("names", "changes"),
+    [
+        ("cb", [("a", "rename", "c")]),
+        ("bc", [("b", "rename", "c"), ("a", "rename", "b")]),
+        (["b", ""], [("b", "remove"), ("a", "rename", "b")]),
+        ("ba", []),
+    ],
+)
+def test_subscription_follows_its_channel_whichever_names_are_passed_on(names, changes):
+    servers = Names()
+    servers.names = dict(enumerate(names, 1))
+    servers.texts[1].append("oi")
+    assert servers.settle() == [*(ChannelChange(*change) for change in changes), (names[0], "oi")]
+
+
+def test_new_topic_is_shown_once():
+    servers = Names()
+    servers.about = "sexta"
+    assert servers.settle() == [ChannelChange(name, "topic", "sexta") for name in "ab"]

@@ -202,3 +202,16 @@ def test_request_gets_one_outcome_and_is_reported_as_failed_only_if_that_is_cert
             if end.code in ("no_quorum", "no_coordinator", "overloaded"):
                 assert not {"open", "unknown"} & set(sent[end.number]), (end, sent)
     assert sorted(results) == submitted
+
+
+def test_write_that_the_teacher_forbids_after_a_lost_attempt_ends_as_unknown():
+    """The lost attempt may still arrive, when the class is open again."""
+    forbidden = {"status": "erro", "code": "refused", "rule": "class_closed"}
+    for is_lost, code in ((False, "refused"), (True, "unknown")):
+        session = Session(lambda: "id", DEFAULTS)
+        session.submit("publish", {}, 0.0)
+        if is_lost:
+            session.on_disconnected(1.0)
+            session.tick(1.0)
+        session.on_answer(session.take()[-1].token, forbidden, 1.0)
+        assert [ended.code for ended in session.ended()] == [code]

@@ -145,6 +145,21 @@ def test_answer_to_an_older_append_does_not_confirm_a_linearizable_read(b):
     assert b.answers() == []
 
 
+@pytest.mark.parametrize("is_deposed", [False, True])
+def test_write_is_refused_for_a_closed_class_only_by_a_coordinator_that_a_majority_confirms(b, is_deposed):
+    """Its successor may have opened the class, and stored an earlier attempt of the write."""
+    b.ask(request("moderate", action="close"))
+    acknowledge(b, "a")
+    b.said(Append)
+    b.work(1, request("channel", channel="x", id="mine"), BrokerKey(1, 1, 1), source="192.168.0.23")
+    assert b.answers() == []
+    if is_deposed:
+        b.hear(from_peer("a", Refuse(promised=epoch(9, "c"))))
+    else:
+        ack_newest(b, "a")
+    assert [answer.code for answer in b.answers()] == ([] if is_deposed else ["bad_request"])
+
+
 def test_linearizable_read_immediately_sends_heartbeats(b):
     b.work(-1, ask("linear"))
     assert [to for to, _ in b.said(Append)] == ["a", "c"]

@@ -70,6 +70,8 @@ class Topic(msgspec.Struct, eq=False):
     """The topic of the channel."""
     moving_to: str = ""
     """The new name of the channel, while another subscription still has that name."""
+    is_successor: bool = False
+    """Whether the subscription was made for a channel that has been removed since."""
     complete: int = 0
     """All messages up to this log index have been delivered."""
     announced: int = 0
@@ -105,13 +107,18 @@ class Inbox:
     def leave(self, name: str) -> None:
         self._topics.pop(name, None)
 
+    def leave_removed(self, name: str) -> None:
+        """Do not wait for the next channel with the name of a removed one. A subscription that has got the name since
+        is kept."""
+        if name in self._topics and self._topics[name].is_successor:
+            del self._topics[name]
+
     def on_publication(self, item: Publication, now: float) -> None:
         topic = self._topics.get(item.topic)
         if topic is None:
             return  # a SUB socket also receives topics that only begin like ours
         topic.heard_at = now
-        is_change = item.index > 0 and topic.created > 0
-        if item.seq == 0 and not is_change:  # from an external server without seqs, so there is no history to fetch
+        if item.seq == 0 and not item.change:  # from an external server without seqs, so there is no history to fetch
             self._shown.append(item)
         elif item.index > topic.complete:
             topic.announced = max(topic.announced, item.index)
@@ -130,6 +137,9 @@ class Inbox:
             return
         if page.renamed:
             self._move(topic, page.renamed, now)
+            return
+        if page.created != topic.created and (former := self._following(page.created)):
+            self._fetch(former, now)  # that subscription will move here, and knows what it has delivered
             return
         before = topic.last
         self._deliver(topic, page.messages)
@@ -170,12 +180,17 @@ class Inbox:
         fetches, self._fetches = self._fetches, []
         return fetches
 
+    def _following(self, created: int) -> Topic | None:
+        return next((topic for topic in self._topics.values() if created and topic.created == created), None)
+
     def _begin_again(self, topic: Topic, page: HistoryPage, now: float) -> None:
         """Fetch all messages of the next channel with this name, because ours was deleted."""
         if page.is_removed:
             self._shown.append(ChannelChange(topic.name, "remove"))
         created = 0 if page.is_removed else page.created
-        self._topics[topic.name] = successor = Topic(topic.name, False, 0, created, page.about, complete=topic.complete)
+        self._topics[topic.name] = successor = Topic(
+            topic.name, False, 0, created, page.about, is_successor=page.is_removed, complete=topic.complete
+        )
         self._fetch(successor, now)
 
     def _move(self, topic: Topic, name: str, now: float) -> None:
@@ -183,11 +198,10 @@ class Inbox:
         of that one."""
         topic.moving_to = name
         other = self._topics.get(name)
-        if other is None or other.created in (0, topic.created):
+        if other is None or not other.created:
             self._shown.append(ChannelChange(topic.name, "rename", name))
             del self._topics[topic.name]
-            if other is None or not other.created:
-                self._rename([topic], now)
+            self._rename([topic], now)
             return
         ring = [topic]
         while (following := self._topics.get(ring[-1].moving_to)) is not None and following not in ring:

@@ -77,8 +77,8 @@ class Publisher:
             return
         rule = "topic_removed" if command.change == "topic" and not command.text else _CHANGES[command.change]
         text = self._catalogue.sentence(rule, user=user, channel=channel, text=command.text)
-        name = message_id(command, index)
-        self._outbox.publish(Publication(channel, False, user, text, 0, index, name, entry.time, entry.lamport))
+        stamps = message_id(command, index), entry.time, entry.lamport
+        self._outbox.publish(Publication(channel, False, user, text, 0, index, *stamps, command.change))
 
     def _look_up(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:
         """Yield (index, seq, topic, entry) for each message that an earlier coordinator may not have published. The

@@ -68,6 +68,7 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
     if name in [*session.chat.channels(), *session.chat.users()]:
         raise ChatError(_("The name {name} is taken: choose another name.", name=name))
     session.chat.change_channel(user, former, rename=name)
+    session.chat.unsubscribe(former)
     session.drop(former)
     return join(session, name)
 
@@ -81,6 +82,7 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
 )
 def _delete(session: ChatSession, channel: str) -> Done:
     session.chat.change_channel(session.require_user(), channel, remove=True)
+    session.chat.unsubscribe(channel)
     session.drop(channel)
     return Done(_("The channel {channel} was removed.", channel=channel))
 
