@@ -48,6 +48,8 @@ class Received(msgspec.Struct, frozen=True):
     time: float
     clock: int
     confirmed: bool
+    id: str = ""
+    """The id of the request that stored the message."""
 
 
 class _Order(msgspec.Struct):
@@ -232,4 +234,5 @@ def _received(item: Publication | ChannelChange) -> Received | ChannelChange:
         item.time,
         item.clock,
         confirmed=item.seq > 0,
+        id=item.id,
     )
