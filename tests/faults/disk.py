@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgpack
 
-from coreto.wire.log import Batch, Command, Epoch
+from coreto.wire.log import Batch, Command, Entry, Epoch
 from tests.faults.evidence import Content, Logged, State
 
 FILE_NAME = "server.db"
@@ -25,14 +25,19 @@ class DiskLog:
         self._folder = folder
 
     def __iter__(self) -> Iterator[Logged]:
+        for index, epoch, entry in self.entries():
+            content = _content(entry.body) if isinstance(entry.body, Command) else None
+            yield Logged(index, epoch, entry.lamport, content)
+
+    def entries(self) -> Iterator[tuple[int, tuple[int, str], Entry]]:
+        """Yield each entry with its index and its epoch."""
         with closing(_opened(self._folder)) as connection:
             for first, count, counter, replica, body in connection.execute(
                 "SELECT first, count, counter, replica, body FROM log ORDER BY first"
             ):
                 entries = Batch(first, count, Epoch(counter, replica), body, 0).entries()
                 for index, entry in enumerate(entries, first):
-                    content = _content(entry.body) if isinstance(entry.body, Command) else None
-                    yield Logged(index, (counter, replica), entry.lamport, content)
+                    yield index, (counter, replica), entry
 
 
 def read_state(folder: Path) -> State:

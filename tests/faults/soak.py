@@ -21,11 +21,13 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from coreto.client import ClientError
 from coreto.launcher.nats import OWN
 from coreto.machines.settings import DEFAULTS
 from coreto.net.sockets import make_context
 from tests.faults.chaos import Chaos
-from tests.faults.checker import Violation, acknowledged, check, excused
+from tests.faults.checker import EXAMPLES_MAX, Violation, acknowledged, check, excused
+from tests.faults.classroom import Classroom, judge_class, without_changing
 from tests.faults.clients import AUTHORS, CHANNELS, Person
 from tests.faults.disk import DiskLog, read_state
 from tests.faults.evidence import Evidence, Operation, save
@@ -44,6 +46,8 @@ END_SECONDS = 60.0
 FENCE_SECONDS = 2 * DEFAULTS.flush_after
 """Last messages are written for at least this long, so that each server's tables cover the first of them. A server
 writes the rows of at least `flush_entries` entries together; one whose disk was replaced has the whole log to write."""
+BROKER_FLAGS = ("--client-rate", "1000")
+"""A limit that nobody reaches. With a limit, the broker tells the servers the machine of each client."""
 TOPICS = (*CHANNELS, *AUTHORS)
 _notices = itertools.count(1)
 
@@ -68,8 +72,9 @@ class Soak:
 
     def run(self) -> None:
         """Run all phases; an error that prevents the next phase is also a violation."""
-        with Village(self.folder, self._context, self._servers, self._log) as village:
+        with Village(self.folder, self._context, self._servers, self._log, BROKER_FLAGS) as village:
             self._chaos = Chaos(village, self._seed)
+            self._class = Classroom(self._context, village.broker, self._seed, self._stop)
             try:
                 self._live(village)
             except AssertionError as error:
@@ -97,6 +102,7 @@ class Soak:
         assert not self._chaos.problems, "not judged any further"
         everybody = set(village.addresses)
         wait_until(lambda: village.voters() == everybody, "all servers vote, with new disks too", VOTE_SECONDS)
+        wait_until(self._lifts_limits, "the teacher opens the class", END_SECONDS)
         upto = self.evidence.upto = self._fence(village)
         wait_until(lambda: _agreed(village), "all servers at the same commit", LIVE_SECONDS)
         batches, fenced_at = _commit(village) // DEFAULTS.flush_entries + 1, time.monotonic()
@@ -106,6 +112,13 @@ class Soak:
         wait_until(lambda: _agreed(village), "all servers at the same commit", LIVE_SECONDS)
         wait_until(lambda: self._all_heard(upto), "all subscribers have heard all", LIVE_SECONDS)
         self._tell("stopped in good order", village.end())
+
+    def _lifts_limits(self) -> bool:
+        try:
+            self._class.lift_limits()
+        except ClientError:
+            return False
+        return True
 
     def _is_over(self) -> bool:
         self._wanted_end = self._wanted_end or time.monotonic() + self._seconds
@@ -131,6 +144,7 @@ class Soak:
         return all(len(listener.heard) == len(TOPICS) for listener in self._listeners)
 
     def _begin_talking(self, village: Village) -> None:
+        self._class.start()
         kinds = ["session"] * SESSION_CLIENTS + ["free"] * FREE_CLIENTS + ["plain"] * PLAIN_CLIENTS
         for number, kind in enumerate(kinds):
             place = (self._context, village.broker)
@@ -146,6 +160,7 @@ class Soak:
                 self.violations.append(Violation("understood", f"{person.name}: {person.failure!r}"))
             self._operations += person.operations
         self._people = []
+        self._class.join(END_SECONDS)
 
     def _fence(self, village: Village) -> dict[str, int]:
         """Publish once more in every topic, and return the numbers."""
@@ -172,6 +187,8 @@ class Soak:
         evidence.deliveries = {listener.name: listener.deliveries for listener in self._listeners}
         evidence.outages = self._chaos.outages
         save(self.folder / "operations.jsonl", evidence.operations)
+        self._tell("understood", self._class.failures)
+        save(self.folder / "class.jsonl", self._class.operations)
         save(self.folder / "faults.jsonl", faults)
         save(self.folder / "outages.jsonl", evidence.outages)
         for name, deliveries in evidence.deliveries.items():
@@ -181,8 +198,10 @@ class Soak:
         if not self.evidence.upto:
             return
         self.evidence.logs = {name: DiskLog(village.data(name)) for name in village.addresses}
-        self.evidence.states = {name: read_state(village.data(name)) for name in village.addresses}
+        self.evidence.states = {name: without_changing(read_state(village.data(name))) for name in village.addresses}
         self.violations += check(self.evidence)
+        entries = {index: entry for index, _epoch, entry in DiskLog(village.data("s1")).entries()}
+        self.violations += map(Violation._make, judge_class(entries, self._class.operations)[:EXAMPLES_MAX])
 
     def _tell(self, rule: str, problems: list[str]) -> None:
         self.violations += [Violation(rule, problem) for problem in problems]
@@ -210,6 +229,7 @@ class Soak:
             "unknown": codes.pop("unknown", 0) + codes.pop("silence", 0),
             "refused": dict(codes),
             "reads": sum(not operation.is_write for operation in self.evidence.operations),
+            "class": dict(Counter(o.answer.get("rule") or o.service for o in self._class.operations)),
             "delivered": {listener.name: len(listener.deliveries) for listener in self._listeners},
             "plain_requests": len(plain),
             "plain_excused": sum(o.code == "silence" and excused(o, self.evidence) for o in plain),

@@ -20,3 +20,4 @@ def test_acknowledged_writes_survive_repeated_kills_and_shutdowns(record_propert
     assert not summary["violations"], f"the evidence is in {folder}"
     assert summary["kills"]["coordinator"] > 0
     assert summary["acknowledged"] > 0
+    assert summary["class"]["moderate"] > 0

@@ -82,8 +82,11 @@ class Roster:
 class Village(Roster):
     """Reference, proxy, broker and servers on fixed ports; the output of each run has its own file."""
 
-    def __init__(self, folder: Path, context: Context, servers: int, log: Sequence[str] = ()) -> None:
+    def __init__(
+        self, folder: Path, context: Context, servers: int, log: Sequence[str] = (), broker_flags: Sequence[str] = ()
+    ) -> None:
         """`log`: see `LogStream.open`."""
+        self._broker_flags = broker_flags
         base = free_base_port()
         self.stream = LogStream(folder / "stream", Addresses("tcp", "127.0.0.1", base), lambda name, number: None)
         self.stream.open(log)
@@ -128,7 +131,7 @@ class Village(Roster):
         return {
             "reference": ["reference", "--bind", self.reference, "--data", str(self.data("reference"))],
             "proxy": ["proxy", "--xsub", self.xsub, "--xpub", self.proxy],
-            "broker": ["broker", "--frontend", self.broker, "--backend", self._backend],
+            "broker": ["broker", "--frontend", self.broker, "--backend", self._backend, *self._broker_flags],
             **servers,
         }
 

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from coreto.journal.events import Event
 from coreto.machines.server.node import Node
+from coreto.simulator.chat_model import HIDDEN
 from coreto.simulator.disk import Disk, configs_in
 from coreto.simulator.world import World
 from coreto.wire.backend import Answers, BackendMessage
-from coreto.wire.log import Batch, Command, Config, Entry, Epoch, chain_at, majority
+from coreto.wire.log import Batch, ChannelCommand, Command, Config, Entry, Epoch, chain_at, majority
 from coreto.wire.peer import Append, PeerMessage
-from coreto.wire.publication import SERVERS_TOPIC, read_publication
+from coreto.wire.publication import SERVERS_TOPIC, Publication, read_publication
 
 
 class ViolationError(AssertionError):
@@ -49,6 +50,10 @@ class Checkers:
         self._lamports: dict[int, int] = {}
         self._garbled: set[str] = set()
         """Servers whose memory the script has corrupted."""
+        self.publications: list[tuple[int, Publication]] = []
+        """Each publication, with the commit index of its server."""
+        self._commit_of_turn = 0
+        """The commit index of the server whose effects are being performed."""
         self.coordinators = 0
         self.acknowledged = 0
 
@@ -104,13 +109,15 @@ class Checkers:
         item = read_publication(topic, body)
         entry = self.entries.get(item.index)
         command = entry.body if entry else None
-        if not isinstance(command, Command) or command.text != item.message:
+        self.publications.append((self._commit_of_turn, item))
+        is_change = isinstance(command, ChannelCommand) and not item.seq
+        if not is_change and (not isinstance(command, Command) or item.message not in (command.text, HIDDEN)):
             self._fail("I10", f"{item} is published and not committed at that index")
 
     def after_turn(self, node: Node) -> None:
         """Check a server's commit index and state. Call this after each of its loop iterations."""
         name, commit = node.identity.name, self._commits[node.identity.replica]
-        now = node.replica.commit
+        now = self._commit_of_turn = node.replica.commit
         if now < commit:
             self._fail("I5", f"commit of {name} went back from {commit} to {now}")
         if now != commit:

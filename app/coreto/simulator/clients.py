@@ -6,28 +6,23 @@ behaves like the real client. A `Subscriber` receives the messages of channels a
 
 from __future__ import annotations
 
-import random
 from typing import Any
 
 import msgspec
 
-from coreto.machines.client.inbox import Fetch, Inbox
+from coreto.machines.client.inbox import ChannelChange, Fetch, Inbox
 from coreto.machines.client.session import ATTEMPTS_MAX, Session
 from coreto.machines.effects import Route
 from coreto.machines.settings import DEFAULTS
 from coreto.simulator.cluster import Cluster
+from coreto.simulator.workload import draw_decision, draw_request
 from coreto.simulator.world import Alarm
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.publication import Publication, read_history_page, read_publication
+from coreto.wire.services import TEACHER
 
-CHANNELS = ("geral", "redes", "lab")
-USERS = ("ana", "bia", "caio", "duda")
 CUT = "cut"
 """Result of a `PlainClient`'s request if its connection to the broker breaks."""
-LINEAR = 0.3
-"""Probability that a read is linearizable."""
-READ_MAX = 200
-"""Clients mark messages as read only up to log indexes below this one."""
 THINK_LOW, THINK_HIGH = 0.01, 0.25
 """Minimum and maximum seconds between a reply and the next request."""
 
@@ -44,31 +39,13 @@ class Operation(msgspec.Struct):
     answer: dict[str, Any] = {}
     answers: int = 0
     plain: bool = False
-
-
-def draw_request(random: random.Random, unique: str) -> tuple[str, dict[str, Any]]:
-    """Return a random request. `unique` is the text of a new message, or the name of a new channel."""
-    dice = random.random()
-    user, channel = random.choice(USERS), random.choice(CHANNELS)
-    if dice < 0.5:
-        return "publish", {"user": user, "channel": channel, "message": unique}
-    if dice < 0.65:
-        return "message", {"src": user, "dst": random.choice(USERS), "message": unique}
-    if dice < 0.72:
-        return "channel", {"channel": random.choice((channel, unique))}
-    if dice < 0.77:
-        return "login", {"user": user}
-    if dice < 0.8:
-        return "place", {"user": user, "place": channel, "read": int(dice * 1e6) % READ_MAX, "joined": True}
-    level = {"level": "linear"} if random.random() < LINEAR else {}
-    if dice < 0.9:
-        return "history", {"channel": channel, "limit": 5, **level}
-    service = random.choice(("users", "channels"))
-    return ("places", {"user": user, **level}) if dice > 0.95 else (service, level)
+    source: str = ""
+    """The address of the client's computer, or `TEACHER`."""
 
 
 class _Client:
-    def __init__(self, cluster: Cluster, name: str) -> None:
+    def __init__(self, cluster: Cluster, name: str, source: str) -> None:
+        self._source = source
         self._cluster = cluster
         self._world = cluster.world
         self._random = cluster.world.stream(f"client {name}")
@@ -76,23 +53,26 @@ class _Client:
         self.operations: list[Operation] = []
         self.stopped = False
 
+    def _draw(self) -> tuple[str, dict[str, Any]]:
+        draw = draw_decision if self._source == TEACHER else draw_request
+        return draw(self._random, f"{self.name}.{len(self.operations)}")
+
 
 class PlainClient(_Client):
     """Sends one request, waits for its reply without a time limit, pauses, and sends the next one."""
 
-    def __init__(self, cluster: Cluster, name: str) -> None:
-        super().__init__(cluster, name)
-        cluster.join(name, self)
+    def __init__(self, cluster: Cluster, name: str, source: str = "") -> None:
+        super().__init__(cluster, name, source)
+        cluster.join(name, self, source)
 
     def next_request(self) -> None:
         if self.stopped:
             return
-        service, data = draw_request(self._random, f"{self.name}.{len(self.operations)}")
-        self.ask(service, data)
+        self.ask(*self._draw())
 
     def ask(self, service: str, data: dict[str, Any]) -> None:
         number = len(self.operations)
-        self.operations.append(Operation(self.name, service, data, self._world.now, plain=True))
+        self.operations.append(Operation(self.name, service, data, self._world.now, plain=True, source=self._source))
         raw = write_request(service, data, number + 1, self._world.now)
         self._cluster.request((self.name.encode(), str(number).encode()), raw)
 
@@ -119,8 +99,8 @@ class PlainClient(_Client):
 class SessionClient(_Client):
     """Runs a `Session` with several open requests."""
 
-    def __init__(self, cluster: Cluster, name: str, window: int) -> None:
-        super().__init__(cluster, name)
+    def __init__(self, cluster: Cluster, name: str, window: int, source: str = "") -> None:
+        super().__init__(cluster, name, source)
         self._window = window
         self._ids = 0
         self._session = Session(self._new_id, DEFAULTS)
@@ -128,7 +108,7 @@ class SessionClient(_Client):
         self.resent = 0
         """Number of retries."""
         self._alarm = Alarm(self._world, self._on_timer)
-        cluster.join(name, self)
+        cluster.join(name, self, source)
 
     def _new_id(self) -> str:
         self._ids += 1
@@ -137,12 +117,11 @@ class SessionClient(_Client):
     def next_request(self) -> None:
         """Send requests until the maximum number of open requests is reached."""
         while not self.stopped and len(self._numbers) < self._window:
-            service, data = draw_request(self._random, f"{self.name}.{len(self.operations)}")
-            self.ask(service, data)
+            self.ask(*self._draw())
         self._step()
 
     def ask(self, service: str, data: dict[str, Any]) -> None:
-        operation = Operation(self.name, service, data, self._world.now)
+        operation = Operation(self.name, service, data, self._world.now, source=self._source)
         self.operations.append(operation)
         self._numbers[self._session.submit(service, data, self._world.now)] = operation
         self._step()
@@ -174,7 +153,10 @@ class SessionClient(_Client):
 
 
 class Subscriber:
-    """Uses an `Inbox` to subscribe to channels and to users' direct messages, and records the delivered messages."""
+    """Uses an `Inbox` to subscribe to channels and to users' direct messages, and records the delivered messages.
+
+    It follows a renamed channel to its new name, and waits for the next channel with the old one.
+    """
 
     def __init__(self, cluster: Cluster, name: str, topics: dict[str, bool]) -> None:
         self._cluster = cluster
@@ -192,7 +174,7 @@ class Subscriber:
         self._step()
 
     def on_publication(self, topic: bytes, body: bytes) -> None:
-        if topic.decode() in self.topics:
+        if topic.decode() in self._inbox.names():
             self._inbox.on_publication(read_publication(topic, body), self._world.now)
             self._step()
 
@@ -210,13 +192,16 @@ class Subscriber:
         self._step()
 
     def _step(self) -> None:
-        self.shown.extend(self._inbox.take())
+        for item in self._inbox.take():
+            if not isinstance(item, ChannelChange):
+                self.shown.append(item)
+            elif item.change == "rename" and item.channel not in self._inbox.names():
+                self._inbox.follow(item.channel, direct=False, now=self._world.now, after=0)
         for fetch in self._inbox.fetches():
             self._count += 1
             token = str(self._count).encode()
             self._asked[token] = fetch
-            query = {"user" if fetch.direct else "channel": fetch.topic, "after": fetch.after}
-            raw = write_request("history", query, 1, self._world.now)
+            raw = write_request("history", fetch.query(), 1, self._world.now)
             self._cluster.request((self.name.encode(), token), raw)
         self._alarm.set(self._inbox.deadline())
 

@@ -12,7 +12,9 @@ import msgspec
 
 from coreto.machines.settings import DEFAULTS, Settings
 
-SMALL = msgspec.structs.replace(DEFAULTS, batch_bytes=400, window_batches=4, window_bytes=600, flush_entries=4)
+SMALL = msgspec.structs.replace(
+    DEFAULTS, batch_bytes=400, window_batches=4, window_bytes=600, flush_entries=4, search_block=8
+)
 """Limits small enough to be reached in a run of a few seconds."""
 
 
@@ -57,6 +59,8 @@ class Profile(msgspec.Struct, frozen=True):
     """Rate of broken client connections."""
     is_streamed: bool = False
     """Whether the log is in a NATS stream instead of on the disks of the servers."""
+    has_teacher: bool = False
+    """Whether a client closes the class, mutes users and hides messages."""
 
 
 CALM = Profile()
@@ -97,6 +101,7 @@ def draw_profile(random: random.Random) -> Profile:
         looks_up_peers=random.random() < 0.5,
         reconnect_rate=maybe(random.choice([0.2, 2.0])),
         wears_out=random.random() < 0.3,
+        has_teacher=random.random() < 0.7,
     )
 
 

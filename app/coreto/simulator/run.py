@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
+from itertools import chain
 
 import msgspec
 
@@ -19,15 +20,17 @@ from coreto.machines.clock import PPM
 from coreto.machines.clocks.berkeley import ADJUST_MIN, TURN_ERROR
 from coreto.machines.consensus.replica import Role
 from coreto.machines.server.node import Node
+from coreto.simulator.chat_checks import judge_chat, judge_sources
 from coreto.simulator.checkers import ViolationError
-from coreto.simulator.clients import CHANNELS, USERS, Operation, PlainClient, SessionClient, Subscriber
+from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
 from coreto.simulator.cluster import DRIFT_PPM_MAX, Server
 from coreto.simulator.faults import WHOLE, Faults, Skews, Variant
 from coreto.simulator.profile import Profile
 from coreto.simulator.seeded import SeededCluster
+from coreto.simulator.workload import CHANGING, CHANNELS, USERS
 from coreto.simulator.world import CLOCK_START, StormError
 from coreto.wire.log import Command
-from coreto.wire.services import WRITES
+from coreto.wire.services import TEACHER, WRITES
 
 FAULTS_SECONDS = 20.0
 """Virtual seconds of the first phase."""
@@ -103,9 +106,14 @@ class Simulation:
         self.cluster = SeededCluster(seed, servers, variant.without, profile, sink)
         self.faults = Faults(self.cluster, variant)
         self.skews = Skews(self.cluster)
-        self.plain = [PlainClient(self.cluster, f"p{number}") for number in range(3)]
-        self.sessions = [SessionClient(self.cluster, f"c{number}", window) for number, window in enumerate((1, 4))]
-        topics = dict.fromkeys(CHANNELS, False) | dict.fromkeys(USERS, True)
+        self.plain = [PlainClient(self.cluster, f"p{number}", f"10.0.0.{number}") for number in range(3)]
+        self.sessions = [
+            SessionClient(self.cluster, f"c{number}", window, f"10.0.1.{number}")
+            for number, window in enumerate((1, 4))
+        ]
+        if self.cluster.profile.has_teacher:
+            self.sessions.append(SessionClient(self.cluster, "teacher", 1, TEACHER))
+        topics = dict.fromkeys((*CHANNELS, *CHANGING), False) | dict.fromkeys(USERS, True)
         self.subscribers: list[Subscriber] = []
         self._topics = topics
 
@@ -236,7 +244,7 @@ class Simulation:
         self._judge_effects()
         self._judge_log_length()
         self._judge_reads()
-        self._judge_places()
+        self._judge_chat()
         self._judge_clocks()
         for subscriber in self.subscribers:
             self._judge_subscriber(subscriber)
@@ -257,7 +265,8 @@ class Simulation:
         down = sum(until - at for at, until in self.faults.broker_downs if operation.began <= until <= operation.ended)
         if operation.plain and operation.ended - operation.began > PLAIN_ANSWER_MAX + down:
             self._fail("one answer", f"{operation} took too long")
-        if operation.code in ("ok", "refused") and operation.service in WRITES:
+        is_logged = operation.code == "ok" or (operation.code == "refused" and "index" in operation.answer)
+        if is_logged and operation.service in WRITES:
             self._judge_index(operation)
 
     def _judge_index(self, operation: Operation) -> None:
@@ -266,7 +275,14 @@ class Simulation:
         asked = operation.data
         user = asked.get("user") or asked.get("src") or ""
         target = asked.get("channel") or asked.get("dst") or asked.get("place") or ""
-        wanted = (operation.service, user, target, asked.get("message", ""))
+        if operation.service == "moderate":
+            user, target = "", user
+        wanted = (
+            operation.service,
+            user,
+            target,
+            asked.get("message") or asked.get("topic") or asked.get("rename", ""),
+        )
         if not isinstance(command, Command) or (command.kind, command.user, command.target, command.text) != wanted:
             self._fail("I8", f"{operation} names an index that holds {command}")
 
@@ -299,21 +315,11 @@ class Simulation:
             if operation.answer["index"] < seen:
                 self._fail("I9", f"{operation} reads an older state than {seen}")
 
-    def _judge_places(self) -> None:
-        """Check that a user's read position never moves back (replication.md §8)."""
-        shown: list[tuple[int, bool, str, str, int]] = []
-        for operation in self.operations():
-            index, user = operation.answer.get("index", 0), operation.data.get("user", "")
-            if operation.code == "ok" and operation.service == "place":
-                shown.append((index, False, user, operation.data["place"], min(operation.data["read"], index)))
-            elif operation.code == "ok" and operation.service == "places":
-                shown += [(index, True, user, row["place"], row["read"]) for row in operation.answer["places"]]
-        latest: dict[tuple[str, str], int] = {}
-        for index, is_answer, user, place, read in sorted(shown):
-            known = latest.get((user, place), 0)
-            if is_answer and read < known:
-                self._fail("places", f"{user} had read {place} up to {known}, and at {index} only up to {read}")
-            latest[user, place] = max(known, read)
+    def _judge_chat(self) -> None:
+        checkers, operations = self.cluster.checkers, self.operations()
+        findings = judge_chat(checkers.entries, operations, checkers.publications, self.subscribers)
+        for invariant, text in chain(judge_sources(checkers.entries, operations), findings):
+            self._fail(invariant, text)
 
     def _judge_clocks(self) -> None:
         """Check that the clocks agree within their error bounds after the calm phase (replication.md §11)."""
@@ -325,7 +331,7 @@ class Simulation:
 
     def _judge_subscriber(self, subscriber: Subscriber) -> None:
         stored = Counter((row.topic, row.message) for row in self._messages())
-        for topic in subscriber.topics:
+        for topic in (*CHANNELS, *USERS):
             seqs = [item.seq for item in subscriber.shown if item.topic == topic]
             total = sum(count for (name, _), count in stored.items() if name == topic)
             if seqs != list(range(1, total + 1)):

@@ -26,6 +26,8 @@ from coreto.machines.consensus.peer_memory import PeerMemory, Remembered
 from coreto.machines.consensus.repair import Repair
 from coreto.machines.consensus.replica import Replica, Role
 from coreto.machines.consensus.tenure import Tenure
+from coreto.machines.server import publisher
+from coreto.machines.server.decisions import Decisions
 from coreto.machines.server.node import Node
 from coreto.machines.server.requests import Requests, State
 from coreto.simulator.cluster import Server
@@ -369,3 +371,13 @@ replace("M1 catch up first", membership, "LAG_MAX", 1 << 30)
 replace("M3 removed is removed", MachineLog, "was_voter", lambda self, replica: False)
 # Replace a voter as soon as it does not answer.
 replace("M3 ten minutes", membership, "REPLACE_AFTER", 1.0)
+
+
+# The teacher's decisions.
+
+# Judge a write at once, although the log has decisions that are not applied.
+replace("decisions are applied first", Decisions, "are_applied", lambda self: True)
+# Wait for the coordinator's own decisions, but not for those of its predecessors.
+replace("inherited decisions are applied first", Decisions, "_latest_unapplied", lambda self: 0)
+# Publish the text of a message although the teacher has hidden it since.
+replace("hidden is not published", publisher, "shown_text", lambda tables, index, user, text, catalogue: text)

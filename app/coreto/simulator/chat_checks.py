@@ -1,0 +1,180 @@
+"""Compares what clients were answered and shown with a model of the chat (replication.md §13, I14 to I17).
+
+The model executes the committed log. After each entry, every reply that names this index is compared with it.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import accumulate
+from typing import Any
+
+from coreto.simulator.chat_model import HIDDEN, ChatModel, Room
+from coreto.simulator.clients import Operation, Subscriber
+from coreto.wire.log import Command, Entry
+from coreto.wire.publication import Publication
+from coreto.wire.services import TEACHER, WRITES
+
+Finding = tuple[str, str]
+"""The number of a violated invariant, and what shows the violation."""
+
+_JUDGED = ("publish", "message", "channel", "change_channel")
+"""The writes that the teacher can forbid."""
+
+
+def judge_chat(
+    entries: Mapping[int, Entry],
+    operations: Sequence[Operation],
+    publications: Sequence[tuple[int, Publication]],
+    subscribers: Sequence[Subscriber],
+) -> Iterator[Finding]:
+    """Yield the violations in a run. `publications` come with the commit index of the server that published them."""
+    model = ChatModel()
+    replies: defaultdict[int, list[Operation]] = defaultdict(list)
+    for operation in operations:
+        if "index" in operation.answer and operation.code in ("ok", "refused"):
+            replies[operation.answer["index"]].append(operation)
+    published: defaultdict[int, list[Publication]] = defaultdict(list)
+    for commit, item in publications:
+        published[commit].append(item)
+    refusals = _Refusals(operations, len(entries))
+    for index in range(1, len(entries) + 1):
+        command = entries[index].body
+        if isinstance(command, Command) and model.is_new(index, command):
+            source = _source_of(command)
+            if command.kind in _JUDGED and (rules := model.forbids(command.user, source)):
+                yield "I14", f"entry {index} is {command}, in spite of {sorted(rules)}"
+            model.execute(index, command, source)
+        refusals.explain(index, model)
+        for operation in replies[index]:
+            yield from _judge_reply(model, index, operation)
+        for item in published[index]:
+            if item.seq and (item.index not in model.executed or model.text_at(item.index) != item.message):
+                yield "I15", f"{item} is published by a server that has committed {index}"
+    for operation in refusals.unexplained():
+        yield "I14", f"{operation} was refused by a rule that was not in force"
+    for subscriber in subscribers:
+        yield from _judge_following(model, subscriber)
+
+
+def _source_of(command: Command) -> str:
+    """In a run, only the teacher has no computer. `judge_sources` checks that the log is right about it."""
+    return str(getattr(command, "machine", "")) or TEACHER
+
+
+def judge_sources(entries: Mapping[int, Entry], operations: Sequence[Operation]) -> Iterator[Finding]:
+    """Check that the log has the computer of each acknowledged write."""
+    for operation in operations:
+        if operation.code == "ok" and operation.service in (*_JUDGED, "login"):
+            command = entries[operation.answer["index"]].body
+            if not isinstance(command, Command) or _source_of(command) != operation.source:
+                yield "I14", f"{operation} is logged as {command}"
+
+
+class _Refusals:
+    """The writes that a decision of the teacher has forbidden. Each needs a moment between its request and its reply
+    at which the decision was in force."""
+
+    def __init__(self, operations: Sequence[Operation], last: int) -> None:
+        answered = [o for o in operations if "index" in o.answer]
+        ended = sorted((o.ended, o.answer["index"]) for o in answered)
+        shown = [1, *accumulate((index for _, index in ended), max)]
+        # A write with an id may be answered with the index of an earlier attempt, but that began with it.
+        begun = sorted((o.began, o.answer["index"]) for o in answered if o.service in WRITES)
+        later = [*reversed([*accumulate((index for _, index in reversed(begun)), min)]), last]
+        self._open: list[tuple[int, int, Operation]] = []
+        self._later = [
+            (shown[bisect_left(ended, (o.began, 0))], later[bisect_right(begun, (o.ended, last))], o)
+            for o in operations
+            if o.code == "refused" and o.service in _JUDGED and "index" not in o.answer
+        ]
+        self._later.sort(key=lambda refusal: -refusal[0])
+
+    def explain(self, index: int, model: ChatModel) -> None:
+        while self._later and self._later[-1][0] <= index:
+            self._open.append(self._later.pop())
+        self._open = [
+            (first, last, o)
+            for first, last, o in self._open
+            if not (index <= last and o.answer["rule"] in model.may_refuse(_author(o), o.source))
+        ]
+
+    def unexplained(self) -> list[Operation]:
+        return [operation for _first, _last, operation in self._open]
+
+
+def _author(operation: Operation) -> str:
+    return str(operation.data.get("user") or operation.data.get("src") or "")
+
+
+def _judge_reply(model: ChatModel, index: int, operation: Operation) -> Iterator[Finding]:
+    found: object = operation.code == "ok"
+    wanted: object = index in model.executed
+    if operation.service not in WRITES:
+        found, wanted = _found(operation), _wanted(model, operation)
+    if found != wanted:
+        yield "I16", f"{operation} should show {wanted}"
+
+
+def _found(operation: Operation) -> object:
+    answer = operation.answer
+    if operation.code != "ok":
+        return None
+    match operation.service:
+        case "users":
+            return answer["users"]
+        case "channels":
+            return answer["channels"], answer.get("topics", {})
+        case "places":
+            rows = [row for row in answer["places"] if not row["place"].startswith("@")]
+            return {row["place"]: (row["joined"], row["read"], row["seq"]) for row in rows}
+    channel = operation.data.get("channel")
+    rows = answer["messages"]
+    return [(row.get("channel") or row.get("dst", channel), row["seq"], row["index"], row["message"]) for row in rows]
+
+
+def _wanted(model: ChatModel, operation: Operation) -> object:
+    """Return what `_found` must return for a read."""
+    data, user, channels = operation.data, _author(operation), model.channels
+    if (user and user not in model.users) or ("channel" in data and data["channel"] not in channels):
+        return None
+    match operation.service:
+        case "users":
+            return sorted(model.users)
+        case "channels":
+            topics = {name: model.text_at(room.topic) for name, room in channels.items() if room.topic}
+            return sorted(channels), {name: text for name, text in topics.items() if text != HIDDEN}
+        case "places":
+            marked = {name: room for name, room in channels.items() if user in room.read}
+            return {name: (user in room.members, room.read[user], len(room.messages)) for name, room in marked.items()}
+        case "history":
+            return _rows(model, data["channel"], channels[data["channel"]])[-data["limit"] :]
+    return _matches(model, data, operation.answer.get("before", 0))
+
+
+def _matches(model: ChatModel, data: Mapping[str, Any], reached: int) -> list[tuple[str, int, int, str]]:
+    """Return the result of a search that has come down to the log index `reached`."""
+    found = []
+    for name, room in (model.channels | model.users).items():
+        is_searched = "places" not in data or name in data["places"]
+        for row in _rows(model, name, room) if is_searched else ():
+            author = model.executed[row[2]].user
+            is_open = name in model.channels or data["user"] in (name, author)
+            if is_open and row[3] != HIDDEN and all(word in f"{author} {row[3]}" for word in data["text"].split()):
+                found.append(row)
+    return sorted((row for row in found if row[2] >= reached), key=lambda row: row[2])[-data["limit"] :]
+
+
+def _rows(model: ChatModel, name: str, room: Room) -> list[tuple[str, int, int, str]]:
+    return [(name, seq, index, model.text_at(index)) for seq, index in enumerate(room.messages, 1)]
+
+
+def _judge_following(model: ChatModel, subscriber: Subscriber) -> Iterator[Finding]:
+    """A subscriber that has got a message of a channel gets all later ones, however the channel is renamed."""
+    shown = {item.index for item in subscriber.shown}
+    for name, room in model.channels.items():
+        first = next((at for at, index in enumerate(room.messages) if index in shown), len(room.messages))
+        if missed := [index for index in room.messages[first:] if index not in shown]:
+            yield "I17", f"{subscriber.name} has missed the entries {missed} in {name}"

@@ -1,0 +1,141 @@
+"""A second, simple chat: it executes committed commands, so that the checkers know what each reply should say.
+
+It shares no code with `machines.chat`. A channel is an object here, so its members and messages cannot stay behind when
+it gets another name.
+"""
+
+from __future__ import annotations
+
+from coreto.wire.log import ChannelCommand, Command, ModerateCommand, PlaceCommand
+from coreto.wire.services import TEACHER
+
+HIDDEN = "(hidden by the teacher)"
+"""The text of a hidden message in the language of virtual servers."""
+
+
+class Room:
+    """A channel, or the direct messages to one user."""
+
+    def __init__(self, creator: str = "") -> None:
+        self.creator = creator
+        self.messages: list[int] = []
+        """The log index of each message."""
+        self.topic = 0
+        """The log index of the latest change of the topic."""
+        self.members: set[str] = set()
+        self.read: dict[str, int] = {}
+
+
+class ChatModel:
+    """The state of the chat after the commands that were given to `execute`."""
+
+    def __init__(self) -> None:
+        self.users: dict[str, Room] = {}
+        self.channels: dict[str, Room] = {}
+        self.executed: dict[int, Command] = {}
+        """The commands that had an effect, by log index."""
+        self._is_closed = self._is_slow = False
+        self._muted: dict[str, str] = {}
+        self._machines: dict[str, str] = {}
+        self._hidden: set[int] = set()
+        self._hidden_until: dict[str, int] = {}
+        self._floors: dict[int, int] = {}
+        self._keys: set[tuple[int, int]] = set()
+        self._attempts: dict[str, tuple[bool, tuple[int, int]]] = {}
+        """For each id: whether its latest attempt succeeded, and the key of that attempt."""
+
+    def is_new(self, index: int, command: Command) -> bool:
+        """Whether a command must be executed, because it is neither a repetition nor late (replication.md §7)."""
+        if command.kind == "open":
+            self._floors[index] = 0
+            return False
+        start, n, floor = command.key
+        if start not in self._floors or n < self._floors[start]:
+            return False
+        self._floors[start] = max(self._floors[start], floor)
+        succeeded, latest = self._attempts.get(command.id, (False, (0, 0)))
+        is_copy = (start, n) in self._keys
+        self._keys.add((start, n))
+        return not (is_copy or succeeded or (start, n) < latest)
+
+    def execute(self, index: int, command: Command, source: str) -> bool:
+        """Execute a new command from this computer; return whether it succeeds."""
+        succeeds = self._execute(index, command, source)
+        if command.id:
+            self._attempts[command.id] = succeeds, (command.key.start, command.key.n)
+        if succeeds:
+            self.executed[index] = command
+            is_first_login = command.kind == "login" and command.user not in self._machines
+            if source not in ("", TEACHER) and (is_first_login or command.kind not in ("login", "place")):
+                self._machines[command.user] = source
+        return succeeds
+
+    def forbids(self, user: str, source: str) -> set[str]:
+        """Return the rules by which the coordinator must refuse a message."""
+        is_muted = user in self._muted or (source != "" and source in self._muted.values())
+        rules = {"class_closed": self._is_closed, "muted": is_muted}
+        return {rule for rule, holds in rules.items() if holds and source != TEACHER}
+
+    def may_refuse(self, user: str, source: str) -> set[str]:
+        """Return the rules by which the coordinator may refuse a message."""
+        return self.forbids(user, source) | ({"slow_mode"} if self._is_slow else set())
+
+    def text_at(self, index: int) -> str:
+        """Return the message or topic at `index` as clients may see it."""
+        command = self.executed[index]
+        return HIDDEN if index in self._hidden or index <= self._hidden_until.get(command.user, 0) else command.text
+
+    def _execute(self, index: int, command: Command, source: str) -> bool:
+        user, target = command.user, command.target
+        if isinstance(command, ModerateCommand):
+            return self._decide(index, command)
+        if command.kind == "login":
+            self.users.setdefault(user, Room())
+            return True
+        if command.kind == "channel":
+            is_free = target not in self.channels
+            self.channels.setdefault(target, Room(user))
+            return is_free
+        room = (self.users if command.kind == "message" else self.channels).get(target)
+        if room is None or user not in self.users:
+            return False
+        if isinstance(command, ChannelCommand):
+            return self._change(index, command, room, is_teacher=source == TEACHER)
+        if isinstance(command, PlaceCommand):
+            room.read[user] = max(room.read.get(user, 0), min(command.read, index))
+            if command.joined is not None:
+                room.members = room.members | {user} if command.joined else room.members - {user}
+        else:
+            room.messages.append(index)
+        return True
+
+    def _change(self, index: int, command: ChannelCommand, room: Room, *, is_teacher: bool) -> bool:
+        if not (is_teacher or room.creator == command.user or (command.change == "topic" and not room.creator)):
+            return False
+        if command.change == "topic":
+            room.topic = index
+            return True
+        if command.change == "rename":
+            if command.text in self.channels:
+                return False
+            self.channels[command.text] = room
+        del self.channels[command.target]
+        return True
+
+    def _decide(self, index: int, command: ModerateCommand) -> bool:
+        action, user = command.action, command.target
+        if user and user not in self.users:
+            return False
+        if action in ("close", "open"):
+            self._is_closed = action == "close"
+        elif action == "slow":
+            self._is_slow = command.number > 0
+        elif action == "mute":
+            self._muted[user] = self._machines.get(user, "")
+        elif action == "unmute":
+            self._muted.pop(user, None)
+        elif user:
+            self._hidden_until[user] = index
+        else:
+            self._hidden.add(command.number)
+        return True

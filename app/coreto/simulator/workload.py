@@ -1,0 +1,87 @@
+"""The random requests of the clients in a run. They include every command that the log knows, and every read."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Any
+
+CHANNELS = ("geral", "redes", "lab")
+"""Channels that keep their names."""
+CHANGING = ("prova", "estudo", "grupo")
+"""Names that pass from one channel to another: users create, rename and delete these channels."""
+USERS = ("ana", "bia", "caio", "duda")
+CREATORS = USERS[:2]
+"""The users who create and change channels. They are few, so that many changes are allowed."""
+LINEAR = 0.3
+"""Probability that a read is linearizable."""
+READ_MAX = 200
+"""Clients mark messages as read, and the teacher hides them, only up to log indexes below this one."""
+
+_REQUESTS = {
+    "publish": 46, "message": 12, "channel": 8, "change_channel": 8, "login": 3, "place": 7,
+    "history": 8, "search": 3, "places": 4, "channels": 3, "users": 1,
+}  # fmt: skip
+_DECISIONS = {
+    "close": 2, "open": 10, "mute": 2, "unmute": 10, "slow": 1, "fast": 6, "hide one": 3, "hide user": 3,
+    "change_channel": 2, "publish": 2,
+}  # fmt: skip
+"""How often the teacher does what. Limits are lifted soon, so that most writes are allowed."""
+
+Request = tuple[str, dict[str, Any]]
+
+
+def draw_request(random: Random, unique: str) -> Request:
+    """Return a random request of a student. `unique` is the text of a new message or topic, or a new name."""
+    service = _choose(random, _REQUESTS)
+    user, channel = random.choice(USERS), random.choice((*CHANNELS, *CHANGING))
+    match service:
+        case "publish":
+            return service, {"user": user, "channel": channel, "message": unique}
+        case "message":
+            return service, {"src": user, "dst": random.choice(USERS), "message": unique}
+        case "channel":
+            return service, {"user": random.choice(CREATORS), "channel": random.choice((*CHANGING, channel, unique))}
+        case "change_channel":
+            return _draw_change(random, unique)
+        case "login":
+            return service, {"user": user}
+        case "place":
+            joined = random.choice(({"joined": True}, {"joined": True}, {"joined": False}, {}))
+            return service, {"user": user, "place": channel, "read": random.randrange(READ_MAX), **joined}
+    reads: dict[str, dict[str, Any]] = {
+        "history": {"channel": channel, "limit": 5},
+        "search": {"user": user, "text": f"{random.choice(USERS)} .{random.randrange(10)}", "limit": 5},
+        "places": {"user": user},
+    }
+    return service, reads.get(service, {}) | ({"level": "linear"} if random.random() < LINEAR else {})
+
+
+def draw_decision(random: Random, unique: str) -> Request:
+    """Return a random request of the teacher."""
+    action = _choose(random, _DECISIONS)
+    match action:
+        case "change_channel":
+            return _draw_change(random, unique)
+        case "publish":
+            return action, {"user": random.choice(USERS), "channel": random.choice(CHANNELS), "message": unique}
+        case "mute" | "unmute":
+            return "moderate", {"action": action, "user": random.choice(USERS[2:])}
+        case "slow" | "fast":
+            return "moderate", {"action": "slow", "number": int(action == "slow")}
+        case "hide one":
+            return "moderate", {"action": "hide", "number": random.randrange(1, READ_MAX)}
+        case "hide user":
+            return "moderate", {"action": "hide", "user": random.choice(USERS[1:3])}
+    return "moderate", {"action": action}
+
+
+def _draw_change(random: Random, unique: str) -> Request:
+    data = {"user": random.choice(CREATORS), "channel": random.choice(CHANGING)}
+    rename = {"rename": random.choice(CHANGING)}
+    changes: list[dict[str, Any]] = [rename, rename, rename, {"remove": True}, {"topic": unique}]
+    changes.append({"channel": random.choice(CHANNELS), "topic": unique})
+    return "change_channel", data | random.choice(changes)
+
+
+def _choose(random: Random, weights: dict[str, int]) -> str:
+    return random.choices(list(weights), list(weights.values()))[0]
