@@ -13,7 +13,7 @@ import msgspec
 
 from coreto.check.drawing import events_of
 from coreto.check.editions import Edition, EditionError, read_edition
-from coreto.check.formats import FormatError, junit, read_weights, report_data, write_file, write_files
+from coreto.check.formats import FormatError, read_weights, report_data, write_files
 from coreto.check.limits import Limits
 from coreto.check.report import ALL_RULES, DEFAULT_EDITION, RULES, Job, Recipe, Report, exit_status
 from coreto.check.rule import Rule
@@ -49,28 +49,6 @@ def run_one(options: argparse.Namespace) -> int:
     else:
         write_lines(sys.stdout, [visible(line) for line in report_lines(report, journal)])
     return exit_status([report])
-
-
-def run_folder(options: argparse.Namespace) -> int:
-    """Check the programs of all groups in a folder; return 1 if any program fails."""
-    from coreto.check import folder as classes
-
-    try:
-        weights = read_weights(options.weights)
-        groups = classes.check_folder(Path(options.folder).resolve(), shared_job(options), _progress(options))
-        files: dict[str | None, Callable[[], str]] = {
-            options.csv: lambda: classes.folder_csv(groups, weights),
-            options.html: lambda: classes.folder_page(groups),
-            options.junit: lambda: junit([(group.name, report) for group in groups for report in group.reports]),
-        }
-        for path, make in files.items():
-            if path:
-                write_file(Path(path), make(), say)
-    except (SubmissionError, FormatError) as error:
-        return fail(str(error), USAGE, as_json=options.json)
-    data = [as_json(classes.folder_data(groups))] if options.json else map(visible, classes.folder_lines(groups))
-    write_lines(sys.stdout, data)
-    return FAILED if any(group.count("wrong") for group in groups) else DONE
 
 
 def run_pairs(options: argparse.Namespace) -> int:

@@ -485,8 +485,15 @@ _CHECKED = (
     value("--prepared", None, None, argparse.SUPPRESS),
 )  # fmt: skip
 """`--prepared` is for the isolated process in which `coreto check` runs the program."""
+_SYSTEMS = (
+    *EDITION,
+    value("--out", "FOLDER", kinds.folder, N_("folder for the results (default: the checked name, with -check)")),
+    value("--profile", "LIST", kinds.words, N_("also start the services of these Compose profiles"), default=()),
+    value("--build-seconds", "SECONDS", kinds.seconds, N_("time limit for a group's images (default: 900)"),
+          default=900.0),
+)  # fmt: skip
 CLASS = value("folder", "FOLDER", kinds.folder, N_("the folder with a subfolder for each group"))
-CHECK = Command("check", N_("check a client, server or reference that you wrote"), "", (JSON,), (
+CHECK = Command("check", N_("check a program that you wrote, a whole system, or a class"), "", (JSON,), (
     Command("client", N_("start a client, type commands into it, and check it"), "check:run_one", (
         switch("--by-hand", N_("you use the client yourself, and the checker shows the next step")),
         DIALECT[0], *_CHECKED,
@@ -496,9 +503,19 @@ CHECK = Command("check", N_("check a client, server or reference that you wrote"
         DIALECT[0], *_CHECKED,
     )),
     Command("reference", N_("check a reference"), "check:run_one", _CHECKED),
-    Command("folder", N_("check the programs of a whole class"), "check:run_folder", (
+    Command("system", N_("run a group's Compose project, break it, and check it against the assignment"),
+            "check_class:run_system", (
+        value("folder", "FOLDER", kinds.folder, N_("the project's folder or zip, or the results of an earlier check")),
+        value("--file", "FILE", None, N_("the compose file, if the project has several")),
+        *_SYSTEMS, _MEMORY, *_REPORTS,
+        value("--gradescope", "FILE", None, N_("also write the results for Gradescope")),
+    )),
+    Command("folder", N_("check the programs of a whole class"), "check_class:run_folder", (
         CLASS, value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
-        _SEED, _MEMORY, *_REPORTS,
+        switch("--excel", N_("write the CSV for a double click in a Brazilian spreadsheet")),
+        value("--jobs", "N", kinds.jobs, N_("number of groups at a time (default: one for each processor, up to 4)")),
+        switch("--again", N_("also check the groups whose results are saved")),
+        *_SYSTEMS, _PATIENCE, _SEED, _MEMORY, *_REPORTS,
     )),
     Command("pairs", N_("try the client of each group with the server of each group"), "check:run_pairs", (
         CLASS, _PATIENCE, _SEED, _MEMORY,

@@ -1,0 +1,376 @@
+"""Uses a running system, and breaks it.
+
+The group's bots are the workload. The check adds to it by repeating their requests with marks for texts, because bots
+are slow, and may stop for good when a server dies. Every wait is for a state that the rules need, and has a limit. A
+busy computer makes the waits longer; if a limit is reached first, the rules find too little, and give no verdict.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import cycle, islice
+from typing import NamedTuple, Protocol
+
+import msgpack
+
+from coreto.check.system import disks, marks
+from coreto.check.system.coordination import System
+from coreto.check.system.record import Act, Deed, Recording
+from coreto.check.system.seen import Call, listed_in
+from coreto.compose.plan import VISITOR
+from coreto.texts import _
+
+SECONDS_MAX = 270.0
+"""No wait goes on after this time since the first container started."""
+START_SECONDS, QUIET_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 15.0, 60.0, 45.0
+OUTAGE_SECONDS = 80.0
+"""Real projects notice a dead server after 2 to 70 s."""
+SETTLE_SECONDS = 25.0
+"""Time for a message to reach a disk, for a server to catch up, or for a bot to go on."""
+CUT_SECONDS = 6.0
+REPLY_SECONDS, PAUSE_SECONDS, POLL_SECONDS = 4.0, 0.08, 1.0
+BATCH = 12
+"""Requests between two readings of the recording."""
+CLOCK_LEAD = 100
+"""The check's logical clock runs this far ahead, so that a program that ignores it falls behind."""
+TEXTS_MAX = 60
+BROKER_PORT = 5555
+PERSON, CHANNEL = "visitante", "visitas"
+
+
+class Target(NamedTuple):
+    """Where a request goes, and from which type of socket."""
+
+    host: str
+    port: int
+    socket: str = "REQ"
+
+
+class Stage(Protocol):
+    """A running system."""
+
+    def now(self) -> float:
+        """Return the time on the recording's clock."""
+
+    def sleep(self, seconds: float) -> None: ...
+
+    def read(self) -> System: ...
+
+    def ask(self, target: Target, frames: Sequence[bytes], seconds: float) -> bool:
+        """Send a request from inside the system; return whether a reply came in time."""
+
+    def listen(self, host: str, port: int) -> None:
+        """Subscribe to every topic: a publisher sends nothing that nobody has subscribed to."""
+
+    def do(self, what: Deed, name: str, others: Sequence[str] = ()) -> bool:
+        """Kill, restart or stop a container, cut it from `others`, or heal. Return False if it had already exited."""
+
+    def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
+        """Return the files that a container could have written, and whether these are all."""
+
+
+class Course:
+    """The steps of one check. They write what they do to the recording's record."""
+
+    def __init__(self, stage: Stage, recording: Recording, tell: Callable[[str], None]) -> None:
+        self._stage = stage
+        self._record = recording.record
+        self._demands = self._record.edition.demands
+        self._numbers = self._record.edition.numbers
+        self._tell = tell
+        self._sent = self._clock = 0
+        self._seen = stage.read()
+
+    def run(self) -> None:
+        self._tell(_("waiting for the bots"))
+        self._wait(START_SECONDS, self._is_up)
+        if not self._seen.servers:
+            return
+        self._listen()
+        if "envelope" in self._demands:
+            self._act_as_a_person()
+        if "publish" in self._demands:
+            self._wait(QUIET_SECONDS, lambda: bool(self._seen.calls_for("publish")))
+        self._listen()
+        self._tell(_("sending messages"))
+        self._work_calmly()
+        if victim := self._victim():
+            self._kill_and_restart(victim)
+        self._cut()
+        self._look_last()
+
+    # Steps.
+
+    def _is_up(self) -> bool:
+        """Whether every container has a role, or those without one have had their time."""
+        seen = self._seen
+        talkers = [calls for calls in seen.bots.values() if len(calls) > 2]
+        if seen.servers and talkers and not seen.unexplained and len(talkers) == len(seen.clients):
+            return True
+        firsts = {said.sender: said.time for said in reversed(seen.all)}
+        is_quiet = self._stage.now() - max(firsts.values(), default=seen.began) > QUIET_SECONDS
+        gone = {entry.name for entry in seen.exits}
+        return is_quiet and bool(
+            (seen.servers and (seen.calls or not set(seen.unexplained) - gone)) or self._all_gone()
+        )
+
+    def _all_gone(self) -> bool:
+        return {one.name for one in self._record.members} <= {entry.name for entry in self._seen.exits}
+
+    def _listen(self) -> None:
+        place = self._seen.port_of("XPUB") or self._seen.port_of("PUB")
+        if place is None and (proxy := self._seen.port_of("XSUB")) and self._numbers.xpub_port not in (None, proxy[1]):
+            place = proxy[0], self._numbers.xpub_port or 0
+        if place is not None and self._seen.act("listen") is None:
+            self._stage.listen(*place)
+            self._note("listen", place[0])
+            self._wait(REPLY_SECONDS, lambda: any(said.sender == VISITOR for said in self._seen.subscriptions))
+            self._stage.sleep(POLL_SECONDS)
+
+    def _act_as_a_person(self) -> None:
+        """Send what the interactive client of an edition with fixed names would send. Without it, bots may find no
+        channel. Each request goes to every server, since they need not share their data yet."""
+        requests: list[tuple[str, dict[str, str]]] = [
+            ("login", {"user": PERSON}),
+            ("channel", {"channel": CHANNEL}),
+            ("users", {}),
+            ("channels", {}),
+        ]
+        if "publish" in self._demands:
+            requests.append(("publish", {"user": PERSON, "channel": CHANNEL, "message": ""}))
+        if "direct" in self._demands:
+            requests.append(("message", {"src": PERSON, "dst": PERSON, "message": ""}))
+        if (front := self._front()) is not None:
+            for service, data in requests:
+                if not all(self._ask_by_name(front, service, data) for _try in range(2 * len(self._seen.servers))):
+                    break
+        self._wait(POLL_SECONDS, lambda: False)
+
+    def _work_calmly(self) -> None:
+        intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
+        wanted = 3 * max([2, *((number or 0) + 1 for demand, number in intervals.items() if demand in self._demands)])
+        self._work(WORK_SECONDS, lambda: self._have_answered(self._seen.servers, wanted, 0.0))
+        self._ask_for_list()
+        self._look(self._seen.servers)
+        self._wait(BOTS_SECONDS, self._bots_have_cycled)
+        self._look_until(SETTLE_SECONDS, self._seen.servers, self._all_is_stored)
+
+    def _victim(self) -> str:
+        gone = {entry.name for entry in self._seen.exits}
+        alive = [server for server in self._seen.servers if server not in gone]
+        coordinator = self._seen.coordinator()
+        return coordinator if coordinator in alive else next(iter(alive), "")
+
+    def _kill_and_restart(self, victim: str) -> None:
+        self._tell(_("killing {name}", name=victim))
+        killed = self._stage.now()
+        if not self._stage.do("kill", victim):
+            return
+        self._note("kill", victim, killed)
+        self._wait(POLL_SECONDS, lambda: False)
+        if self._seen.survivors:
+            self._work(OUTAGE_SECONDS, self._outage_is_understood, asks_for_list=True)
+            self._look(self._seen.survivors)
+        self._tell(_("restarting {name}", name=victim))
+        self._note("restart", victim)
+        self._stage.do("restart", victim)
+        since = self._seen.time_of("restart")
+        wanted = 2 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
+        self._work(SETTLE_SECONDS + QUIET_SECONDS, lambda: self._have_answered([victim], wanted, since))
+        self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
+
+    def _cut(self) -> None:
+        """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
+        seen = self._seen
+        if "replication" not in self._demands or not seen.survivors or not seen.marks() or self._left() < 30:
+            return
+        alone = seen.survivors[0]
+        others = [*(set(seen.servers) - {alone}), *seen.having("proxy"), *seen.having("reference")]
+        self._tell(_("cutting {name} off", name=alone))
+        began = self._stage.now()
+        if self._stage.do("cut", alone, sorted(others)):
+            self._note("cut", alone, began)
+            self._work(CUT_SECONDS, lambda: self._have_answered([alone], 5, began))
+            self._stage.do("heal", alone)
+            self._note("heal", alone)
+            self._look_until(2 * CUT_SECONDS, seen.servers, lambda: self._hold(seen.servers, self._seen.marks(began)))
+
+    def _look_last(self) -> None:
+        """A program may keep what it writes in a buffer until it is asked to stop."""
+        if self._all_is_stored():
+            return
+        self._note("stop")
+        for server in self._seen.servers:
+            self._stage.do("stop", server)
+        self._look(self._seen.servers)
+
+    # What the steps wait for.
+
+    def _have_answered(self, servers: Iterable[str], count: int, since: float) -> bool:
+        gone = {entry.name for entry in self._seen.exits}
+        return all(len(self._seen.answered(server, since)) >= count for server in servers if server not in gone)
+
+    def _bots_have_cycled(self) -> bool:
+        if "bot-cycle" not in self._demands:
+            return True
+        wanted = 2 * (self._numbers.burst or 1) + 2
+        gone = {entry.name for entry in self._seen.exits}
+        bots = [calls for name, calls in self._seen.bots.items() if name not in gone]
+        return all(sum(call.purpose == "publish" for call in calls) >= wanted for calls in bots)
+
+    def _all_is_stored(self) -> bool:
+        seen = self._seen
+        sent = seen.marks(until=seen.calm_until)
+        if "replication" in self._demands and sent:
+            return self._hold(seen.servers, sent[len(sent) // 2 :])
+        held = frozenset[str]().union(*(look.holds() for look in self._record.looks))
+        names = {call.user for call in seen.calls_for("login") if call.is_accepted and call.user}
+        return {call.mark for call in sent} | names <= held
+
+    def _hold(self, servers: Iterable[str], calls: Sequence[Call]) -> bool:
+        last = {look.server: look for look in self._record.looks}
+        return all(server in last and {call.mark for call in calls} <= last[server].holds() for server in servers)
+
+    def _outage_is_understood(self) -> bool:
+        seen, since = self._seen, self._seen.time_of("kill")
+        if not self._have_answered(seen.survivors, 3, since):
+            return False
+        has_waited = self._stage.now() - since > SETTLE_SECONDS
+        if "election" in self._demands and seen.coordinator(since) == seen.victim:
+            announced = [naming for naming in seen.announcements if naming.said.time > since]
+            if not announced or announced[-1].server == seen.victim:
+                return False
+            if not self._have_answered(seen.survivors, (self._numbers.sync_messages or 0) + 1, announced[-1].said.time):
+                return False
+        if "list" in self._demands and seen.listings and seen.removal is None:
+            return False
+        going_on = [sum(call.time > since and bool(call.reply) for call in calls) > 2 for calls in seen.bots.values()]
+        return has_waited or "availability" not in self._demands or all(going_on)
+
+    def _has_caught_up(self) -> bool:
+        seen = self._seen
+        looks = [look for look in self._record.looks if look.server == seen.victim]
+        before = frozenset[str]().union(*(look.holds() for look in looks if look.time < seen.time_of("kill")))
+        missed = seen.marks(seen.time_of("kill"), seen.time_of("restart")) if "replication" in self._demands else []
+        return before <= looks[-1].holds() and self._hold([seen.victim], missed)
+
+    # Waiting, sending and looking.
+
+    def _left(self) -> float:
+        return 0.0 if self._record.is_cut_short else self._seen.began + SECONDS_MAX - self._stage.now()
+
+    def _wait(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
+        end = self._stage.now() + min(seconds, self._left())
+        self._seen = self._stage.read()
+        while not is_done() and self._stage.now() < end:
+            if step is None:
+                self._stage.sleep(POLL_SECONDS)
+            else:
+                step()
+            self._seen = self._stage.read()
+
+    def _work(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
+        """Send requests until something has happened: quickly at first, then as slowly as a bot."""
+        first = self._sent
+        quick = len(self._seen.servers) * (4 * max(self._numbers.sync_messages or 0, 10) + 5)
+
+        def step() -> None:
+            is_quick = self._sent - first < quick
+            for call in islice(cycle(self._models()), self._sent % 5, self._sent % 5 + (BATCH if is_quick else 2)):
+                if not self._repeat(call):
+                    break
+                self._stage.sleep(PAUSE_SECONDS)
+            if asks_for_list:
+                self._ask_for_list()
+            self._stage.sleep(POLL_SECONDS / 4 if is_quick else POLL_SECONDS)
+
+        self._wait(seconds, is_done, step)
+
+    def _models(self) -> list[Call]:
+        """Return the requests to repeat: for each channel, the accepted one with the longest text."""
+        seen = self._seen
+        dead = {seen.victim} if seen.act("restart") is None else set()
+        calls = [call for call in seen.calls if call.is_accepted and call.request.receiver not in dead]
+        usable = [call for call in calls if call.purpose == "publish" and marks.can_mark(call.request, call.text)]
+        usable = [call for call in usable if not call.mark] or usable[:1]
+        best = {(call.request.receiver, call.channel): call for call in sorted(usable, key=lambda one: len(one.text))}
+        others = [call for call in calls if call.purpose == "publish"] or [
+            one for one in calls if one.purpose == "list"
+        ]
+        return list(best.values()) or others[:1]
+
+    def _repeat(self, call: Call) -> bool:
+        request, wire = call.request, call.request.wire
+        self._sent += 1
+        leaf = self._seen.clock(request)
+        text = call.text if call.purpose == "publish" and marks.can_mark(request, call.text) else ""
+        clock = None if leaf is None else (leaf, self._next_clock())
+        body = marks.repeated(request, self._sent, self._stage.now(), text=text, clock=clock)
+        frames = [body if frame == request.body else frame for frame in wire.frames]
+        is_req = wire.sender_socket == "REQ"
+        target = Target(request.receiver, wire.port, "REQ" if is_req else "DEALER")
+        return self._stage.ask(target, frames[len(wire.envelope) :] if is_req else frames, REPLY_SECONDS)
+
+    def _next_clock(self) -> int:
+        stamps = [self._seen.stamp(said) or 0 for said in self._seen.messages[-50:]]
+        self._clock = max([self._clock, *stamps]) + CLOCK_LEAD
+        return self._clock
+
+    def _front(self) -> Target | None:
+        for call in self._seen.calls:
+            return Target(call.request.receiver, call.request.wire.port)
+        broker = self._seen.port_of("DEALER")
+        return Target(broker[0], BROKER_PORT) if broker and broker[1] != BROKER_PORT else None
+
+    def _ask_by_name(self, target: Target, service: str, fields: Mapping[str, str]) -> bool:
+        """Send a request with the names of the assignment, in the group's format and with its kind of timestamp."""
+        self._sent += 1
+        models = [said for said in self._seen.messages[:50] if said.value_of("data", "timestamp") is not None]
+        model = next((said for said in models if said.author in self._seen.clients), next(iter(models), None))
+        data: dict[str, object] = {key: text or marks.mark(self._sent).ljust(20, "x") for key, text in fields.items()}
+        data["timestamp"] = model.value_of("data", "timestamp") if model else int(self._stage.now())
+        data["clock"] = self._next_clock()
+        is_json = model.wire.format == "json" if model else "format" not in self._demands
+        message = {"service": service, "data": data}
+        body = json.dumps(message).encode() if is_json else msgpack.packb(message, datetime=True)
+        return self._stage.ask(target, [body], REPLY_SECONDS)
+
+    def _ask_for_list(self) -> None:
+        """Repeat a survivor's request for the list: one in the name of the dead server could keep it listed."""
+        seen = self._seen
+        if "list" not in self._demands or seen.removal is not None:
+            return
+        requests = [said for server in seen.survivors for said in seen.to_reference[server]]
+        if requests and "envelope" in self._demands:
+            self._ask_by_name(Target(seen.reference, requests[0].wire.port), "list", {})
+            return
+        lists = [said for said, _reply in seen.listings if said in requests and "list" in said.wire.kind.lower()]
+        if lists and lists[-1].wire.sender_socket == "REQ":
+            wire = lists[-1].wire
+            self._stage.ask(Target(seen.reference, wire.port), wire.frames[len(wire.envelope) :], REPLY_SECONDS)
+
+    def _look(self, servers: Iterable[str]) -> None:
+        seen = self._seen
+        wanted = {str(leaf.value) for call in seen.calls_for("login")[:TEXTS_MAX] for leaf in call.request.names}
+        wanted |= {name for call in seen.calls_for("list")[-TEXTS_MAX:] if call.reply for name in listed_in(call.reply)}
+        wanted |= {str(leaf.value) for call in seen.calls_for("create")[:TEXTS_MAX] for leaf in call.request.names}
+        wanted |= set(
+            islice(dict.fromkeys(call.text for call in seen.calls_for("publish") if not call.mark), TEXTS_MAX)
+        )
+        for member in self._record.members:
+            if member.name in servers:
+                time = self._stage.now()
+                files, is_whole = self._stage.files(member.name)
+                self._record.looks.append(disks.look(member, files, wanted - {""}, time, is_whole=is_whole))
+
+    def _look_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
+        def step() -> None:
+            self._stage.sleep(seconds / 4)
+            self._look(servers)
+
+        self._look(servers)
+        self._wait(seconds, is_done, step)
+
+    def _note(self, what: Deed, name: str = "", time: float | None = None) -> None:
+        self._record.acts.append(Act(what, self._stage.now() if time is None else time, name))

@@ -1,0 +1,191 @@
+"""Judges a record. The report is plain data in the reader's language."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+import msgspec
+
+from coreto.check.editions import Edition
+from coreto.check.rule import Result
+from coreto.check.system.coordination import System
+from coreto.check.system.record import Record, Recording
+from coreto.check.system.rule import Conclusion, SystemRule, unsure
+from coreto.check.system.rules import SYSTEM_RULES, rules_of
+from coreto.check.system.rules_data import costs
+from coreto.check.system.said import Said
+from coreto.journal.sink import Sink
+from coreto.texts import N_, _
+from coreto.wire.names import printable
+
+CONTENT_MAX, BYTES_SHOWN, LINE_MAX, LINES_MAX = 300, 48, 300, 20
+GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
+"""The tap's reasons for unread connections that may have carried ZeroMQ messages."""
+
+_ACTS = {
+    "kill": N_("{name} is killed"),
+    "restart": N_("{name} is restarted"),
+    "cut": N_("{name} is cut off"),
+    "heal": N_("{name} is connected again"),
+    "stop": N_("the servers are stopped"),
+}
+
+
+class Exhibit(msgspec.Struct, frozen=True):
+    """A message that shows something."""
+
+    time: float
+    """Seconds since the first container started."""
+    sender: str
+    receiver: str
+    topic: str
+    content: str
+    hex: str
+    message: str
+    """Its identifier in the replay."""
+
+
+class SystemVerdict(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of one rule."""
+
+    rule: str
+    result: Result
+    title: str
+    part: str
+    demand: str
+    """The sentence of the edition that the rule checks."""
+    cause: str
+    time: float | None = None
+    messages: tuple[Exhibit, ...] = ()
+    lines: tuple[str, ...] = ()
+    needs: tuple[str, ...] = ()
+
+
+class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of the check of one system."""
+
+    kind: str = "system"
+    edition: str
+    trouble: str = ""
+    trouble_lines: tuple[str, ...] = ()
+    verdicts: tuple[SystemVerdict, ...] = msgspec.field(default=(), name="rules")
+    roles: dict[str, str] = {}
+    """The inferred role of each container."""
+    events: tuple[tuple[float, str], ...] = ()
+    remarks: tuple[str, ...] = ()
+    beyond: tuple[str, ...] = ()
+    """What the faults cost. It is in no grade."""
+    messages: int = 0
+    seconds: float = 0.0
+    build_seconds: float = 0.0
+
+    def count(self, result: str) -> int:
+        return sum(verdict.result == result for verdict in self.verdicts)
+
+    def results(self) -> dict[str, Result]:
+        return {verdict.rule: verdict.result for verdict in self.verdicts}
+
+
+def judge(record: Record, edition: Edition | None = None, sink: Sink | None = None) -> SystemReport:
+    """Return the verdicts for an edition; by default, for the one that was recorded. `sink` gets the replay."""
+    edition = edition or record.edition
+    report = SystemReport(
+        edition=edition.name, seconds=round(record.seconds), build_seconds=round(record.build_seconds)
+    )
+    if record.trouble:
+        Recording.replay(record, sink)
+        lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
+        return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
+    seen = System(Recording.replay(record, sink), edition)
+    verdicts: dict[str, SystemVerdict] = {}
+    for rule in rules_of(edition):
+        verdicts[rule.number] = _verdict(rule, seen, verdicts)
+    return msgspec.structs.replace(
+        report,
+        verdicts=tuple(sorted(verdicts.values(), key=lambda verdict: edition.demands[_demand(verdict)].part)),
+        roles={one.name: seen.hosts[one.name].role if one.name in seen.hosts else "unknown" for one in record.members},
+        events=tuple(sorted(_events(seen))),
+        remarks=tuple(_remarks(seen)),
+        beyond=tuple(costs(seen)),
+        messages=len(seen.messages),
+    )
+
+
+def _demand(verdict: SystemVerdict) -> str:
+    return SYSTEM_RULES[verdict.rule].demand
+
+
+def _verdict(rule: SystemRule, seen: System, before: dict[str, SystemVerdict]) -> SystemVerdict:
+    found = _conclusion(rule, seen)
+    needs = tuple(need for need in rule.needs if need in before and before[need].result == "wrong")
+    if found.result == "no verdict" and needs:
+        found = Conclusion("not reached", _("This rule depends on {rules}.", rules=", ".join(needs)))
+    shown = tuple(_exhibit(said, seen) for said in found.messages if said is not None)
+    time = shown[-1].time if shown else None
+    return SystemVerdict(
+        rule=rule.number,
+        result=found.result,
+        title=_(rule.title),
+        part=seen.edition.title(seen.edition.demands[rule.demand].part),
+        demand=seen.edition.cite(rule.demand),
+        cause=printable(found.sentence, 2 * LINE_MAX),
+        time=time if found.time is None else round(found.time - seen.began, 1),
+        messages=shown,
+        lines=tuple(printable(line, LINE_MAX) for line in found.lines[:LINES_MAX]),
+        needs=needs if found.result == "not reached" else (),
+    )
+
+
+def _conclusion(rule: SystemRule, seen: System) -> Conclusion:
+    if rule.demand not in seen.record.edition.demands:
+        return unsure(_("The record was made without this demand. Run the check again."))
+    found = rule.judge(seen)
+    has_gaps = seen.record.is_cut_short or any(seen.summary.unread.get(code) for code in GAPS)
+    if rule.counts and has_gaps and found.result == "wrong":
+        sentence = found.sentence + " " + _("But a part of the traffic could not be read.")
+        return found._replace(result="no verdict", sentence=sentence)
+    return found
+
+
+def _exhibit(said: Said, seen: System) -> Exhibit:
+    wire = said.wire
+    try:
+        content = "" if wire.format == "bytes" else json.dumps(wire.value, ensure_ascii=False, default=_as_text)
+    except (TypeError, ValueError, RecursionError):
+        content = repr(wire.value)
+    octets = said.body[:BYTES_SHOWN].hex(" ") + (" …" if len(said.body) > BYTES_SHOWN else "")
+    time = round(said.time - seen.began, 1)
+    return Exhibit(
+        time, said.sender, said.receiver, printable(wire.topic), printable(content, CONTENT_MAX), octets, wire.id
+    )
+
+
+def _as_text(value: object) -> str:
+    return f"0x{value.hex()}" if isinstance(value, bytes) else str(value)
+
+
+def _events(seen: System) -> Iterator[tuple[float, str]]:
+    for act in seen.record.acts:
+        if act.what in _ACTS:
+            yield round(act.time - seen.began, 1), _(_ACTS[act.what], name=act.name)
+    for entry in seen.exits:
+        yield (
+            round(entry.time - seen.began, 1),
+            _("{name} exits with status {status}", name=entry.name, status=entry.number),
+        )
+
+
+def _remarks(seen: System) -> Iterator[str]:
+    requests = [call.request for calls in seen.bots.values() for call in calls]
+    if (
+        requests
+        and "envelope" not in seen.edition.demands
+        and all(said.value_of("service") and said.value_of("data") for said in requests)
+    ):
+        yield _(
+            "The requests have the names of the 2025 assignment. If the project is from that year, add --edition 2025."
+        )
+    if seen.record.is_cut_short:
+        yield _("The system sent so much that the recording was ended early.")
+    yield from seen.summary.problems
