@@ -67,7 +67,7 @@ def _source_of(command: Command) -> str:
 def judge_sources(entries: Mapping[int, Entry], operations: Sequence[Operation]) -> Iterator[Finding]:
     """Check that the log has the computer of each acknowledged write."""
     for operation in operations:
-        if operation.code == "ok" and operation.service in (*_JUDGED, "login"):
+        if operation.code == "ok" and (operation.service in _JUDGED or operation.service == "login"):
             command = entries[operation.answer["index"]].body
             if not isinstance(command, Command) or _source_of(command) != operation.source:
                 yield "I14", f"{operation} is logged as {command}"
