@@ -52,6 +52,7 @@ EXAMPLES = {
     "restore": Example("restore copy --new-cluster", "stopped"),
     "reset": Example("reset s2 --yes", "stopped"),
     "recover": Example("recover --new-cluster --yes", "stopped"),
+    "erase": Example("erase --user ana --yes", "stopped"),
     "move-log": Example("move-log --to disk", "stopped"),
     "bench": Example("bench publish --runs 1 --seconds 0.2 --clients 1 --window 8", "ports"),
     "diagram": Example("diagram journal.jsonl", "journal"),

@@ -299,6 +299,12 @@ DATA_COMMANDS = (
               dest="survivor"),
         _YES, *_FILES,
     )),
+    Command("erase", N_("erase messages from every file of a stopped cluster"), "erase:run_erase", (
+        value("words", "WORDS", None, N_("erase the messages and topics that contain these words"), nargs="?"),
+        value("--entry", "N", kinds.messages, N_("erase the message at this index of the log"), dest="erased_entry"),
+        value("--user", "NAME", kinds.name, N_("erase all messages and topics of this user"), dest="erased_user"),
+        _YES, *_FILES,
+    )),
     Command("move-log", N_("move the log of a stopped cluster to NATS JetStream, or back"), "data:run_data", (
         Flag("--to", N_("`disk` for the disks of the servers, or a value that `coreto up --log` accepts"),
              {"metavar": "PLACE", "type": kinds.new_storage, "required": True}),

@@ -48,7 +48,7 @@ def run_data(options: argparse.Namespace) -> int:
 
 def _back_up(options: argparse.Namespace, data: Path) -> int:
     target = Path(options.target)
-    manifest, problems = back_up(data, target, _Progress())
+    manifest, problems = back_up(data, target, Progress())
     for problem in problems:
         say(problem)
     found: dict[str, object] = {
@@ -66,12 +66,12 @@ def _back_up(options: argparse.Namespace, data: Path) -> int:
         last=manifest.best.last,
     )
     alone = _("This is a copy of one server: messages that only the other servers had stored are missing.")
-    return _done(options, found, [sentence, *([alone] if manifest.single else [])])
+    return done(options, found, [sentence, *([alone] if manifest.single else [])])
 
 
 def _restore(options: argparse.Namespace, data: Path) -> int:
     _insist_on_new_cluster(options)
-    births, last = restore(Path(options.source), data, _Progress())
+    births, last = restore(Path(options.source), data, Progress())
     return _founded(options, data, births, last)
 
 
@@ -105,8 +105,8 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
             cluster=chosen.birth.cluster,
             folder=data,
         )
-        _confirm(options, warning, "recover")
-        births, last = recover(offline, chosen, _Progress())
+        confirm(options, warning, "recover")
+        births, last = recover(offline, chosen, Progress())
     return _founded(options, data, births, last)
 
 
@@ -135,10 +135,10 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
                     "one server at a time."
                 )
                 warning = f"{warning} {copied}"
-        _confirm(options, warning, "reset")
+        confirm(options, warning, "reset")
         wiped = reset(offline, options.names)
     sentence = _("{folder}: the data of {names} was wiped.", folder=data, names=", ".join(wiped))
-    return _done(options, {"data": str(data.absolute()), "wiped": wiped}, [sentence])
+    return done(options, {"data": str(data.absolute()), "wiped": wiped}, [sentence])
 
 
 def _move_log(options: argparse.Namespace, data: Path) -> int:
@@ -155,9 +155,9 @@ def _move_log(options: argparse.Namespace, data: Path) -> int:
                 if to_disk
                 else _("The log of {folder} is already in a NATS stream: there is nothing to move.", folder=data)
             )
-            return _done(options, {"data": str(data.absolute())}, [sentence])
+            return done(options, {"data": str(data.absolute())}, [sentence])
         births, last = (
-            move_to_disk(offline, _Progress(), say) if to_disk else move_to_stream(offline, options.to, _Progress())
+            move_to_disk(offline, Progress(), say) if to_disk else move_to_stream(offline, options.to, Progress())
         )
     return _founded(options, data, births, last)
 
@@ -172,7 +172,7 @@ def _insist_on_new_cluster(options: argparse.Namespace) -> None:
         )
 
 
-def _confirm(options: argparse.Namespace, warning: str, word: str) -> None:
+def confirm(options: argparse.Namespace, warning: str, word: str) -> None:
     if options.yes:
         return
     say(warning)
@@ -196,10 +196,10 @@ def _founded(options: argparse.Namespace, data: Path, births: Sequence[Birth], l
         names=", ".join(names),
         last=last,
     )
-    return _done(options, found, [sentence])
+    return done(options, found, [sentence])
 
 
-def _done(options: argparse.Namespace, found: dict[str, object], sentences: Sequence[str]) -> int:
+def done(options: argparse.Namespace, found: dict[str, object], sentences: Sequence[str]) -> int:
     if options.json:
         show_data(found)
     else:
@@ -207,7 +207,9 @@ def _done(options: argparse.Namespace, found: dict[str, object], sentences: Sequ
     return DONE
 
 
-class _Progress:
+class Progress:
+    """Prints how far a long copy is, once in a while."""
+
     def __init__(self) -> None:
         self._said = time.monotonic()
 

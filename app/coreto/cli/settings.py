@@ -35,6 +35,8 @@ ONLY_IN_ITS_TABLE = {"diagram": {"channel"}, "export": {"channel"}}
 """Filters with the name of a chat setting: `channel = "geral"` opens a channel, and must not shorten an export."""
 USUALLY_FOR = {"bench": {"rate": "bot", "messages": "bot"}, "watch": {"count": "bot"}, "server": {"broker": "chat"}}
 """Settings that mean something else for another command. Outside a table they count for both, with a warning."""
+ONLY_TYPED = frozenset({"erased_user", "erased_entry"})
+"""Flags that no setting fills, by their `dest`: `user = "ana"` is meant for the chat, and must not erase her texts."""
 ON, OFF = frozenset({"1", "true", "yes", "on"}), frozenset({"", "0", "false", "no", "off"})
 """The allowed values of a variable whose flag takes no value."""
 
@@ -81,7 +83,7 @@ def _command(parser: argparse.ArgumentParser) -> str:
 
 
 def _setting_name(action: argparse.Action) -> str:
-    if action.help == argparse.SUPPRESS or (action.nargs == 0 and not _is_switch(action)):
+    if action.help == argparse.SUPPRESS or action.dest in ONLY_TYPED or (action.nargs == 0 and not _is_switch(action)):
         return ""
     return next((flag.removeprefix("--") for flag in action.option_strings if flag.startswith("--")), "")
 

@@ -8,6 +8,7 @@
     servers.new/     servers that are being created or deleted
     servers.next/    complete new servers, which will replace those in servers/
     servers.old-1/ … servers that were replaced (`coreto recover`)
+    retired          the ids of the clusters that `coreto erase` has replaced
     history          lines typed at the prompt
     people/          the latest user of the prompt, and the users that each user ignores
     cluster.key      the cluster key; created when the cluster is first opened to other machines
@@ -34,7 +35,7 @@ from coreto.launcher.key_file import KEY_FILE
 from coreto.machines.consensus.stream import Bookmark
 from coreto.machines.ports import DamageError
 from coreto.store.database import StoreError, delete_database
-from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory
+from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, LONE_REMEDY, Birth, ServerStore, opened, read_birth
 from coreto.texts import ExplainedError, Sentence, _
@@ -44,8 +45,8 @@ SERVERS = "servers"
 PEOPLE = "people"
 STREAM = "stream"
 _NEW, _NEXT, _OLD = "servers.new", "servers.next", "servers.old-"
-_LOCK = "lock"
-_OURS = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, "history", PEOPLE, KEY_FILE})
+_LOCK, _RETIRED = "lock", "retired"
+_OURS = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, KEY_FILE})
 _STRAY = frozenset(
     {".ds_store", ".localized", ".directory", ".spotlight-v100", ".fseventsd", ".trashes", "__macosx", "icon\r"}
     | {"thumbs.db", "desktop.ini", "system volume information", "$recycle.bin", "lost+found", "@eadir"}
@@ -56,6 +57,10 @@ _SERVER_NAME = re.compile(r"s\d+")
 
 class FolderError(ExplainedError):
     """Raised if a folder cannot be used for a cluster."""
+
+
+class RetiredError(StoreError):
+    """Raised if the files of a server are from before `coreto erase`."""
 
 
 class DataFolder:
@@ -143,6 +148,8 @@ class DataFolder:
         for folder in self.server_folders():
             try:
                 birth = read_birth(folder)
+                if birth is not None:
+                    self.refuse_retired(birth)
             except StoreError as error:
                 problems[folder.name] = error
             else:
@@ -153,6 +160,25 @@ class DataFolder:
                 raise StoreError(problem.advising(remedy))
             say(problem.advising(remedy))
         return sorted(found, key=lambda birth: birth.rank)
+
+    def retire(self, cluster: str) -> None:
+        """From now on, refuse the servers of this cluster. Raise `OSError` if that cannot be stored."""
+        write_whole(self.path / _RETIRED, self._retired() + f"{cluster}\n".encode())
+
+    def refuse_retired(self, birth: Birth) -> None:
+        """Raise `RetiredError` if a server may have texts that were erased."""
+        if birth.cluster.encode() in self._retired().split():
+            raise RetiredError(
+                _(
+                    "The files of {name} are from before `coreto erase`, and are not used: wipe them with `coreto "
+                    "reset {name}`.",
+                    name=birth.name,
+                )
+            )
+
+    def _retired(self) -> bytes:
+        file = self.path / _RETIRED
+        return file.read_bytes() if file.is_file() else b""
 
     def server_folders(self) -> list[Path]:
         """Return the folders of the servers, sorted by name."""

@@ -30,7 +30,7 @@ from typing import Self
 
 import msgspec
 
-from coreto.launcher.folder import SERVERS, DataFolder, FolderError, FolderLock, conceive
+from coreto.launcher.folder import SERVERS, DataFolder, FolderError, FolderLock, RetiredError, conceive
 from coreto.launcher.nats import end_orphans
 from coreto.store.copies import Progress, Survey, copy_file, enter_new_cluster, epoch_above, has_wal, survey
 from coreto.store.database import DamagedFileError, StoreError, delete_database
@@ -196,9 +196,11 @@ def surveys(offline: OfflineFolder) -> tuple[list[Survey], dict[str, str]]:
     for folder in offline.server_folders():
         try:
             one = survey(folder)
+            if one is not None:
+                offline.cluster.refuse_retired(one.birth)
         except StoreError as error:
             problems[folder.name] = error.advising(remedy)
-            if not isinstance(error, DamagedFileError):
+            if not isinstance(error, DamagedFileError | RetiredError):
                 obstacle = error
         else:
             found.extend([one] if one is not None else [])
@@ -438,7 +440,7 @@ def recover(offline: OfflineFolder, chosen: Survey, progress: Progress) -> tuple
         offline.cluster.replace_servers()
         return made
     except OSError as error:
-        raise _failed(offline.path, error) from None
+        raise change_failed(offline.path, error) from None
     finally:
         offline.cluster.aside()
 
@@ -456,7 +458,7 @@ def reset(offline: OfflineFolder, names: Sequence[str]) -> list[str]:
         else:
             offline.cluster.wipe()
     except OSError as error:
-        raise _failed(offline.path, error) from None
+        raise change_failed(offline.path, error) from None
     return [folder.name for folder in folders]
 
 
@@ -551,7 +553,7 @@ def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[lis
     return made
 
 
-def _failed(folder: Path, error: OSError) -> FolderError:
+def change_failed(folder: Path, error: OSError) -> FolderError:
     return FolderError(
         _(
             "The folder {folder} could not be changed ({error}): fix this, then repeat the command.",

@@ -1,0 +1,93 @@
+"""Erases texts from every file of a stopped cluster (replication.md §9, M8).
+
+Theory of operation. The best log is copied without the texts (`store.erasure`), and begins a *new* cluster, as in a
+recovery. Then all older files are deleted. A server that was away belongs to the old cluster, so no server of the new
+one ever listens to it. The data folder remembers the old cluster, and refuses such a server's files too.
+"""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from coreto.launcher.folder import FolderError
+from coreto.launcher.offline import OfflineFolder, change_failed, part_of, populate, refuse_minority, surveys
+from coreto.store.copies import Progress, Survey, has_wal
+from coreto.store.database import delete_database
+from coreto.store.erasure import Selects, write_without
+from coreto.store.files import move, sync_directory
+from coreto.store.server import FILE_NAME, Birth, opened
+from coreto.texts import _
+
+_REWRITTEN = "rewritten"
+"""The folder of the copy without the texts, inside the folder for new servers."""
+
+
+def best_log(offline: OfflineFolder) -> tuple[Survey, list[str]]:
+    """Return the server whose log the new cluster would get, and an error message for each unusable server.
+
+    Raise `FolderError` if the log is in a stream, or if acknowledged messages may be missing.
+    """
+    if offline.has_stream:
+        raise _in_stream(offline.path)
+    found, problems = surveys(offline)
+    refuse_minority(offline.path, found, problems, single=offline.is_single)
+    with opened(found[0].folder) as store:
+        if store.place() != (0, 0):
+            raise _in_stream(offline.path)
+    return found[0], list(problems.values())
+
+
+def earlier_copies(offline: OfflineFolder) -> list[Path]:
+    """Return the folders that `recover` and `move-log` have kept, and the rest of an interrupted command."""
+    patterns = ("server.old-*", "server.new") if offline.is_single else ("servers.old-*", "servers.new")
+    return sorted(path for pattern in patterns for path in offline.path.glob(pattern))
+
+
+def erase(offline: OfflineFolder, best: Survey, selects: Selects, progress: Progress) -> tuple[list[Birth], int]:
+    """Replace the cluster with a new one that lacks the selected texts; return its servers and the length of their log.
+
+    Raise `FolderError` or `StoreError` if that fails. The old cluster is intact until the new one is complete.
+    """
+    aside = offline.path / "server.new" if offline.is_single else offline.cluster.aside()
+    try:
+        shutil.rmtree(aside, ignore_errors=True)
+        write_without(best.folder, aside / _REWRITTEN, selects, part_of(progress, 0, 2))
+        made = populate(aside, aside / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single)
+        shutil.rmtree(aside / _REWRITTEN)
+        if offline.is_single:
+            _replace_single(offline.path, aside)
+        else:
+            offline.cluster.replace_servers()
+            offline.cluster.retire(best.birth.cluster)
+        for folder in earlier_copies(offline):
+            _delete(folder)
+        sync_directory(offline.path)
+    except OSError as error:
+        raise change_failed(offline.path, error) from None
+    finally:
+        shutil.rmtree(aside, ignore_errors=True)
+    return made
+
+
+def _replace_single(folder: Path, aside: Path) -> None:
+    if has_wal(folder / FILE_NAME):  # SQLite would apply it to the new file
+        raise FolderError(_("The disk that holds {path} is full: free some space there, then try again.", path=folder))
+    move(aside / FILE_NAME, folder / FILE_NAME)
+
+
+def _delete(folder: Path) -> None:
+    for database in folder.glob(f"*/{FILE_NAME}"):  # the folder of a server may be a link to another disk
+        delete_database(database)
+    shutil.rmtree(folder)
+
+
+def _in_stream(folder: Path) -> FolderError:
+    return FolderError(
+        _(
+            "Nothing was erased: the log of {folder} is in a NATS stream, which Coreto cannot rewrite. Run `coreto "
+            "move-log --to disk` on the folder of `coreto up`, then erase. If the NATS servers are not Coreto's own, "
+            "delete the old stream there too.",
+            folder=folder,
+        )
+    )

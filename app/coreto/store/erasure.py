@@ -1,0 +1,129 @@
+"""Writes a copy of a server's file in which some texts are erased (replication.md §9, M8).
+
+Theory of operation. Nothing is changed in place: SQLite keeps old bytes in free pages and in its write-ahead log, and
+hashes of a text are in the tables. Instead every entry is copied to a new file, with a mark for each erased text, and
+the tables are derived from that log.
+
+Every entry keeps its index, and every message its number. That needs care, because the log recognises a retry by its id
+*and its text*. So equal texts get equal marks, and different texts different ones: a mark is the index at which its
+text came first.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import zlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import msgspec
+
+from coreto.machines.chat.chat import Chat
+from coreto.machines.chat.tables import Tables
+from coreto.machines.effects import Persist
+from coreto.store.copies import Progress
+from coreto.store.server import ServerStore, opened
+from coreto.wire.log import ERASED, Batch, ChannelCommand, Command, Entry
+from coreto.wire.names import comparable
+
+WRITE_BYTES = 2 * 1024 * 1024
+"""Bytes of the log that are copied in one transaction."""
+
+Selects = Callable[[Command], bool]
+"""Whether the text of a message or a topic is to be erased."""
+
+
+def has_text(entry: Entry) -> bool:
+    """Whether an entry has a message or a topic that is not erased."""
+    command = entry.body
+    if not isinstance(command, Command) or not command.text or command.text.startswith(ERASED):
+        return False
+    return command.change == "topic" if isinstance(command, ChannelCommand) else command.kind in ("publish", "message")
+
+
+def written_by(user: str) -> Selects:
+    return lambda command: command.user == user
+
+
+def containing(words: str) -> Selects:
+    """Select the texts that contain these words in this order; case, accents and the kind of space do not matter."""
+    wanted = " ".join(comparable(words).split())
+    return lambda command: bool(wanted) and wanted in " ".join(comparable(command.text).split())
+
+
+def copies_of(folder: Path, index: int) -> Selects:
+    """Select the text at a log index, and the retries of its request: the log has those too."""
+    with opened(folder) as store:
+        batch = store.log.batch_at(index)
+    entry = batch.entries()[index - batch.first] if batch else None
+    if entry is None or not has_text(entry) or not isinstance(entry.body, Command):
+        return lambda _command: False
+    one = entry.body
+    return lambda other: (
+        (other.user, other.target, other.text) == (one.user, one.target, one.text)
+        and (other.key[:2] == one.key[:2] or other.id == one.id != "")
+    )
+
+
+def selected(folder: Path, selects: Selects) -> Iterator[tuple[int, Command]]:
+    """Yield the selected commands in the log of the server in `folder`, with their indexes."""
+    with opened(folder) as store:
+        for batch in _batches(store):
+            for index, entry in enumerate(batch.entries(), batch.first):
+                if isinstance(entry.body, Command) and has_text(entry) and selects(entry.body):
+                    yield index, entry.body
+
+
+def write_without(source: Path, target: Path, selects: Selects, progress: Progress) -> None:
+    """Create a server's file in the folder `target`, with the log from the folder `source` but without the selected
+    texts. The file is only fit to begin a new cluster. Raise `StoreError` if a file cannot be used."""
+    with opened(source) as old, opened(target) as new:
+        birth, last = old.birth(), old.log.last_batch()
+        assert birth is not None
+        assert last is not None
+        new.store_birth(birth)
+        eraser, chat = _Eraser(selects), Chat(Tables(new.tables, 0, 0))
+        waiting: list[Batch] = []
+        size = 0
+        for batch in map(eraser.rewrite, _batches(old)):
+            for index, entry in enumerate(batch.entries(), batch.first):
+                chat.apply(index, entry)
+            waiting.append(batch)
+            size += len(batch.body)
+            if size >= WRITE_BYTES or batch.last == last.last:
+                tables = chat.tables.take_writes(batch.last, chat.applied, chat.digest)
+                meta = ("checkpoint", (chat.applied, chat.digest)), ("published", (chat.applied,))
+                new.persist(Persist(0, tuple(waiting), (*meta, ("promised", tuple(old.promised()))), tables))
+                chat.tables.persisted(batch.last)
+                waiting, size = [], 0
+                progress(batch.last / last.last)
+
+
+class _Eraser:
+    """Rewrites the batches of a log, in order."""
+
+    def __init__(self, selects: Selects) -> None:
+        self._selects = selects
+        self._chain = 0
+        self._first_at: dict[bytes, int] = {}
+        """The index at which each erased text came first, by its hash."""
+
+    def rewrite(self, batch: Batch) -> Batch:
+        parts = [bytes(part) for part in batch.encoded_entries()]
+        for at, entry in enumerate(batch.entries()):
+            command = entry.body
+            if isinstance(command, Command) and has_text(entry) and self._selects(command):
+                digest = hashlib.blake2b(command.text.encode(), digest_size=16).digest()
+                mark = f"{ERASED}{self._first_at.setdefault(digest, batch.first + at)}"
+                erased = msgspec.structs.replace(command, text=mark)
+                parts[at] = msgspec.msgpack.encode(Entry(entry.lamport, entry.time, erased))
+        body = b"".join(parts)
+        self._chain = zlib.crc32(body, self._chain)
+        return Batch(batch.first, batch.count, batch.epoch, body, self._chain)
+
+
+def _batches(store: ServerStore) -> Iterator[Batch]:
+    batch = store.log.batch_at(1)
+    while batch is not None:
+        yield batch
+        batch = store.log.batch_at(batch.last + 1)

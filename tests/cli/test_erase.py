@@ -1,0 +1,172 @@
+"""`coreto erase` leaves a text in no file, and everything else where it was."""
+
+import json
+import shutil
+from contextlib import closing
+
+import pytest
+
+from coreto.client import Client
+from coreto.launcher.folder import DataFolder
+from coreto.store.server import ServerStore
+from tests.cli.test_data_commands import missing_entries
+from tests.compatibility.test_first_version import GERAL, unpacked
+from tests.support.cluster import Cluster
+from tests.support.program import run
+from tests.support.waiting import wait_until
+
+SECRET = "CPF 123.456.789-00"
+ERASED = "(erased)"
+
+
+def stored(client):
+    rows = [*client.history(channel="geral"), *client.history(user="ana")]
+    return [(row.seq, row.index, row.user, row.message) for row in rows]
+
+
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    """The data folder of a stopped cluster, and its messages; tests must not change it."""
+    folder = tmp_path_factory.mktemp("original")
+    with Cluster(folder, "--data", folder / "data", "--lang", "en") as cluster:
+        with Client(cluster.broker) as client:
+            client.login("ana")
+            client.login("bia")
+            client.create_channel("geral")
+            client.publish("ana", "geral", "oi")
+            for text in (SECRET, SECRET, "oi"):  # a retry, and another message with the same id
+                client.ask("publish", user="bia", channel="geral", message=text, id="same")
+            client.message("bia", "ana", f"meu {SECRET}")
+            client.change_channel("bia", "geral", topic=SECRET)
+            client.publish("ana", "geral", "tchau")
+            messages = stored(client)
+        wait_until(lambda: missing_entries(folder / "data") == [0, 0, 0], "a copy on every server")
+        assert cluster.end() == 0
+    return folder / "data", messages
+
+
+@pytest.fixture
+def data(original, tmp_path):
+    return shutil.copytree(original[0], tmp_path / "files" / "data")
+
+
+@pytest.fixture
+def read_all(new_cluster):
+    """Runs a cluster on a folder, and returns its messages and what it printed."""
+
+    def read_all(folder, check=lambda client: None):
+        cluster = new_cluster("--data", folder, "--lang", "en")
+        cluster.begin()
+        cluster.wait_ready()
+        with Client(cluster.broker) as client:
+            messages = stored(client)
+            check(client)
+        assert cluster.end() == 0
+        return messages, cluster.errors()
+
+    return read_all
+
+
+def erase(data, *arguments, status=0, **options):
+    finished = run("erase", *arguments, "--data", data, "--lang", "en", **options)
+    assert (finished.returncode == 0) == (status == 0), finished.stderr
+    assert "Traceback" not in finished.stderr
+    return finished
+
+
+def holding(folder, text=SECRET):
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    return [path for path in files if text.lower().encode() in path.read_bytes().lower()]
+
+
+def test_texts_of_a_user_are_in_no_file_and_all_messages_keep_their_places(data, original, read_all):
+    assert run("recover", "--new-cluster", "--yes", "--data", data).returncode == 0, "it keeps the old files"
+    (data / "history").write_text(f"+{SECRET}\n", "utf-8")
+    assert len(holding(data)) == 7
+    assert json.loads(erase(data, "--user", "bia", "--yes", "--json").stdout)["erased"] == 5
+    assert run("backup", data.parent / "copy", "--data", data).returncode == 0
+    assert holding(data.parent) == []
+
+    def goes_on(client):
+        assert client.channel_topics() == {}
+        assert client.search("ana", "bia") == client.search("ana", "erased") == []
+        assert client.publish("bia", "geral", "de novo")["seq"] == 5
+
+    wanted = [(seq, index, user, ERASED if user == "bia" else text) for seq, index, user, text in original[1]]
+    assert read_all(data, goes_on)[0] == wanted
+
+
+def test_entry_is_erased_with_its_retry_and_no_other_message(data, original, read_all):
+    index = original[1][1][1]
+    shown = erase(data, "--entry", str(index), commands="erase\n")
+    assert shown.stderr.count(f"bia → geral: {SECRET}") == 2
+    assert read_all(data)[0] == [(*row[:3], ERASED) if row[1] == index else row for row in original[1]]
+
+
+def test_server_that_was_away_does_not_bring_the_text_back(data, read_all):
+    away = shutil.move(data / "servers" / "s1", data.parent / "away")
+    erase(data, "cpf  123", "--yes")
+    shutil.rmtree(data / "servers" / "s1")
+    shutil.move(away, data / "servers" / "s1")
+    messages, said = read_all(data)
+    assert SECRET not in str(messages)
+    assert "coreto reset s1" in said
+    assert run("backup", data.parent / "copy", "--data", data).returncode == 0
+    assert run("reset", "s1", "--yes", "--data", data).returncode == 0
+    assert read_all(data)[0] == messages
+    assert holding(data.parent) == []
+
+
+def test_text_is_erased_on_another_disk_to_which_a_server_is_linked(data):
+    (data / "servers" / "s2").symlink_to(shutil.move(data / "servers" / "s2", data.parent / "disk"))
+    erase(data, SECRET, "--yes")
+    assert holding(data.parent) == []
+
+
+def test_single_server_is_warned_of_what_only_the_others_have(data):
+    alone = shutil.copytree(data / "servers" / "s2", data.parent / "alone")
+    assert "LOST" in erase(alone, SECRET, commands="erase\n").stderr
+    assert holding(alone) == []
+    assert holding(alone, "tchau") == [alone / "server.db"]
+
+
+def test_text_is_erased_from_the_files_of_the_first_version(tmp_path, read_all):
+    old = unpacked("data", tmp_path)
+    erase(old, "segredo de ana", "--yes")
+    assert holding(old, "segredo de ana") == []
+    assert [text for *_, text in read_all(old)[0]][: len(GERAL)] == GERAL
+
+
+@pytest.mark.parametrize(
+    ("arguments", "reason"),
+    [
+        (["--yes"], "Say what to erase"),
+        ([SECRET, "--user", "bia", "--yes"], "Say what to erase"),
+        (["--user", "nobody", "--yes"], "no message or topic"),
+        (["--entry", "1", "--yes"], "no message or topic"),
+        ([" ", "--yes"], "no message or topic"),
+        ([SECRET], "Nothing was changed"),
+    ],
+)
+def test_unclear_or_unconfirmed_wish_changes_nothing(data, monkeypatch, arguments, reason):
+    monkeypatch.setenv("CORETO_USER", "ana")
+    (data.parent / "coreto.toml").write_text('user = "ana"\n', "utf-8")
+    monkeypatch.setenv("CORETO_CONFIG", str(data.parent / "coreto.toml"))
+    before = DataFolder(data).births()
+    assert reason in erase(data, *arguments, status=1).stderr
+    assert DataFolder(data).births() == before
+
+
+def test_minority_is_refused_because_it_may_lack_acknowledged_messages(data):
+    for name in ("s1", "s2"):
+        shutil.rmtree(data / "servers" / name)
+    assert "Only 1 of the 3" in erase(data, SECRET, "--yes", status=1).stderr
+
+
+def test_log_in_a_stream_is_refused_with_the_way_out(data):
+    alone = shutil.copytree(data / "servers" / "s2", data.parent / "alone")
+    with closing(ServerStore(alone)) as store:
+        store.store_place(3, 5)
+    DataFolder(data).stream.mkdir()
+    for folder in (data, alone):
+        assert "move-log --to disk" in erase(folder, SECRET, "--yes", status=1).stderr
