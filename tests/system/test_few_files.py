@@ -58,3 +58,19 @@ def test_half_open_handshakes_above_the_limit_are_closed_at_a_port_with_a_key(li
         ]
         wait_until(lambda: attacks.is_ended(made[-1]), "the last connection is closed")
         assert not attacks.is_ended(made[0]), "the last connection stayed open until its handshake timed out"
+
+
+def test_reference_and_servers_can_be_reached_while_clients_have_filled_the_brokers_port(
+    limit_files, new_cluster, context
+):
+    limit_files(512)
+    with new_cluster() as cluster, ExitStack() as crowd:
+        for _ in range(512):
+            with suppress(OSError):
+                crowd.enter_context(attacks.greet(cluster.base_port, b"DEALER"))
+            if "refuses new connections" in cluster.errors():
+                break
+        wait_until(lambda: "ulimit -n" in cluster.errors(), "the cluster prints the remedy")
+        for offset, service in ((5, "list"), (46, "status"), (47, "status"), (48, "status")):
+            client = crowd.enter_context(PlainClient(context, f"tcp://127.0.0.1:{cluster.base_port + offset}"))
+            assert "clock" in client.ask(service)

@@ -4,7 +4,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.texts.written import UnreadableError, open_as_utf8, read_file, read_toml, with_hyphens, without_quotes
+from coreto.texts.written import (
+    UnreadableError,
+    open_as_utf8,
+    read_file,
+    read_toml,
+    script_lines,
+    with_hyphens,
+    without_quotes,
+)
 
 TEXT = 'lang = "pt"\n# olá\n'
 MOST = 1_000
@@ -129,3 +137,17 @@ def test_arbitrary_text_is_read_as_toml_or_refused_with_a_valid_line_number(text
 
 def test_row_of_dashes_is_unchanged():
     assert with_hyphens("–" * 100_000) == "–" * 100_000
+
+
+@pytest.mark.parametrize(
+    ("script", "typed"),
+    [
+        ("```text\n/login ana\noi\n```", ["/login ana", "oi"]),
+        ("# aula\n\n```\n> /login ana\nWelcome, ana.\n>\u00a0oi\n/quit\n```", ["/login ana", "oi", "/quit"]),
+        ("ana souza> /join geral\n  10:00 bia  a -> b\nana souza> oi", ["/join geral", "oi"]),
+        ("ana\n> quoted\n```\na> /b", ["ana", "> quoted", "```", "a> /b"]),
+        ("x> y\nz", ["x> y", "z"]),
+    ],
+)
+def test_script_copied_from_a_page_or_a_session_gives_the_lines_that_were_typed(script, typed):
+    assert list(script_lines(script.split("\n"))) == typed

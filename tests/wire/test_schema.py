@@ -1,9 +1,15 @@
 """The JSON Schema of every message, generated from the structs."""
 
 import json
+from pathlib import Path
 from typing import get_args
 
+import pytest
+from jsonschema import Draft202012Validator
+
 from coreto.wire import backend, peer
+from coreto.wire.codec import encode
+from coreto.wire.envelope import read
 from coreto.wire.schema import schema
 from coreto.wire.services import READERS, AnyRequest
 
@@ -30,3 +36,39 @@ def test_every_reference_in_the_schema_is_defined():
     named = {part.split('"')[0] for part in text.split('"$ref": "#/$defs/')[1:]}
     assert named
     assert named <= document["$defs"].keys()
+
+
+VECTORS = json.loads((Path(__file__).parents[2] / "docs/protocol/vectors.json").read_text("utf-8"))
+DOCUMENT = schema()
+
+
+def fits(family, message):
+    return Draft202012Validator({"anyOf": DOCUMENT[family], "$defs": DOCUMENT["$defs"]}).is_valid(message)
+
+
+def test_document_is_a_valid_schema():
+    Draft202012Validator.check_schema(DOCUMENT)
+
+
+@pytest.mark.parametrize("exchange", VECTORS["exchanges"], ids=lambda exchange: exchange["name"])
+def test_schema_accepts_a_request_of_the_vectors_if_a_server_does_and_accepts_its_reply(exchange):
+    refusal = read(bytes.fromhex(exchange["request"]["hex"])).refusal
+    is_well_formed = refusal is None or refusal.rule == "name_reserved"
+    assert Draft202012Validator(DOCUMENT).is_valid(exchange["request"]["decoded"]) == is_well_formed
+    assert fits("replies", exchange["reply"]["decoded"])
+
+
+def test_schema_accepts_what_the_proxy_publishes():
+    published = [one["decoded"] for one in VECTORS["publications"] if one["at"] == "proxy"]
+    families = ["announcements" if one["service"] == "election" else "publications" for one in published]
+    assert set(families) == {"announcements", "publications"}
+    assert all(map(fits, families, published))
+
+
+@pytest.mark.parametrize("service", READERS)
+@pytest.mark.parametrize(
+    "data", [{}, {"username": "ana", "name": "geral", "to": "bia", "content": "oi", "rename": "b"}]
+)
+def test_schema_requires_the_fields_that_a_server_requires(service, data):
+    request = {"service": service, "data": data}
+    assert fits("requests", request) == (read(encode(request, "msgpack")).refusal is None)

@@ -154,11 +154,11 @@ def process_table() -> Iterator[Process]:
                     if words[0] != "Z":
                         yield Process(int(folder.name), int(words[1]), int(words[3]), int(words[21]) * page)
         return
-    listed = subprocess.run(["ps", "-axo", "pid=,ppid=,sess=,rss="], capture_output=True, text=True, check=False)
+    listed = subprocess.run(["ps", "-axo", "pid=,ppid=,rss="], capture_output=True, text=True, check=False)
     for line in listed.stdout.splitlines():
-        with contextlib.suppress(ValueError):
-            pid, parent, session, kibibytes = line.split()
-            yield Process(int(pid), int(parent), int(session, 0), int(kibibytes) * 1024)
+        with contextlib.suppress(ValueError, OSError):
+            pid, parent, kibibytes = map(int, line.split())
+            yield Process(pid, parent, os.getsid(pid), kibibytes * 1024)  # on macOS, `ps` shows every session as 0
 
 
 class _Job:

@@ -33,11 +33,13 @@ from coreto.launcher import addresses as ports
 from coreto.launcher.addresses import is_free, next_base_port
 from coreto.launcher.control_client import find_running
 from coreto.launcher.folder import DataFolder
+from coreto.launcher.key_file import exposure
 from coreto.net.reach import COURSE_NAMES, LOOPBACK, is_loopback
 from coreto.net.security import PEER_PORT_STEP
 from coreto.net.sockets import end_context, make_context
 from coreto.output.results import Column, Rows
 from coreto.output.visible import DUMB_TERMINALS
+from coreto.store.database import SQLITE_MIN
 from coreto.texts import N_, _
 
 Level = Literal["ok", "warn", "fail"]
@@ -140,6 +142,8 @@ def check_folder(path: Path) -> Iterator[Finding]:
     if room < ROOM_GOOD:
         level = FAIL if room < ROOM_MIN else WARN
         yield Finding("folder", level, found, _("Free some space, or choose another disk with --data."))
+    elif warning := exposure(existing):
+        yield Finding("folder", WARN, warning, _("Before you use --listen, choose another disk with --data."))
     else:
         yield Finding("folder", OK, found)
 
@@ -188,8 +192,6 @@ def _nearest_existing(path: Path) -> Path:
 PYTHON_MIN = (3, 11)
 LIBZMQ_MIN = (4, 3)
 """The oldest version whose ZMTP heartbeats and ROUTER_MANDATORY work as Coreto needs them."""
-SQLITE_MIN = (3, 24)
-"""The oldest version with `ON CONFLICT DO UPDATE`."""
 YEAR_MIN = 2025
 """An earlier year means that the clock was never set."""
 TICK_MAX = 0.02

@@ -35,7 +35,7 @@ _EVENT = struct.Struct("=HI")
 
 
 class Answer(NamedTuple):
-    """The data of a reply, with the monotonic times of the request and of the reply."""
+    """The data of a reply, with the `perf_counter` times of the request and of the reply."""
 
     data: dict[str, Any]
     asked: float
@@ -58,7 +58,9 @@ class Answer(NamedTuple):
         The maximum error is half the round trip (Cristian 1989).
         """
         shown = self.number(key)
-        return None if shown is None else shown - (time.time() - (time.monotonic() - self.came) - self.round_trip / 2)
+        return (
+            None if shown is None else shown - (time.time() - (time.perf_counter() - self.came) - self.round_trip / 2)
+        )
 
 
 def ask_direct(
@@ -80,13 +82,13 @@ def ask_direct(
     socket, monitor = _connected(context, zmq.DEALER, _inner(address, key), patient=True, key=key)
     try:
         _wait_connected(monitor, address, patience_ms)
-        asked = time.monotonic()
+        asked = time.perf_counter()
         socket.send_multipart((DELIMITER, write_request(service, data, 1, time.time(), timestamp)))
         if not socket.poll(patience_ms or ANSWER_MS):
             raise TimedOutError(
                 _("{address} received the request, but did not answer in time: try again.", address=address), "unknown"
             )
-        return Answer(_good(address, socket.recv_multipart()[-1]), asked, time.monotonic())
+        return Answer(_good(address, socket.recv_multipart()[-1]), asked, time.perf_counter())
     finally:
         _close(socket, monitor)
 

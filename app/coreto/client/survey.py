@@ -42,7 +42,7 @@ class Report(msgspec.Struct, frozen=True):
     round_trip: float | None = None
     """Seconds from the request to the reply."""
     answered: float = 0.0
-    """Time of the reply, in monotonic seconds."""
+    """Time of the reply, in seconds of `time.perf_counter`."""
     error: str = ""
 
 
@@ -50,8 +50,8 @@ def best_status(client: Client) -> Answer:
     """Return the status of one server, preferably one that is in contact with the coordinator."""
     best: Answer | None = None
     for _attempt in range(ASKED_MAX):
-        asked = time.monotonic()
-        answer = Answer(client.status(), asked, time.monotonic())
+        asked = time.perf_counter()
+        answer = Answer(client.status(), asked, time.perf_counter())
         best = best or answer
         if answer.data.get("quorum") is not False:
             return answer

@@ -27,6 +27,8 @@ FILE_BYTES_MAX = 1 << 30
 """Maximum size of a journal, in bytes."""
 LINE_BYTES_MAX = 1_000_000
 """Maximum length of a line, in bytes."""
+READ_BYTES_MAX = FILE_BYTES_MAX + FILE_BYTES_MAX // 16
+"""Maximum size of a journal that is read. The margin is for the last lines, and for line endings of Windows."""
 
 
 class Header(msgspec.Struct, frozen=True, kw_only=True):
@@ -109,6 +111,8 @@ def read_journal(path: Path) -> tuple[Header, list[Event]]:
     cannot be read completely."""
     events: list[Event] = []
     try:
+        if path.stat().st_size > READ_BYTES_MAX:
+            raise _too_large(path, events)
         with open_as_utf8(path) as file:
             lines = _lines(iter(lambda: file.readline(LINE_BYTES_MAX), b""), path, events)
             header = _read_header(next(lines, b""), path)
@@ -133,10 +137,23 @@ def fan_out(*sinks: Sink) -> Sink:
 
 
 def _lines(raw_lines: Iterator[bytes], path: Path, events: list[Event]) -> Iterator[bytes]:
+    left = READ_BYTES_MAX
     for number, raw in enumerate(raw_lines, 1):
+        if (left := left - len(raw)) < 0:  # a file that still grows, or a device
+            raise _too_large(path, events)
         if len(raw) >= LINE_BYTES_MAX:
             raise _wrong(path, number, _("the line is too long"), events)
         yield raw
+
+
+def _too_large(path: Path, events: list[Event]) -> JournalError:
+    sentence = _(
+        "The journal {file} has more than {limit} MiB: copy its first line, and the lines that you "
+        "need, to another file.",
+        file=path,
+        limit=READ_BYTES_MAX // 1024**2,
+    )
+    return JournalError(sentence, events)
 
 
 def _read_header(raw: bytes, path: Path) -> Header:

@@ -39,7 +39,7 @@ from coreto.launcher.control import ControlWorker
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.injector import ControlledRole, FaultInjector
 from coreto.launcher.joined import JoinedServer, JoinedServers
-from coreto.launcher.key_file import own_key
+from coreto.launcher.key_file import exposure, own_key
 from coreto.launcher.nats import LogStream
 from coreto.launcher.notices import notice
 from coreto.launcher.requests import EVENTS_TOLD_MAX, Events, Info, InForce, RefusalError, ShowPage
@@ -186,6 +186,8 @@ class BaseCluster(ABC):
         """Start every role, and wait until users can log in."""
         if self._plan.addresses.is_open:
             self.key = own_key(self.folder.path)
+            if warning := exposure(self.folder.path):
+                self._plan.say(warning)
             self._gatekeeper = Gatekeeper(self._context, self.key)
             self._gatekeeper.start()
         self._births = self._find_births()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from coreto.journal.new_file import keep_beside
 from coreto.net.security import ClusterKey, KeyCodeError, OwnerSecret, is_network_trusted, make_key, read_code
-from coreto.store.files import make_folder, make_private, write_whole
+from coreto.store.files import has_modes, make_folder, make_private, write_whole
 from coreto.texts import ExplainedError, _
 from coreto.texts.written import UnreadableError, read_file
 
@@ -39,7 +39,7 @@ def read_key(folder: Path) -> ClusterKey | None:
     file = folder / KEY_FILE
     try:
         mode, code = file.stat().st_mode, read_file(file, KEY_BYTES_MAX)
-        if os.name == "posix" and mode & _OTHERS:
+        if os.name == "posix" and mode & _OTHERS and has_modes(folder):
             raise KeyFileError(
                 _("Other people can read the cluster key in {file}: run `chmod 600 {file}`, then try again.", file=file)
             )
@@ -48,6 +48,16 @@ def read_key(folder: Path) -> ClusterKey | None:
         return None
     except (OSError, UnreadableError, KeyCodeError):
         raise KeyFileError(_("The cluster key in {file} cannot be read: put the right file back.", file=file)) from None
+
+
+def exposure(folder: Path) -> str:
+    """Return a warning if the disk cannot keep the key in this folder from other users, or else an empty string."""
+    if has_modes(folder):
+        return ""
+    return _(
+        "The disk that holds {folder} has no file permissions: everybody who can open it can read the cluster key.",
+        folder=folder,
+    )
 
 
 def own_secret(file: Path) -> OwnerSecret | None:

@@ -27,6 +27,9 @@ from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAMES_PER_MESSAGE
 
 OPEN_PORTS = 8
 """Number of ports that share the limit for open files."""
+FEW_CONNECTIONS, LAST_SHARE = 16, 0.25
+"""A port with fewer connections may use the reserved files, except for this share of them. Clients that leak sockets
+fill one port, and the prompt must still reach the reference and the servers."""
 DRAIN_EVENTS = 1000
 """Maximum reports of new and closed connections that one call of `look` handles."""
 MEASURE_SECONDS = 0.1
@@ -73,7 +76,7 @@ class Doorkeeper:
             if event != zmq.EVENT_ACCEPTED:
                 self.limits.remove(descriptor)
                 has_lost = True
-            elif is_reserved(descriptor):
+            elif is_reserved(descriptor, share=1.0 if len(self.limits) >= FEW_CONNECTIONS else LAST_SHARE):
                 self.is_short_of_files = True
                 close_connection(descriptor)
             elif not self.limits.add(descriptor, _host(descriptor)):

@@ -39,8 +39,8 @@ def files_max() -> int:
     return FILES_WANTED if soft == resource.RLIM_INFINITY else soft
 
 
-def is_reserved(descriptor: int) -> bool:
-    """Whether a new file descriptor is one of those reserved for the program's own files."""
+def is_reserved(descriptor: int, *, share: float = 1.0) -> bool:
+    """Whether a new file descriptor is one of those reserved for the program's own files, or of their last `share`."""
     # The system assigns the lowest free number, so a high one means that only a few are left.
     most = files_max()
-    return sys.platform != "win32" and descriptor >= most - min(most // RESERVE_SHARE, RESERVE_MAX)
+    return sys.platform != "win32" and descriptor >= most - share * min(most // RESERVE_SHARE, RESERVE_MAX)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from coreto.client.errors import RefusedError
+from coreto.client.errors import ClientError, RefusedError
 from coreto.client.places import PlacesState
 from coreto.output.results import Done, Messages
 from coreto.prompt.entering import HOME, join
@@ -13,6 +13,7 @@ from coreto.prompt.ports import Remembered
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 from coreto.wire.limits import UNREAD_MAX
+from coreto.wire.names import comparable
 
 TAKEN_OVER_MAX = 100
 """Maximum conversations imported from the file of an earlier version."""
@@ -87,12 +88,25 @@ def _greeting(session: ChatSession, *, is_back: bool, is_first: bool) -> str:
     sentences = [_("Welcome back, {user}.", user=user) if is_back else _("Welcome, {user}.", user=user)]
     if is_first:
         sentences.append(_("There is no password: anybody who logs in as {user} sees {user}'s messages.", user=user))
+    if not is_back and (twins := _twins(session)):
+        sentences.append(
+            _("{user} is a new user, and not {twin}: if that is you, type /login {twin}.", user=user, twin=twins[0])
+        )
     if missed := session.places.unread():
         sentences.append(_("While you were away: {places}.", places=", ".join(map(_counted, missed))))
     if active := [name for name, _age in session.people.active() if name != user]:
         names = ", ".join(active[:ACTIVE_SHOWN_MAX]) + ("…" if len(active) > ACTIVE_SHOWN_MAX else "")
         sentences.append(_("Recently active: {users}.", users=names))
     return " ".join(sentences)
+
+
+def _twins(session: ChatSession) -> list[str]:
+    """Return the users whose names differ from this user's only in case or accents."""
+    try:
+        names = session.chat.users()
+    except ClientError:
+        return []
+    return [name for name in names if name != session.user and comparable(name) == comparable(session.user)]
 
 
 def _counted(missed: Unread) -> str:

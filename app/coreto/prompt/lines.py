@@ -13,7 +13,7 @@ import io
 import math
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from functools import partial
 from typing import Any, TextIO
@@ -28,7 +28,7 @@ from coreto.prompt.execute import execute, unsent
 from coreto.prompt.lanes import WAITING_SECONDS, Lanes
 from coreto.prompt.session import ChatSession
 from coreto.prompt.sharing import SHARE_SECONDS
-from coreto.texts.written import bare, encoding_of
+from coreto.texts.written import bare, encoding_of, script_lines
 
 LIVE_SECONDS = 1.0
 """Seconds between two outputs on a plain terminal."""
@@ -87,8 +87,7 @@ class LineMode:
         try:
             for thread in threads if live else ():
                 thread.start()
-            for line in source:
-                self.has_read = True
+            for line in source if live else script_lines(self._noticed(source)):
                 if not bare(line) or bare(line).startswith("#"):
                     continue
                 self.submit(line)
@@ -110,6 +109,11 @@ class LineMode:
             for thread in threads if live else ():
                 thread.join()
         return self.status
+
+    def _noticed(self, source: TextIO) -> Iterator[str]:
+        for line in source:
+            self.has_read = True
+            yield line
 
     def submit(self, line: str) -> None:
         """Execute a line after all earlier lines."""

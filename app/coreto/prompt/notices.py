@@ -10,6 +10,7 @@ import msgspec
 
 from coreto.prompt.cluster_view import ClusterView, Standing
 from coreto.texts import N_, SENTENCES, _
+from coreto.views.why import same_number
 
 KEPT_MAX = 500
 """Maximum notices kept."""
@@ -32,6 +33,8 @@ class Notices:
         self._trouble = ""
         """The latest problem in the notices, or an empty string if it has been resolved."""
         self._was_trouble_told = False
+        self._latest: tuple[str, int | None] = ("", None)
+        """The latest coordinator that was seen, and the number of its epoch."""
         self._before_trouble: ClusterView | None = None
         """The last view before the current problem."""
 
@@ -72,12 +75,16 @@ class Notices:
                 is_told=not known,
             )
         since = self._before_trouble or before
+        former, number = (before.coordinator, before.epoch) if before.coordinator else self._latest
+        self._latest = former, number
         if now.trouble:
             self._before_trouble = now if known else since
             return
         self._before_trouble = None
         for text in _changes(since, now):
             self._note(text, is_told=not known)
+        if former and now.coordinator not in ("", former) and now.epoch == number and not _is_another(before, now):
+            self.add(same_number(former, now.coordinator, now.epoch or 0))
 
     def _compare_trouble(self, before: ClusterView, now: ClusterView, *, known: bool) -> None:
         """Report a problem when a second check in a row finds one. Report another problem only if two checks agree on

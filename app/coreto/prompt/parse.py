@@ -23,6 +23,7 @@ _WORD = re.compile(r'(@?)["“”„]([^"“”„]*)["“”](?=\s|$)|(\S+)')
 """A word, or a name with spaces in double quotes of any shape; @ may come before the quotes."""
 
 
+_CLEARING = ("clear", "cls", "limpar", "limpa")
 REST_SHOWN = 40
 """Maximum letters of the wrong input that an error repeats."""
 
@@ -181,6 +182,8 @@ def _choice(argument: Argument, value: str) -> str:
 
 
 def _unknown(name: str) -> ChatError:
+    if name.lower() in _CLEARING:
+        return UsageError(_("There is no command /{name}: to clear the screen, press Ctrl-L.", name=name))
     near = BY_NAME.get(nearest(name, BY_NAME))
     if near is not None:
         return UsageError(

@@ -315,8 +315,8 @@ class ChatSession:
         self.is_abandoned = self.control is not None and not self.control.is_running()
         if self.is_abandoned:
             return _(
-                "the cluster has stopped, because its terminal was closed: type /up to start it again here, with the "
-                "same data"
+                "the cluster has stopped in the terminal where it was running: type /up to start it again here, with "
+                "the same data"
             )
         faults = self._faults()
         states = {role.name: role.state for role in faults.roles} if faults else {}

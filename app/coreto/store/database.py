@@ -21,6 +21,8 @@ from coreto.texts import ExplainedError, Sentence, _
 APPLICATION_ID = 0x436F7265
 """Marks Coreto's files ("Core" in ASCII). A database without this mark is refused."""
 
+SQLITE_MIN = (3, 33)
+"""The oldest version that has `sqlite_schema`."""
 BUSY_SECONDS = 1.0
 """Maximum wait for another program to release its lock on the file."""
 
@@ -64,6 +66,14 @@ def open_database(
     `schema` creates the tables of a new file. `migrations` update an older file. `remedy` tells the user what to do if
     the file is damaged.
     """
+    if sqlite3.sqlite_version_info < SQLITE_MIN:
+        raise StoreError(
+            _(
+                "This Python has SQLite {version}, and Coreto needs {wanted} or later: use a newer Python or system.",
+                version=sqlite3.sqlite_version,
+                wanted=".".join(map(str, SQLITE_MIN)),
+            )
+        )
     try:
         make_folder(path.parent)
         path.touch(OWNER_ONLY_FILE)

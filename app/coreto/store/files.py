@@ -7,6 +7,7 @@ has access lists instead of modes.
 from __future__ import annotations
 
 import contextlib
+import errno
 import functools
 import os
 import stat
@@ -34,11 +35,23 @@ def make_folder(folder: Path) -> None:
 def make_private(path: Path) -> None:
     """Remove other users' access to a file or folder; raise `OSError` if it does not exist."""
     mode = path.stat().st_mode
-    with contextlib.suppress(PermissionError):  # some file systems have no modes, or somebody else owns it
+    with contextlib.suppress(OSError):  # some file systems have no modes, or somebody else owns it
         if sys.platform == "win32":
             _set_access_list(path)
         elif mode & _OTHERS:
             path.chmod(stat.S_IMODE(mode) & ~_OTHERS)
+
+
+def has_modes(folder: Path) -> bool:
+    """Whether a file in this folder can be kept from other users. On FAT and on some shares, `chmod` has no effect."""
+    import tempfile
+
+    try:
+        with tempfile.NamedTemporaryFile(dir=folder, prefix=".modes-") as probe:
+            make_private(Path(probe.name))
+            return sys.platform == "win32" or not Path(probe.name).stat().st_mode & _OTHERS
+    except OSError:
+        return True
 
 
 if sys.platform == "win32":
@@ -98,5 +111,8 @@ def sync_directory(path: Path) -> None:
         handle = os.open(path, os.O_RDONLY)
         try:
             os.fsync(handle)
+        except OSError as error:
+            if error.errno not in (errno.EINVAL, errno.ENOTSUP):  # a network share may have no such operation
+                raise
         finally:
             os.close(handle)

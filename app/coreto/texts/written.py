@@ -10,6 +10,7 @@ from __future__ import annotations
 import codecs
 import os
 import re
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -28,6 +29,8 @@ _FLAG = re.compile(rf"(?<!\S)[-{_DASHES}]+(?=(\d|\w(?!\w))?)(?=\w)")
 _SPACES = (0xA0, 0x202F, 0x205F, 0x3000, *range(0x2000, 0x200B))
 _TYPED = {**dict.fromkeys(map(ord, HIDDEN)), **dict.fromkeys(_SPACES, " ")}
 _HOME = re.compile(r"(?:~|\$HOME|\$\{HOME\}|%USERPROFILE%)(?=[/\\]|$)", re.IGNORECASE)
+_FENCE = re.compile(r"(?:`{3,}|~{3,}) ?[\w-]*")
+_SIGN = re.compile(r"(?:\w[\w .-]{0,63}(?<![ -]))?> +")
 _DOCUMENTS = (b"{\\rtf", b"PK\x03\x04", b"%PDF-", b"\xd0\xcf\x11\xe0")
 """The first bytes of RTF (the default of TextEdit), of DOCX and ODT, of PDF, and of DOC."""
 EXCERPT_MAX = 60
@@ -141,6 +144,29 @@ def join_surrogates(line: str) -> str:
         return line.encode("utf-16", "surrogatepass").decode("utf-16")
     except UnicodeDecodeError:
         return line
+
+
+def script_lines(lines: Iterable[str]) -> Iterator[str]:
+    """Yield the lines of a script that were meant to be typed.
+
+    A script that begins with a code fence was copied from a page: its fences are left out. One that begins with the
+    prompt's `> ` or `ana> ` is a copied session: the sign is removed, and a line with neither a sign nor a slash is
+    the session's output.
+    """
+    is_fenced = False
+    is_session: bool | None = None
+    for line in lines:
+        text = bare(as_typed(line))
+        if _FENCE.fullmatch(text) and (is_fenced or is_session is None):
+            is_fenced = True
+        elif text and not text.startswith("#"):
+            sign = _SIGN.match(text)
+            if is_session is None:
+                is_session = sign is not None and (text[0] == ">" or text[sign.end() :].startswith("/"))
+            if is_session and sign:
+                yield text[sign.end() :]
+            elif not is_session or text.startswith("/"):
+                yield line
 
 
 def with_hyphens(words: str) -> str:

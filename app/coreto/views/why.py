@@ -22,6 +22,7 @@ from coreto.views.tapped import changes_of_coordinator
 
 Chain = list[Event]
 LIFE = (ev.RoleEnded, ev.RoleStarted, ev.Halted, ev.ServerLost, ev.FaultChanged, ev.LogDamaged, ev.LogMended)
+LIFE_OR_STREAM = (*LIFE, ev.StreamTrouble)
 
 
 class Election(NamedTuple):
@@ -228,6 +229,8 @@ def _harms(event: Event, former: str) -> bool:
     match event:
         case ev.FaultChanged(on=True, target=target, source=source):
             return former in (target, source) and fault_of(event).harms != "clock"
+        case ev.StreamTrouble(name=name, reason=reason):
+            return name == former and reason not in ("", "stream_incomplete")
         case _:
             return False
 
@@ -261,7 +264,7 @@ def _happened_to(event: Event, name: str) -> bool:
         case ev.AddressChanged():
             return True
         case _:
-            return isinstance(event, LIFE) and getattr(event, "name", "") == name
+            return isinstance(event, LIFE_OR_STREAM) and getattr(event, "name", "") == name
 
 
 def _what_it_is(applied: Sequence[ev.Applied], index: int) -> str:

@@ -1,6 +1,7 @@
 """`Load`; the test acts as the server."""
 
 import threading
+import time
 
 import msgpack
 import pytest
@@ -128,3 +129,12 @@ def test_load_generator_never_has_more_open_requests_than_allowed(context):
         load = load_on(answerer, context, clients=2, window=3, total=30, rate=100_000)
     assert answerer.outstanding == 6
     assert len(load.answered) == 30
+
+
+def test_latency_is_measured_with_the_fine_clock_if_the_monotonic_one_is_coarse(context, monkeypatch):
+    fine = time.monotonic
+    monkeypatch.setattr(time, "monotonic", lambda: fine() * 64 // 1 / 64)  # as on Windows before Python 3.13
+    with Answerer(context, good) as answerer:
+        load = load_on(answerer, context, clients=1, window=1, total=20)
+    assert len(load.answered) == 20
+    assert all(one.latency * 64 % 1 for one in load.answered)

@@ -236,10 +236,10 @@ def own_cluster(wanted: Wanted) -> Iterator[Target]:
     """Run a cluster on free ports; raise `StartError` if it does not start."""
     with tempfile.TemporaryDirectory(prefix="coreto-bench-", dir=wanted.folder) as name:
         folder = Path(name)
-        process, began = _begin(wanted, folder), time.monotonic()
+        process, began = _begin(wanted, folder), time.perf_counter()
         try:
             ready = _wait_ready(process, folder)
-            seconds = time.monotonic() - began
+            seconds = time.perf_counter() - began
             control = DataFolder(folder / "data").control
             yield Target(ready["broker"], ready["proxy"], folder, control, process.pid, seconds)
         finally:
@@ -397,7 +397,7 @@ def measure_failover(target: Target) -> Sample:
             load = Load(context, target.broker, publications(USER, channel, TEXT_BYTES))
             with _running(load):
                 name, epoch = _coordinator(client)
-                began = time.monotonic()
+                began = time.perf_counter()
                 control.ask(Kill(name))
                 seconds = _until_newer(load, epoch, began)
             control.ask(Restart(name))
@@ -418,8 +418,8 @@ def _running(load: Load) -> Iterator[None]:
 
 
 def _coordinator(client: Client) -> tuple[str, int]:
-    deadline = time.monotonic() + FAILOVER_SECONDS
-    while time.monotonic() < deadline:
+    deadline = time.perf_counter() + FAILOVER_SECONDS
+    while time.perf_counter() < deadline:
         status = client.status()
         if status["coordinator"]:
             return str(status["coordinator"]), int(status["epoch"])
@@ -429,7 +429,7 @@ def _coordinator(client: Client) -> tuple[str, int]:
 
 def _until_newer(load: Load, epoch: int, began: float) -> float:
     seen = 0
-    while time.monotonic() < began + FAILOVER_SECONDS:
+    while time.perf_counter() < began + FAILOVER_SECONDS:
         answered = load.answered[seen:]
         seen += len(answered)
         newer = next((one.moment for one in answered if one.epoch > epoch), None)

@@ -11,6 +11,8 @@ Harchol-Balter, NSDI 2006).
 
 For fan-out, there is one publisher. It pauses while a full window of its messages is still on the way to the log or to
 a subscriber. All subscribers must receive the same messages in the same order.
+
+Times come from `time.perf_counter`: on Windows before Python 3.13, `time.monotonic` moves in steps of 15.6 ms.
 """
 
 from __future__ import annotations
@@ -51,7 +53,7 @@ Bodies = Callable[[int], bytes]
 
 
 class Answered(NamedTuple):
-    """A successful request: `moment` is the monotonic time of its reply, `latency` is in seconds."""
+    """A successful request: `moment` is the `perf_counter` time of its reply, `latency` is in seconds."""
 
     number: int
     moment: float
@@ -122,11 +124,11 @@ class Load:
             poller.register(socket, zmq.POLLIN)
         try:
             if self._rate:
-                self._next_due = time.monotonic()
+                self._next_due = time.perf_counter()
             else:
                 for _request in range(self._window):
                     for socket in sockets:
-                        self._send(socket, time.monotonic())
+                        self._send(socket, time.perf_counter())
             self._loop(poller, cycle(sockets))
         finally:
             for socket in sockets:
@@ -145,16 +147,16 @@ class Load:
         return socket
 
     def _loop(self, poller: zmq.Poller, turns: Iterator[Socket]) -> None:
-        deadline = time.monotonic() + STALLED_SECONDS
-        while (self._sent or self._has_next) and time.monotonic() < deadline:
+        deadline = time.perf_counter() + STALLED_SECONDS
+        while (self._sent or self._has_next) and time.perf_counter() < deadline:
             for socket, _event in poller.poll(self._wait_ms()):
                 self._drain(socket)
-                deadline = time.monotonic() + (CLOSED_SECONDS if self._over.is_set() else STALLED_SECONDS)
-            while self._has_next and self._next_due <= time.monotonic() and len(self._sent) < self._most:
+                deadline = time.perf_counter() + (CLOSED_SECONDS if self._over.is_set() else STALLED_SECONDS)
+            while self._has_next and self._next_due <= time.perf_counter() and len(self._sent) < self._most:
                 self._send(next(turns), self._next_due)
                 self._next_due += 1 / self._rate
             if self._over.is_set():
-                deadline = min(deadline, time.monotonic() + CLOSED_SECONDS)
+                deadline = min(deadline, time.perf_counter() + CLOSED_SECONDS)
 
     @property
     def _has_next(self) -> bool:
@@ -168,7 +170,7 @@ class Load:
         """
         if not self._has_next or len(self._sent) >= self._most:
             return WAIT_MS
-        left = self._next_due - time.monotonic()
+        left = self._next_due - time.perf_counter()
         if 0 < left < WAIT_LEAST:
             self._over.wait(min(left, SLICE_SECONDS))
         return min(WAIT_MS, max(0, int(left * 1000)))
@@ -179,7 +181,7 @@ class Load:
         for frames in receive_all(socket, self._window):
             self._judge(frames[0], frames[-1])
             if not self._rate:
-                self._send(socket, time.monotonic())
+                self._send(socket, time.perf_counter())
 
     @property
     def _asked(self) -> int:
@@ -207,14 +209,14 @@ class Load:
 
     def figures(self, began: float, ended: float) -> dict[str, float]:
         """Return the requests per second and their latencies. Count only requests that were answered between the
-        monotonic times `began` and `ended`."""
+        `perf_counter` times `began` and `ended`."""
         moments, latencies = [one.moment for one in self.answered], [one.latency for one in self.answered]
         return rate_and_latencies(moments, latencies, began, ended)
 
 
 def read_answer(number: int, raw: bytes, sent: float) -> Answered | str:
-    """Return the result of a request, or its error code. `sent` is the monotonic time when the request was sent."""
-    now = time.monotonic()
+    """Return the result of a request, or its error code. `sent`: the `perf_counter` time of the request."""
+    now = time.perf_counter()
     data = _reply.decode(raw).data
     if data.status in ("OK", "sucesso"):
         return Answered(number, now, now - sent, data.id, data.index, data.epoch)
@@ -366,8 +368,8 @@ class FanOut:
             for topic in (self._channel, self._probes):  # subscriptions take effect in this order
                 listener.subscribe(topic)
         silent = set(self._listeners)
-        deadline = time.monotonic() + TUNE_SECONDS
-        while silent and time.monotonic() < deadline:
+        deadline = time.perf_counter() + TUNE_SECONDS
+        while silent and time.perf_counter() < deadline:
             client.publish(user, self._probes, "um, dois, três")
             silent = {listener for listener in silent if not listener.poll(PROBE_MS)}
         if silent:
@@ -378,12 +380,12 @@ class FanOut:
 
         The latency of a message is the time until the last subscriber has received it.
         """
-        began = time.monotonic() + warmup
+        began = time.perf_counter() + warmup
         ended = began + seconds
-        number, deadline = 0, time.monotonic() + FANOUT_SECONDS
+        number, deadline = 0, time.perf_counter() + FANOUT_SECONDS
         poller = self._poller()
         while not self.void:
-            now = time.monotonic()
+            now = time.perf_counter()
             waiting = number - min(len(self.answered), len(self._done))
             if now > deadline:
                 self.void = _("{count} messages did not reach all subscribers", count=waiting)
@@ -400,7 +402,7 @@ class FanOut:
         return {**told, "deliveries": told["rate"] * len(self._listeners)}
 
     def _publish(self, number: int, bodies: Bodies) -> None:
-        self._sent[number] = time.monotonic()
+        self._sent[number] = time.perf_counter()
         send(self._dealer, (number.to_bytes(8, "big"), DELIMITER, bodies(number)))
 
     def _take(self, socket: Socket) -> None:
@@ -430,7 +432,7 @@ class FanOut:
             self.void = _("two subscribers received different messages at position {place}", place=place)
         self._heard_by[place] += 1
         if self._heard_by[place] == len(self._listeners):
-            now = time.monotonic()
+            now = time.perf_counter()
             number = int(read_publication(self._topic, raw).message.lstrip("x"))
             self._done.append((now, now - self._sent[number]))
 
@@ -542,9 +544,9 @@ class _Run:
         return why_void(client, self._channel, self._job.size, answered) if self._job.checked else ""
 
     def _timed(self, load: Load) -> dict[str, float]:
-        began = time.monotonic() + self._job.warmup
+        began = time.perf_counter() + self._job.warmup
         ended = began + self._job.seconds
-        timer = threading.Timer(ended - time.monotonic(), load.stop)
+        timer = threading.Timer(ended - time.perf_counter(), load.stop)
         timer.start()
         try:
             load.run()

@@ -1,0 +1,101 @@
+"""What other systems do to folders, files and clocks."""
+
+import errno
+import os
+import sqlite3
+import stat
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from coreto.check.limits import process_table
+from coreto.cli.doctor import check_folder, check_versions
+from coreto.journal import file as journal_file
+from coreto.launcher.folder import DataFolder
+from coreto.launcher.key_file import KEY_FILE, KeyFileError, exposure, own_key, read_key
+from coreto.launcher.offline import back_up
+from coreto.store.database import StoreError
+from coreto.store.files import write_whole
+from coreto.store.server import ServerStore
+
+
+def test_files_of_file_managers_are_neither_servers_nor_somebody_elses_data(tmp_path):
+    folder = DataFolder(tmp_path / "data")
+    (folder.path / "lost+found").mkdir(parents=True)
+    (folder.path / ".DS_Store").touch()
+    assert folder.take()
+    births = folder.genesis(3)
+    for name in (".DS_Store", "desktop.ini", "._s1", "notes.txt", "s1.zip"):
+        (folder.path / "servers" / name).touch()
+    for name in ("@eaDir", ".stfolder", "New folder"):
+        (folder.path / "servers" / name).mkdir()
+    assert folder.complete(folder.births(pytest.fail), 3) == births
+    folder.release()
+    manifest, problems = back_up(folder.path, tmp_path / "copy", lambda share: None)
+    assert (sorted(server.name for server in manifest.servers), problems) == (["s1", "s2", "s3"], [])
+
+
+@pytest.mark.skipif(os.name != "posix", reason="Windows has no modes")
+@pytest.mark.parametrize("refusal", [None, errno.ENOTSUP])
+def test_key_on_a_disk_without_permissions_keeps_working_with_a_warning(tmp_path, monkeypatch, refusal):
+    key = own_key(tmp_path)
+    (tmp_path / KEY_FILE).chmod(0o644)
+    with pytest.raises(KeyFileError, match="chmod 600"):
+        read_key(tmp_path)
+    assert not exposure(tmp_path)
+
+    def chmod(*_arguments):
+        if refusal:
+            raise OSError(refusal, "not supported")
+
+    real = Path.stat
+    monkeypatch.setattr(Path, "chmod", chmod)
+    monkeypatch.setattr(
+        Path, "stat", lambda path, **how: os.stat_result((real(path, **how)[0] | 0o777, *real(path, **how)[1:]))
+    )
+    assert own_key(tmp_path) == key
+    assert "no file permissions" in exposure(tmp_path)
+    assert next(check_folder(tmp_path)).level != "ok"
+
+
+def test_share_that_cannot_sync_a_folder_can_still_be_written(tmp_path, monkeypatch):
+    def fsync(handle):
+        if stat.S_ISDIR(os.fstat(handle).st_mode):
+            raise OSError(errno.EINVAL, "invalid")
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    write_whole(tmp_path / "file", b"kept")
+    assert (tmp_path / "file").read_bytes() == b"kept"
+
+
+def test_sqlite_without_sqlite_schema_is_named_and_not_taken_for_damage(tmp_path, monkeypatch):
+    monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 31, 1))
+    assert "SQLite 3.33" in next(check_versions()).advice
+    with pytest.raises(StoreError, match=r"needs 3\.33"):
+        ServerStore(tmp_path)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it plays macOS with the ps of Linux")
+def test_session_of_a_process_is_known_although_ps_of_macos_shows_none(monkeypatch):
+    def ps(command, **_how):
+        row = [os.getpid(), os.getppid(), *([0] if "sess" in command[-1] else []), 1]
+        return subprocess.CompletedProcess(command, 0, " ".join(map(str, row)))
+
+    monkeypatch.setattr(sys, "platform", "darwin")
+    monkeypatch.setattr(subprocess, "run", ps)
+    monkeypatch.setattr(os, "getsid", lambda _pid: 77)
+    assert [process.session for process in process_table()] == [77]
+
+
+@pytest.mark.parametrize("grows", [False, True])
+def test_journal_beyond_the_limit_is_refused(tmp_path, monkeypatch, grows):
+    path = tmp_path / "run.jsonl"
+    path.write_bytes(b'{"journal":"coreto","version":1,"program":"1","command":"up","started":1}' + b"\n" * 200)
+    assert journal_file.read_journal(path)[1] == []
+    monkeypatch.setattr(journal_file, "READ_BYTES_MAX", 200)
+    if grows:
+        monkeypatch.setattr(Path, "stat", lambda _path, **_how: os.stat_result((0,) * 10))
+    with pytest.raises(journal_file.JournalError, match="has more than"):
+        journal_file.read_journal(path)

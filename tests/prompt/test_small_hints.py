@@ -1,0 +1,42 @@
+"""The prompt explains what would otherwise look like a mistake."""
+
+import itertools
+
+import pytest
+
+from coreto.journal.events import RoleChanged
+from coreto.prompt.cluster_view import ClusterView
+from coreto.prompt.errors import UsageError
+from coreto.prompt.notices import Notices
+from coreto.prompt.parse import parse
+from coreto.views.why import why_coordinator
+
+SAME = "epoch 2 of s3 is not epoch 2 of s2"
+
+
+@pytest.mark.parametrize(("number", "count"), [(2, 1), (3, 0)])
+def test_second_coordinator_with_the_same_number_is_explained_once(number, count):
+    views = [
+        ClusterView(coordinator="s2", epoch=2),
+        ClusterView(epoch=2, trouble="no quorum"),
+        *[ClusterView(coordinator="s3", epoch=number)] * 3,
+    ]
+    notices = Notices()
+    for before, now in itertools.pairwise(views):
+        notices.compare(before, now, known=True)
+    assert " ".join(notices.take_news()).count(SAME) == count
+
+
+def test_why_explains_a_second_coordinator_with_the_same_number():
+    events = [
+        RoleChanged(
+            role="server", name=name, state="coordinator", epoch=2, epoch_id=name, reason="established", time=time
+        )
+        for time, name in enumerate(("s2", "s3"), 1)
+    ]
+    assert SAME in why_coordinator(events)[0]
+
+
+def test_clear_names_the_key_and_suggests_no_election():
+    with pytest.raises(UsageError, match="Ctrl-L"):
+        parse("/clear")
