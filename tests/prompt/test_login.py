@@ -346,3 +346,7 @@ def test_second_user_at_the_same_prompt_has_their_own_conversations(window, chat
     assert "You are in geral" in shown(session, "/login bia")
     assert session.known.joined == ("geral",)
     assert "You are in lab" in shown(session, "/login ana")
+
+
+def test_new_name_that_differs_from_another_only_in_case_gets_a_hint(window):
+    assert "Bia is a new user, and not bia: if that is you, type /login bia." in shown(window(), "Bia")

@@ -51,7 +51,21 @@ def why_coordinator(events: Sequence[Event]) -> tuple[str, Chain]:
         )
     else:
         sentence = _("{who} is the coordinator, in epoch {epoch}. What led to this:", who=final.name, epoch=final.epoch)
+        established = [event for event in events if isinstance(event, ev.RoleChanged) and event.state == "coordinator"]
+        if twins := [event.name for event in established if event.epoch == final.epoch and event.name != final.name]:
+            sentence = f"{same_number(twins[-1], final.name, final.epoch)} {sentence}"
     return sentence, election.chain
+
+
+def same_number(former: str, latter: str, number: int) -> str:
+    """Explain why two coordinators, one after the other, show the same number."""
+    return _(
+        "An epoch is a number and the server that proposed it: epoch {number} of {latter} is not epoch {number} of "
+        "{former}, and comes after it.",
+        number=number,
+        former=former,
+        latter=latter,
+    )
 
 
 def latest_election(events: Sequence[Event]) -> Election | None:
