@@ -79,11 +79,12 @@ class _Refusals:
 
     def __init__(self, operations: Sequence[Operation], last: int) -> None:
         answered = [o for o in operations if "index" in o.answer]
-        ended = sorted((o.ended, o.answer["index"]) for o in answered)
-        shown = [1, *accumulate((index for _, index in ended), max)]
+        ended: list[tuple[float, int]] = sorted((o.ended, int(o.answer["index"])) for o in answered)
+        shown: list[int] = list(accumulate([pair[1] for pair in ended], max, initial=1))
         # A write with an id may be answered with the index of an earlier attempt, but that began with it.
-        begun = sorted((o.began, o.answer["index"]) for o in answered if o.service in WRITES)
-        later = [*reversed([*accumulate((index for _, index in reversed(begun)), min)]), last]
+        writes = [o for o in answered if o.service in WRITES]
+        begun: list[tuple[float, int]] = sorted((o.began, int(o.answer["index"])) for o in writes)
+        later: list[int] = list(accumulate([pair[1] for pair in begun[::-1]], min, initial=last))[::-1]
         self._open: list[tuple[int, int, Operation]] = []
         self._later = [
             (shown[bisect_left(ended, (o.began, 0))], later[bisect_right(begun, (o.ended, last))], o)
