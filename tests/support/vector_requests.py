@@ -54,6 +54,7 @@ ASKED = [
     Asked("read a channel behind seq 1", BROKER, "history", {"channel": "geral", "after": 1, "limit": 1}),
     Asked("read what a user received", BROKER, "history", {"user": "bia"}),
     Asked("read a conversation", BROKER, "history", {"user": "ana", "peer": "bia"}),
+    Asked("search the history", BROKER, "search", {"user": "ana", "text": "oi"}),
     Asked("join a channel", BROKER, "place", {"user": "ana", "place": "geral", "joined": True}),
     Asked("ask what is new", BROKER, "places", {"user": "ana"}),
     Asked("read a channel up to a message", BROKER, "place", {"user": "ana", "place": "geral", "read": 9}),

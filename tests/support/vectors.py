@@ -158,6 +158,7 @@ def _restamped(effect: Publish) -> Publication:
 def _publications(items: list[Publication]) -> Iterator[Map]:
     for item in items:
         name = f"a {'direct' if item.direct else 'channel'} message, seq {item.seq}"
+        name = f"a change of a channel: {item.change}" if item.change else name
         yield _published(name, "proxy", write_publication(item))
         for shape in _SHAPES:
             yield _published(name, f"{shape} view", write_in(Publications(shape), item, UTC))
