@@ -1,12 +1,16 @@
 """The prompt explains what would otherwise look like a mistake."""
 
 import itertools
+import sys
+from pathlib import Path
 
 import pytest
 
 from coreto.journal.events import RoleChanged
 from coreto.prompt.cluster_view import ClusterView
 from coreto.prompt.errors import UsageError
+from coreto.prompt.execute import execute
+from coreto.prompt.lesson import Lesson
 from coreto.prompt.notices import Notices
 from coreto.prompt.parse import parse
 from coreto.views.why import why_coordinator
@@ -40,3 +44,24 @@ def test_why_explains_a_second_coordinator_with_the_same_number():
 def test_clear_names_the_key_and_suggests_no_election():
     with pytest.raises(UsageError, match="Ctrl-L"):
         parse("/clear")
+
+
+def test_bare_why_explains_the_coordinator(session):
+    assert execute(session, "/why") == execute(session, "/why coordinator")
+
+
+def test_tour_names_a_command_that_exists_if_coreto_is_not_on_the_path(session, monkeypatch):
+    monkeypatch.setenv("PATH", "")
+    monkeypatch.chdir(Path(sys.prefix).parent)
+    program = execute(session, "/tour").footer.split("`")[1].split()[0]
+    assert Path(program).is_file()
+
+
+def test_lesson_says_which_commands_it_types():
+    lesson, cluster = (
+        Lesson("coordinator-killed"),
+        ClusterView(coordinator="s3", voters=dict.fromkeys(("s1", "s2", "s3"), "alive")),
+    )
+    lesson.go_on(cluster)
+    step = lesson.go_on(cluster)
+    assert (step.commands, step.sentences[0]) == (("/kill s3",), "The lesson now types this for you: /kill s3")

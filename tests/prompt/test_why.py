@@ -66,7 +66,6 @@ def test_why_command_requests_only_the_events_it_needs(session, control, line, a
 @pytest.mark.parametrize(
     "line",
     [
-        "/why",
         "/why me",
         "/why down",
         "/why order",

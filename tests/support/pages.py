@@ -80,7 +80,7 @@ def shown_cluster(*arguments: str) -> Iterator[ShownCluster]:
         late.cancel()
         drain = threading.Thread(target=program.stderr.read)
         drain.start()
-        found = re.search(r"(tcp://\S+); data is kept in (\S+)\.\n.*?(http://\S+)", said, re.DOTALL)
+        found = re.search(r"(tcp://\S+); data is deleted at the end, from (\S+)\.\n.*?(http://\S+)", said, re.DOTALL)
         assert found, said
         try:
             yield ShownCluster(found[3], found[1], Path(found[2]), program.pid)

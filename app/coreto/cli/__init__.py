@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Sequence
 from pathlib import Path
 
-from coreto.cli.commands import ROLES
+from coreto.cli.commands import ROLES, VISITORS
 from coreto.cli.parser import language_flag, parse
 from coreto.cli.settings import file_language
 from coreto.cli.statuses import DONE, FAILED, INTERNAL, INTERRUPTED
@@ -55,6 +55,10 @@ def _run(given: list[str]) -> int:
         flag = language_flag(given) or os.environ.get("CORETO_LANG") or file_language(os.environ)
         activate(choose_language(flag, os.environ))
         options = parse(given)
+        if options.command in VISITORS:
+            from coreto.cli.finding import find_cluster
+
+            find_cluster(options, given)
         return int(options.run(options))
     except ExplainedError as error:
         from coreto.cli.printing import show_failure

@@ -17,6 +17,8 @@ from coreto.wire.stamps import TimestampKind
 
 ROLES = frozenset({"up", "reference", "broker", "proxy", "view", "server", "chat", "bot"})
 """Commands that run until they are stopped."""
+VISITORS = frozenset({"chat", "bot", "pub", "sub", "admin", "members", "promote", "remove"})
+"""Commands that connect to a running cluster, and can find it through its data folder (see `finding`)."""
 WORKS = ("publish", "fanout", "history", "failover", "startup", "memory")
 """What `coreto bench` can measure."""
 LOAD = "load"
@@ -87,6 +89,8 @@ HOST = value(
     N_("machine where the other programs of the cluster run, on their usual ports (default: 127.0.0.1)"),
     default="127.0.0.1",
 )  # fmt: skip
+WHERE = (HOST, BASE_PORT, DATA)
+"""The flags of the commands in `VISITORS`."""
 REFERENCE = address("--reference", N_("address of the reference (default port: 5560)"))
 BROKER = address("--broker", N_("address where the broker accepts connections from clients (default port: 5555)"))
 PROXY = address("--proxy", N_("address where the proxy receives publications (default port: 5557)"))
@@ -220,10 +224,10 @@ ROLE_COMMANDS = (
 
 TALK_COMMANDS = (
     Command("chat", N_("chat in a running cluster"), "talk:run_chat", (
-        HOST, BASE_PORT, BROKER, PROXY_SUB, REFERENCE, *PERSON, TIMESTAMP, SCRIPT, PLAIN, JSON_LINES,
+        *WHERE, BROKER, PROXY_SUB, REFERENCE, *PERSON, TIMESTAMP, SCRIPT, PLAIN, JSON_LINES,
     )),
     Command("bot", N_("let bots chat in a running cluster"), "talk:run_bot", (
-        HOST, BASE_PORT, BROKER,
+        *WHERE, BROKER,
         value("--count", "N", kinds.positive, N_("number of bots (default: 1)"), default=1),
         value("--prefix", "NAME", kinds.name, N_("what comes before the number in a bot's name (default: bot)"),
               default="bot"),
@@ -235,12 +239,12 @@ TALK_COMMANDS = (
     Command("pub", N_("send one message directly to the proxy, bypassing the servers"), "pubsub:run_pub", (
         value("topic", "TOPIC", kinds.topic, N_("a channel, or a user")),
         value("text", "TEXT", kinds.message, N_("the text to publish")),
-        HOST, BASE_PORT, PROXY, JOIN,
+        *WHERE, PROXY, JOIN,
     )),
     Command("sub", N_("show publications until stopped"), "pubsub:run_sub", (
         value("topics", "TOPIC", None, N_("channels, users, or `servers` for announcements; '' for everything"),
               nargs="+"),
-        HOST, BASE_PORT, PROXY_SUB, switch("--json", N_("one JSON line for each publication")),
+        *WHERE, PROXY_SUB, switch("--json", N_("one JSON line for each publication")),
     )),
 )  # fmt: skip
 
@@ -249,7 +253,7 @@ _WHICH = [
     switch("--all", N_("all servers that the reference lists (default)")),
 ]
 ADMIN = Command("admin", N_("inspect and control the servers"), "admin:run_admin",
-    (HOST, BASE_PORT, REFERENCE, PROXY, JOIN, TIMESTAMP, JSON), (
+    (*WHERE, REFERENCE, PROXY, JOIN, TIMESTAMP, JSON), (
     Command("list", N_("list the live servers"), ""),
     Command("show", N_("show the state of one server, or of the reference"), "", (
         value("server", "NAME", None, N_("name or rank of a server, or `reference`")),
@@ -266,7 +270,7 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "admin:run_admin
     )),
 ))  # fmt: skip
 
-_MEMBERS = (HOST, BASE_PORT, REFERENCE, JSON, value("--join", "CODE", kinds.join_code, argparse.SUPPRESS))
+_MEMBERS = (*WHERE, REFERENCE, JSON, value("--join", "CODE", kinds.join_code, argparse.SUPPRESS))
 """`--join` is accepted because a release had it; the code gives no right to change the voters."""
 MEMBER_COMMANDS = (
     Command("members", N_("list voters and learners"), "members:run_members", _MEMBERS),

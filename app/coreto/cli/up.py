@@ -34,6 +34,7 @@ from coreto.launcher.collector import tune_collector
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import own_secret
+from coreto.launcher.nats import end_orphans
 from coreto.launcher.processes import ProcessCluster
 from coreto.launcher.signals import ending
 from coreto.machines.settings import Settings
@@ -116,6 +117,13 @@ def _avoid_busy_ports(options: argparse.Namespace) -> bool:
     """If the default ports are in use, choose others; return whether that was necessary."""
     if options.no_repl or options.base_port != ports.BASE_PORT:
         return False
+    if not options.ephemeral:
+        folder = DataFolder(cluster_folder(options.data))
+        if folder.is_in_use():
+            return False  # they are in use by the cluster that this prompt is about to join
+        if folder.stream.exists() and folder.take():
+            end_orphans(folder.stream)
+            folder.release()
     options.base_port = next_base_port(options.listen, ports.BASE_PORT)
     return bool(options.base_port != ports.BASE_PORT)
 
@@ -176,8 +184,9 @@ def _serve(
     cluster: BaseCluster, options: argparse.Namespace, script: TextIO | None, page: LivePage | None, news: list[str]
 ) -> int:
     address = _open_page(page, cluster, options) if page else ""
+    cluster.page_address = address
     if options.ready_json:
-        print(json.dumps(cluster.info() | ({"page": address} if address else {})), flush=True)
+        print(json.dumps(cluster.info()), flush=True)
     elif address and options.no_repl and script is None:
         say(_("See it in your browser: {address}", address=address))
     bots = _start_bots(cluster, options.bots)
@@ -192,7 +201,7 @@ def _serve(
             key=cluster.key,
             name=own_routing_id,
         )
-        welcome = [] if options.ready_json else [*news, *_welcome(cluster.info(), processes=options.processes)]
+        welcome = [] if options.ready_json else [*news, *_welcome(cluster.info(), options)]
         if address:
             welcome.insert(-1, _("See it in your browser: {address}", address=address))
         if_empty = _(
@@ -246,7 +255,10 @@ def _join(folder: DataFolder, options: argparse.Namespace, script: TextIO | None
         "A running cluster is already using this folder: this prompt joins it, and the cluster keeps running when "
         "you leave."
     )
-    welcome = [guest, _begin(found)]
+    page = [_("See it in your browser: {address}", address=found["page"])] if found.get("page") else []
+    welcome = [guest, *page, _begin(found)]
+    if options.base_port == ports.BASE_PORT and found["broker"].startswith("tcp://"):
+        options.base_port = int(found["broker"].rpartition(":")[2])  # after /up, the clients find the cluster again
     if_empty = _("There is no input, so this prompt is closing. The cluster keeps running.")
     return _prompt(chat, options, script, welcome, folder, if_empty)
 
@@ -283,15 +295,13 @@ def _prompt(
     )
 
 
-def _welcome(info: dict[str, Any], *, processes: bool) -> list[str]:
+def _welcome(info: dict[str, Any], options: argparse.Namespace) -> list[str]:
     names = ", ".join(server["name"] for server in info["servers"])
     here = _("Running in this terminal: reference, broker, proxy, servers {names}.", names=names)
     apart = _("Running as separate processes: reference, broker, proxy, servers {names}.", names=names)
-    return [
-        apart if processes else here,
-        _("Clients connect to {broker}; data is kept in {data}.", **info),
-        _begin(info),
-    ]
+    kept = _("Clients connect to {broker}; data is kept in {data}.", **info)
+    deleted = _("Clients connect to {broker}; data is deleted at the end, from {data}.", **info)
+    return [apart if options.processes else here, deleted if options.ephemeral else kept, _begin(info)]
 
 
 def _begin(info: dict[str, Any]) -> str:

@@ -169,6 +169,8 @@ class BaseCluster(ABC):
         self._journal: JoinedServers | None = None
         self.on_page: PageOpener = _refuse_page
         """Opens the page of this cluster."""
+        self.page_address = ""
+        """The address of the page, with the owner's key; empty if there is none."""
         self._births: list[Birth] = []
         self._stopping = False
         self._is_short_of_files = False
@@ -289,6 +291,7 @@ class BaseCluster(ABC):
             "reference": far("reference", ports.REFERENCE),
             "servers": servers,
             "data": str(self.folder.path),
+            **({"page": self.page_address} if self.page_address else {}),
         }
 
     # Roles.

@@ -92,7 +92,9 @@ class Lesson:
             commands = tuple(str(named(line, servers)) for line in lines)
             self._done += commands
             title = _("Step {number} of {total}", number=number, total=len(self._steps))
-            yield Part(title, (_("Write a message and see what happens. Then type /learn to continue."),), commands)
+            typed = _("The lesson now types this for you: {commands}", commands="   ".join(commands))
+            go_on = _("Write a message and see what happens. Then type /learn to continue.")
+            yield Part(title, (typed, go_on), commands)
         questions = (*scenario.questions.in_language(lang), _("Think first. To see the answers, type /learn."))
         yield Part(_("Questions"), questions)
         end = _("Type /learn again to get a web page with a diagram of what happened here.")

@@ -192,13 +192,13 @@ def _log(session: ChatSession, count: str = "") -> Done | Rows:
 
 
 @command(
-    '/why (coordinator|down ROLE|order NUMBER|clock|last|"TEXT")',
+    '/why [coordinator|down ROLE|order NUMBER|clock|last|"TEXT"]',
     N_("explain an election, a crash, a message or a clock"),
     "/why coordinator",
     "/why last",
     also="porque por-que",
 )
-def _why(session: ChatSession, topic: str) -> Rows:
+def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
     if topic[0] in QUOTES:
         return _why_order(_journal(session), index_of(session, topic.strip(QUOTES)))
     typed, _space, rest = topic.partition(" ")
@@ -216,7 +216,7 @@ def _why(session: ChatSession, topic: str) -> Rows:
         return _why_order(control, int(rest))
     if topic == "last" and not rest:
         return _why_order(control, index_of(session))
-    topics = placeholder(BY_NAME["why"].arguments[0]).replace("|", ", ")
+    topics = placeholder(BY_NAME["why"].arguments[0]).strip("[]").replace("|", ", ")
     raise UsageError(_("You can ask about {topics}. For example: /why coordinator", topics=topics))
 
 

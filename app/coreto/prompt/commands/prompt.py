@@ -6,6 +6,7 @@ from contextlib import suppress
 
 import msgspec
 
+from coreto.launcher.called import typed_program
 from coreto.output.results import Column, Done, Fact, Facts, Leave, Rows
 from coreto.prompt.command import BY_NAME, COMMANDS, GROUPS, MEANINGS, Command, command, command_named, placeholder
 from coreto.prompt.errors import ChatError, UsageError
@@ -61,7 +62,7 @@ FIRST_SCREEN = {
 @command("/tour", N_("list what to try first, and what to watch"), "/tour", also="passeio roteiro")
 def tour(_session: ChatSession) -> Rows:
     columns = Column("type", _("type this")), Column("watch", _("and watch"))
-    footer = _("To see all of this in three minutes, run `coreto tour` in a shell.")
+    footer = _("To see all of this in three minutes, run `{program} tour` in a shell.", program=typed_program())
     return Rows(_("Try this, line by line:"), columns, _translated(TOUR), footer)
 
 
@@ -175,7 +176,7 @@ def _plain(session: ChatSession, state: str = "on") -> Done | Leave:
 
 @command("/up", N_("restart a cluster here after it was stopped at another prompt"), "/up", also="reabrir")
 def _up(session: ChatSession) -> Leave:
-    if not session.is_abandoned:
+    if not session.is_abandoned and (session.control is None or session.control.is_running()):
         raise ChatError(_("The cluster is already running."))
     session.chat.give_up(for_good=True)  # requests to the stopped cluster will never be answered
     return Leave(_("Starting the cluster here, with the same data …"), "up")

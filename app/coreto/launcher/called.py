@@ -1,0 +1,24 @@
+"""What a user types in a shell to start this program."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+from pathlib import Path
+
+
+def typed_program() -> str:
+    """Return `coreto` if a shell finds it. Otherwise return the path of the downloaded program, or of the command in
+    this Python's environment, as in a checkout."""
+    if shutil.which("coreto"):
+        return "coreto"
+    if getattr(sys, "frozen", False):
+        return _short(Path(sys.executable))
+    command = shutil.which("coreto", path=str(Path(sys.executable).parent))
+    return _short(Path(command)) if command else f"{_short(Path(sys.executable))} -m coreto"
+
+
+def _short(program: Path) -> str:
+    here = Path.cwd()
+    text = str(program.relative_to(here) if program.is_relative_to(here) and program.parent != here else program)
+    return f'"{text}"' if " " in text else text

@@ -1,0 +1,69 @@
+"""Other windows on the same machine find the cluster of a data folder, and can take it over."""
+
+import argparse
+import json
+import socket
+import sys
+import threading
+
+import pytest
+
+from coreto.cli.up import _avoid_busy_ports
+from coreto.launcher import addresses
+from coreto.launcher.folder import DataFolder
+from tests.support.ports import accepts, free_base_port
+from tests.support.program import END_SECONDS, run, start
+from tests.support.waiting import wait_until
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has 127.0.0.2 without further ado")
+def test_commands_find_the_cluster_of_a_folder_at_its_own_address_and_ports(new_cluster, tmp_path):
+    data = tmp_path / "data"
+    with new_cluster("--data", data, "--listen", "127.0.0.2", "--servers", "2"):
+        assert len(json.loads(run("members", "--json", "--data", data).stdout)["members"]) == 2
+        assert run("remove", "s1", "--data", data).returncode == 0
+        assert run("admin", "list", "--data", data).returncode == 0
+        assert run("chat", "--data", data, commands="/login ana").returncode == 0
+    stopped = run("promote", "s1", "--data", data)
+    assert (stopped.returncode, "No cluster is running" in stopped.stderr) == (1, True)
+
+
+def test_second_window_shows_the_page_and_restarts_the_cluster_on_the_same_ports(new_cluster, tmp_path):
+    data, said = tmp_path / "data", list[str]()
+    with (
+        new_cluster("--data", data, "--servers", "1") as first,
+        start("up", "--data", data, "--servers", "1") as second,
+    ):
+        readers = [threading.Thread(target=said.extend, args=(pipe,)) for pipe in (second.stdout, second.stderr)]
+        for reader in readers:
+            reader.start()
+
+        try:
+            wait_until(lambda: first.ready["page"] in "".join(said), "the second window shows the page", END_SECONDS)
+            assert first.end() == 0
+            second.stdin.write("/up\n")
+            second.stdin.flush()
+            wait_until(lambda: "Clients connect" in "".join(said), "the cluster runs in the second window", END_SECONDS)
+            assert f"Clients connect to {first.ready['broker']};" in "".join(said)
+            assert accepts(first.base_port), "".join(said)
+        finally:
+            second.terminate()
+            for reader in readers:
+                reader.join()
+    assert "terminal was closed" not in "".join(said)
+
+
+def test_ports_of_the_cluster_that_a_window_joins_do_not_move_the_window(tmp_path, monkeypatch):
+    base, folder = free_base_port(), DataFolder(tmp_path)
+    monkeypatch.setattr(addresses, "BASE_PORT", base)
+    options = argparse.Namespace(no_repl=False, base_port=base, ephemeral=False, data=str(tmp_path), listen="127.0.0.1")
+    with socket.create_server(("127.0.0.1", base)):
+        assert folder.take()
+        assert (_avoid_busy_ports(options), options.base_port) == (False, base)
+        folder.release()
+        assert _avoid_busy_ports(options)
+
+
+def test_ephemeral_cluster_says_that_its_data_is_deleted():
+    said = run("up", "--ephemeral", "--servers", "1", "--base-port", str(free_base_port()), commands="/quit").stderr
+    assert ("data is deleted at the end" in said, "is kept" in said) == (True, False)
