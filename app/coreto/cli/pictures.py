@@ -126,7 +126,8 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.format == "page":
         inside = _window(events, options, whole(events))
-        return _put(write_page([event for event in events if event.time <= inside.until]), options)
+        shown = [event for event in events if event.time <= inside.until]
+        return _put(write_page(shown, Path(options.files[0]).stem), options)
     wish = _wish(events, options, whole(events), most=len(events))
     if not wish.kinds and not wish.entry and not wish.channel:
         wish = msgspec.structs.replace(wish, kinds=(*SORTS,))
@@ -210,7 +211,7 @@ def run_open(options: argparse.Namespace) -> int:
             return fail(str(error))
         say(_("{reason} All events before that line are shown.", reason=error))
         events = error.events
-    server, address = serve_recording(events, LOOPBACK, 0)
+    server, address = serve_recording(events, LOOPBACK, 0, Path(options.file).stem)
     say(_("See it in your browser: {address}", address=address))
     say(_("Press Ctrl-C to stop."))
     if not options.no_browser:

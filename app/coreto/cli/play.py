@@ -241,6 +241,9 @@ class _Player:
         if mail:
             more = [_("and {count} more", count=len(mail) - MESSAGES_MAX)] if len(mail) > MESSAGES_MAX else []
             self._write([f"{INDENT}… {line}" for line in [*mail[:MESSAGES_MAX], *more]], FAINT)
+        if self._game.ending.en:
+            self._write([""])
+            self._tell(self._game.ending.in_language(self._language))
 
     def _table(self, servers: tuple[ServerView, ...]) -> list[str]:
         roles = [_(server.role) for server in servers]

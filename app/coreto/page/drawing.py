@@ -6,10 +6,15 @@ from collections.abc import Sequence
 from typing import Literal
 
 from coreto.journal.event import Event
-from coreto.texts import speaking
+from coreto.page.chapters import Chapter
+from coreto.texts import LANGUAGES, speaking
 
 Kind = Literal["lanes", "plots"]
 KINDS: tuple[Kind, ...] = ("lanes", "plots")
+DIAGRAMS_MAX = 12
+"""Maximum diagrams of chapters in an exported page."""
+BEFORE_SECONDS, AFTER_SECONDS = 0.1, 3.0
+"""The diagram of a chapter covers this time around the chapter's beginning."""
 
 
 def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: str) -> str:
@@ -32,3 +37,24 @@ def draw_usual(events: Sequence[Event], kind: Kind, lang: str) -> str:
 
     window = whole(events) if kind == "plots" else usual(events)
     return draw(events, kind, window.since, window.until, lang)
+
+
+def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[Kind, list[dict[str, object]]]:
+    """Draw the plots of a journal and a diagram for each chapter, because an exported page cannot draw them later.
+
+    Each picture has its SVG document in both languages, and the time from which the page shows it.
+    """
+    from coreto.views.picture.choice import NothingToShowError
+
+    def usual(kind: Kind) -> dict[str, object]:
+        return {"time": 0.0, **{lang: draw_usual(events, kind, lang) for lang in LANGUAGES}}
+
+    def diagram(time: float) -> dict[str, object]:
+        since, until = time - BEFORE_SECONDS, time + AFTER_SECONDS
+        return {"time": time, **{lang: draw(events, "lanes", since, until, lang) for lang in LANGUAGES}}
+
+    try:
+        lanes = [diagram(chapter.time) for chapter in chapters[:DIAGRAMS_MAX]] if len(chapters) > 1 else []
+        return {"lanes": lanes or [usual("lanes")], "plots": [usual("plots")]}
+    except NothingToShowError:
+        return {}

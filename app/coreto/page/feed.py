@@ -24,6 +24,7 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
+from coreto.page.chapters import describe
 from coreto.page.frames import Frame, Frames, Told, recorded
 from coreto.page.link import EventQueue
 from coreto.page.past import Past
@@ -83,7 +84,7 @@ class Feed:
     def __init__(self) -> None:
         self._queue = EventQueue()
         self.record = self._queue.record
-        self._frames = Frames()
+        self._frames = Frames(repeats=True)
         self._pages: deque[Page] = deque(maxlen=PAGES_MAX)
         self._kept: deque[Kept] = deque()
         """The frames after those in `_pages`."""
@@ -183,13 +184,17 @@ class Feed:
 
 
 class RecordedFeed(Feed):
-    """The frames of a finished journal; every browser gets all of them."""
+    """The frames of a finished journal; every browser gets all of them, after the journal's title and chapters."""
 
-    def __init__(self, events: Sequence[Event]) -> None:
+    def __init__(self, events: Sequence[Event], title: str = "") -> None:
         super().__init__()
         self._events = events
-        self._kept.extend(map(_kept, recorded(events)))
+        frames = list(recorded(events))
+        self._kept.extend(map(_kept, frames))
         self._recent = len(self._kept)
+        if frames:
+            about = _encoder.encode({"recording": describe(events, title, len(frames))}) + b"\n"
+            self._kept[0] = Kept(frames[0].number, about + self._kept[0].line, is_summary=False)
 
     def events(self, since: float, until: float) -> Sequence[Event]:
         """Return the whole journal."""

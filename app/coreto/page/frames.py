@@ -7,6 +7,9 @@ Portuguese.
 
 The receipt of a message is reported only by servers, the broker and the reference. A message to one of them counts as
 lost if its receipt is not reported within `LOST_SECONDS`.
+
+For the lenses, a frame also has the servers' logs and timers (`page.snapshots`), the explanation of an election
+(`page.stories`), and some messages with the times at which they left and arrived.
 """
 
 from __future__ import annotations
@@ -19,7 +22,9 @@ import msgspec
 from coreto.faults.in_force import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.journal.traffic import STREAM
+from coreto.journal.traffic import STREAM, Snapshot, Traffic
+from coreto.page.snapshots import Snapshots
+from coreto.page.stories import Stories, Story
 from coreto.texts import LANGUAGES, speaking
 from coreto.views.wording import say
 
@@ -35,6 +40,15 @@ REPORT_SECONDS = 10.0
 """Maximum wait for the report that a received message was sent."""
 OPEN_MAX = 10_000
 """Maximum messages whose receipt is awaited; beyond that the oldest count as received."""
+DELIVERIES_MAX = 20
+"""Maximum delivered messages that a frame lists one by one."""
+BEAT, BEAT_ACK = "beat", "beat_ack"
+"""The kinds that frames give an append without entries, and an ack that confirms nothing new."""
+PLUMBING = frozenset(
+    {BEAT, BEAT_ACK, "ready", "heartbeat", "answer", "list", "rank", "hello", "hello_answer", "join", "subscribe"}
+    | {"clock_ask", "clock_tell", "clock_adjust"}
+)
+"""Kinds of messages that are counted, but not listed one by one."""
 
 CLIENTS = "clients"
 """The name that stands for all clients in events."""
@@ -66,6 +80,17 @@ class Way(msgspec.Struct, array_like=True):
     """Seconds that the latest received message was in transit, or 0 if none was received."""
 
 
+class Delivery(msgspec.Struct, frozen=True, array_like=True):
+    """A message that arrived; the times are Unix seconds."""
+
+    source: str
+    target: str
+    kind: str
+    sent: float
+    received: float
+    stamp: int
+
+
 class Told(msgspec.Struct, frozen=True):
     """A state event, with a sentence about it in English and one in Portuguese."""
 
@@ -75,7 +100,7 @@ class Told(msgspec.Struct, frozen=True):
     """The prompt command that ends an active fault."""
 
 
-class Frame(msgspec.Struct, frozen=True):
+class Frame(msgspec.Struct, frozen=True, omit_defaults=True):
     """A summary of the events within a tenth of a second, as it is sent to browsers."""
 
     number: int
@@ -88,6 +113,14 @@ class Frame(msgspec.Struct, frozen=True):
     applied: dict[str, int]
     """The latest log entry that each server has applied."""
     told: list[Told]
+    reports: list[Snapshot] = []
+    """The servers' logs and timers."""
+    heard: dict[str, float] = {}
+    """When each server last received a message from a coordinator."""
+    ahead: dict[str, float] = {}
+    """Seconds by which each server's application clock is ahead of the clock of its computer."""
+    deliveries: list[Delivery] = []
+    stories: list[Story] = []
 
 
 class _Sums:
@@ -98,6 +131,10 @@ class _Sums:
         self.clocks: dict[str, int] = {}
         self.applied: dict[str, int] = {}
         self.told: list[Told] = []
+        self.heard: dict[str, float] = {}
+        self.deliveries: list[Delivery] = []
+        self.latest: dict[str, Event] = {}
+        """The latest event of each lane."""
 
     def way(self, source: str, target: str, kind: str) -> Way:
         way = self.ways.get((source, target, kind))
@@ -109,14 +146,21 @@ class _Sums:
 class Frames:
     """Creates frames from events; used by only one thread."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, repeats: bool = False) -> None:
+        """`repeats`: whether a browser may miss frames, so that logs and timers must be repeated."""
         self._number = 0
         self._reporting: set[str] = set()
         """Names of roles that report received messages."""
-        self._open: dict[str, tuple[float, str, str, str]] = {}
-        """Messages that have not been received yet: time, sender, receiver and kind, by id."""
+        self._open: dict[str, tuple[ev.Sent, str]] = {}
+        """Messages that have not been received yet, with the kinds that frames give them, by id."""
         self._early: dict[str, float] = {}
         """Times of receipt of messages whose sending has not been reported yet."""
+        self._acknowledged: dict[str, tuple[int, int]] = {}
+        """The epoch and the log index in each server's latest ack."""
+        self._authors: dict[str, ev.Sent] = {}
+        """The latest messages of a tapped system as their authors sent them, by the id of each hop."""
+        self._snapshots = Snapshots(repeats=repeats)
+        self._stories = Stories()
 
     def frame(self, events: Iterable[Event], until: float) -> Frame:
         """Return a frame with the events since the previous frame. `until`: the end of the new frame, in Unix
@@ -124,50 +168,83 @@ class Frames:
         self._number += 1
         made = _Sums()
         for event in events:
-            if event.clock and event.lane:
-                made.clocks[event.lane] = max(made.clocks.get(event.lane, 0), event.clock)
-            if event.role in ROLES_THAT_REPORT:
-                self._reporting.add(event.lane)
-            match event:
-                case ev.Sent():
-                    self._sent(event, made.way(event.lane, event.peer, event.kind))
-                case ev.Received():
-                    self._received(event, made)
-                case ev.Applied():
-                    made.applied[event.name] = event.first + len(event.entries) - 1
-                case _:
-                    made.told.append(tell(event))
-        for source, target, kind in self._lost(until):
-            made.way(source, target, kind).lost += 1
+            self._add(event, made)
+        for sent, kind in self._lost(until):
+            made.way(sent.lane, sent.peer, kind).lost += 1
         self._forget_early(until)
-        return Frame(self._number, until, list(made.ways.values()), made.clocks, made.applied, made.told)
+        ahead = {lane: round(event.app - event.time, 4) for lane, event in made.latest.items() if event.app}
+        return Frame(
+            self._number, until, list(made.ways.values()), made.clocks, made.applied, made.told,
+            self._snapshots.take(until), made.heard, ahead, made.deliveries, self._stories.take(),
+        )  # fmt: skip
+
+    def _add(self, event: Event, made: _Sums) -> None:
+        if event.clock and event.lane:
+            made.clocks[event.lane] = max(made.clocks.get(event.lane, 0), event.clock)
+        if event.role in ROLES_THAT_REPORT:
+            self._reporting.add(event.lane)
+        made.latest[event.lane] = event
+        match event:
+            case ev.Sent():
+                self._sent(event, made)
+            case ev.Received():
+                self._received(event, made)
+            case ev.Applied():
+                made.applied[event.name] = event.first + len(event.entries) - 1
+                self._snapshots.add(event)
+            case Traffic():
+                self._snapshots.add(event)
+            case _:
+                made.told.append(tell(event))
+                self._snapshots.add(event)
+                self._stories.add(event)
 
     def _received(self, event: ev.Received, made: _Sums) -> None:
-        sent = self._open.pop(event.message, None)
-        if sent is None and event.peer in (CLIENTS, STREAM):  # clients and the stream report no events
+        if event.kind == "append" and not event.ignored:
+            made.heard[event.lane] = event.time
+        waiting = self._open.pop(event.message, None)
+        if waiting is not None:
+            self._arrived(*waiting, event.time, made)
+        elif event.peer in (CLIENTS, STREAM):  # clients and the stream report no events
             _count(event, made.way(event.peer, event.lane, event.kind))
-        elif sent is None and event.message:
+        elif event.message:
             _remember(self._early, event.message, event.time)
-        if sent is not None:
-            time, source, target, kind = sent
-            made.way(source, target, kind).delay = round(max(0.0, event.time - time), 4)
 
-    def _sent(self, event: ev.Sent, way: Way) -> None:
-        _count(event, way)
+    def _sent(self, event: ev.Sent, made: _Sums) -> None:
+        kind = self._kind_of(event)
+        _count(event, made.way(event.lane, event.peer, kind))
+        if event.pattern:
+            _remember(self._authors, event.message, self._authors.get(event.cause, event) if event.forwarded else event)
         if event.message in self._early:
-            way.delay = round(max(0.0, self._early.pop(event.message) - event.time), 4)
-        elif event.message and event.peer in self._reporting:
-            _remember(self._open, event.message, (event.time, event.lane, event.peer, event.kind))
+            self._arrived(event, kind, self._early.pop(event.message), made)
+        elif event.message and (event.pattern or event.peer in self._reporting):
+            _remember(self._open, event.message, (event, kind))
 
-    def _lost(self, now: float) -> Iterator[tuple[str, str, str]]:
-        """Yield the sender, the receiver and the kind of each lost message, oldest first."""
+    def _kind_of(self, event: ev.Sent) -> str:
+        if event.pattern:
+            return event.kind
+        if event.kind == "append" and not event.last:
+            return BEAT
+        if event.kind == "ack":
+            if self._acknowledged.get(event.lane) == (event.epoch, event.last):
+                return BEAT_ACK
+            _remember(self._acknowledged, event.lane, (event.epoch, event.last))
+        return event.kind
+
+    def _arrived(self, sent: ev.Sent, kind: str, time: float, made: _Sums) -> None:
+        made.way(sent.lane, sent.peer, kind).delay = round(max(0.0, time - sent.time), 4)
+        if kind not in PLUMBING and len(made.deliveries) < DELIVERIES_MAX:
+            first = self._authors.get(sent.message, sent)
+            made.deliveries.append(Delivery(first.lane, sent.peer, kind, first.time, max(time, sent.time), sent.stamp))
+
+    def _lost(self, now: float) -> Iterator[tuple[ev.Sent, str]]:
+        """Yield each lost message and its kind, oldest first."""
         while self._open:
-            message, (time, *way) = next(iter(self._open.items()))
-            if now - time < LOST_SECONDS:
+            message, (sent, kind) = next(iter(self._open.items()))
+            if now - sent.time < LOST_SECONDS:
                 return
             del self._open[message]
-            source, target, kind = way
-            yield source, target, kind
+            yield sent, kind
 
     def _forget_early(self, now: float) -> None:
         while self._early:

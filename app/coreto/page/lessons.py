@@ -16,6 +16,7 @@ from typing import IO, TYPE_CHECKING, Any, Literal
 import msgspec
 
 from coreto.launcher.spawn import ChildProcess, write_line
+from coreto.page.frames import Frame, Frames
 from coreto.texts import _, speaking
 from coreto.wire.codec import MALFORMED
 
@@ -27,6 +28,8 @@ ANSWER_SECONDS = 10.0
 MOVES_MAX = 1_000
 NEXT, END = "next", "end"
 """The moves that play the next step, and all steps that are left; any other move is a command of a script."""
+EVENT_SECONDS = 1e-6
+"""The least time between two events in the frames of a lesson."""
 PRIORITY = 10
 """How much lower the child process's priority is than the cluster's (see nice(2))."""
 
@@ -99,7 +102,8 @@ def answer(lessons: dict[str, Lesson], raw: bytes) -> dict[str, Any]:
     """Return the list of lessons, or the steps of the lesson that the request names.
 
     `steps` has only the steps that the browser does not have yet. `place` is the number of steps played so far, and
-    `count` the total number of steps. If the request is invalid, return an `error`.
+    `count` the total number of steps. Each step has a `frame` for the lenses, and `story` is the text that is true
+    now. If the request is invalid, return an `error`.
     """
     from coreto.simulator.lessons import Game, PlayError
 
@@ -119,11 +123,21 @@ def answer(lessons: dict[str, Lesson], raw: bytes) -> dict[str, Any]:
                 _play(game, move)
         except PlayError as error:
             return {"error": str(error.why)}
-        steps = [_step(step, asked.lang) for step in game.steps[asked.known :]]
-        return {"steps": steps, "place": game.place, "count": len(lesson.parts), "is_over": game.is_over}
+        steps = zip(game.steps, _frames(game), strict=True)
+        return {
+            "steps": [{**_step(step, asked.lang), "frame": frame} for step, frame in steps][asked.known :],
+            "place": game.place,
+            "count": len(lesson.parts),
+            "is_over": game.is_over,
+            "chapters": _chapters(lesson, asked.lang),
+            "story": _story(game, asked.lang),
+        }
 
 
 def _play(game: Game, move: str) -> None:
+    """Make a move. Moves after a violation are left out, so that the same moves can be sent with and without a rule."""
+    if game.steps and game.steps[-1].broken:
+        return
     if move == END:
         while not game.is_over:
             game.next()
@@ -131,6 +145,52 @@ def _play(game: Game, move: str) -> None:
         game.next()
     else:
         game.do(move)
+
+
+def _frames(game: Game) -> list[Frame]:
+    """Return a frame for each step. In the simulator many events share one time, but the page orders them by time."""
+    frames, made, time = Frames(), list[Frame](), 0.0
+    for step in game.steps:
+        events = []
+        for event in step.events:
+            time = max(event.time, time + EVENT_SECONDS)
+            events.append(msgspec.structs.replace(event, time=time))
+        time += EVENT_SECONDS
+        made.append(frames.frame(events, time))
+    return made
+
+
+def _chapters(lesson: Lesson, lang: str) -> list[dict[str, object]]:
+    """Return the title of each chapter, and the number of steps at its end. Each text begins a chapter."""
+    begins = [place for place, part in enumerate(lesson.parts) if part.story.en or not place]
+    ends = [*begins[1:], len(lesson.parts)]
+    return [
+        {"title": lesson.parts[begin].title.in_language(lang), "end": end}
+        for begin, end in zip(begins, ends, strict=True)
+    ]
+
+
+def _story(game: Game, lang: str) -> str:
+    """Return the text of the current chapter, and at the end the conclusion. Leave out what may be false now."""
+    if not game.is_scripted:
+        return ""
+    begin = max((place for place, step in enumerate(game.steps) if step.story.en), default=None)
+    is_true = begin is not None and (
+        not game.lacks_rule or bool(game.lesson.parts[begin].story_without.en) or _is_as_with_rule(game)
+    )
+    texts = [game.steps[begin].story] if begin is not None and is_true else []
+    return "\n".join(filter(None, (words.in_language(lang) for words in [*texts, game.ending])))
+
+
+def _is_as_with_rule(game: Game) -> bool:
+    """Whether a game without its rule has reached the same state as it would with the rule."""
+    from coreto.simulator.lessons import Game
+
+    ruled = Game(game.lesson)
+    for _done in game.steps:
+        ruled.next()
+    mine, theirs = game.steps[-1], ruled.steps[-1]
+    return (mine.servers, mine.messages, mine.broken) == (theirs.servers, theirs.messages, theirs.broken)
 
 
 def _summary(lesson: Lesson, lang: str) -> dict[str, str]:

@@ -4,62 +4,62 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import html
 import json
-import re
 from collections.abc import Sequence
 
 import msgspec
 
 from coreto.journal.event import Event
-from coreto.page.drawing import KINDS, draw_usual
+from coreto.page.chapters import describe
+from coreto.page.drawing import draw_chapters
 from coreto.page.feed import RecordedFeed
 from coreto.page.frames import recorded
 from coreto.page.keys import Keys
 from coreto.page.link import listen
-from coreto.page.server import FILES, PageServer
-from coreto.texts import LANGUAGES
-from coreto.views.picture.choice import NothingToShowError
+from coreto.page.server import PageServer
+from coreto.page.static import IMPORT, loaded_by, resolve, text_of
 
-_IMPORT = re.compile(r'(from|import) "\./([\w-]+\.mjs)"')
 _OUTSIDE = "coreto/"
 """Prefix of module names in the single file; its import map contains them."""
-MAIN = "main.mjs"
-PHONE = "phone.mjs"
-"""The module that is not part of a recording."""
+MAIN = "main.js"
 
 
-def serve_recording(events: Sequence[Event], host: str, port: int) -> tuple[PageServer, str]:
+def serve_recording(events: Sequence[Event], host: str, port: int, title: str = "") -> tuple[PageServer, str]:
     """Serve a journal; return the server and the address to open; raise `OSError` if the port is in use."""
     keys = Keys()
-    server = PageServer(RecordedFeed(events), keys, None)
+    server = PageServer(RecordedFeed(events, title), keys, None)
     return server, f"http://{host}:{server.start(listen(host, port))}/#k={keys.key('watch')}"
 
 
-def write_page(events: Sequence[Event]) -> str:
+def write_page(events: Sequence[Event], title: str = "") -> str:
     """Return an HTML document that shows a journal without a running program.
 
     Its Content-Security-Policy allows only its own scripts, so text in a journal cannot run as code.
     """
+    frames = list(recorded(events))
+    about = describe(events, title, len(frames))
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
-    lines: list[object] = [{"hello": hello}, {"drawings": _drawings(events)}, {"standing": []}, *recorded(events)]
+    lines = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}, *frames]
     # In a script element only `<` can end the data or start a comment.
     data = msgspec.json.encode(lines).decode().replace("<", "\\u003c")
-    modules = sorted(file.name for file in FILES.glob("*.mjs") if file.name != PHONE)
-    imports = json.dumps({"imports": {_OUTSIDE + name: _as_address(_file(name)) for name in modules}})
+    imports = json.dumps({"imports": {_OUTSIDE + name: _as_address(name) for name in loaded_by(MAIN)}})
     start = f'import "{_OUTSIDE}{MAIN}";'
+    style = "\n".join(text_of(name) for name in loaded_by("index.html") if name.endswith(".css"))
     policy = (
-        f"default-src 'none'; script-src data: {_hash(imports)} {_hash(start)}; style-src {_hash(_file('style.css'))}; "
+        f"default-src 'none'; script-src data: {_hash(imports)} {_hash(start)}; style-src {_hash(style)}; "
         "img-src data:; base-uri 'none'; form-action 'none'"
     )
     return "\n".join(
         [
             "<!doctype html>",
-            '<html lang="en">',
+            '<html lang="en" translate="no">',
             '<meta charset="utf-8">',
             f'<meta http-equiv="Content-Security-Policy" content="{policy}">',
             '<meta name="viewport" content="width=device-width">',
-            "<title>Coreto</title>",
-            f"<style>{_file('style.css')}</style>",
+            f"<title>{html.escape(f'{about.title} · Coreto' if about.title else 'Coreto')}</title>",
+            f'<link rel="icon" href="data:image/svg+xml;base64,{_base64(text_of("icon.svg"))}">',
+            f"<style>{style}</style>",
             "<body>",
             f'<script type="application/json" id="recording">{data}</script>',
             f'<script type="importmap">{imports}</script>',
@@ -69,21 +69,14 @@ def write_page(events: Sequence[Event]) -> str:
     )
 
 
-def _drawings(events: Sequence[Event]) -> dict[str, dict[str, str]]:
-    """Draw all diagrams and plots now, because the exported page cannot draw them later."""
-    try:
-        return {kind: {lang: draw_usual(events, kind, lang) for lang in LANGUAGES} for kind in KINDS}
-    except NothingToShowError:
-        return {}
+def _as_address(name: str) -> str:
+    """Return a module as a data address. Such a module has no folder, so its imports get names from the import map."""
+    text = IMPORT.sub(lambda found: f'{found[1]} "{_OUTSIDE}{resolve(name, found[2])}"', text_of(name))
+    return f"data:text/javascript;base64,{_base64(text)}"
 
 
-def _file(name: str) -> str:
-    return (FILES / name).read_text("utf-8")
-
-
-def _as_address(module: str) -> str:
-    text = _IMPORT.sub(rf'\1 "{_OUTSIDE}\2"', module)
-    return "data:text/javascript;base64," + base64.b64encode(text.encode()).decode()
+def _base64(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
 
 
 def _hash(text: str) -> str:

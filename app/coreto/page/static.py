@@ -16,7 +16,7 @@ TYPES = {
 }
 IMPORT = re.compile(r'\b(from|import) "(\.\.?/[\w./-]+)"')
 """An import in a module; the second group is the relative path."""
-_LINK = re.compile(r'(?:src|href)="/files/([\w./-]+)"')
+_LINK = re.compile(r'(?:src|href)="/?files/([\w./-]+)"')
 _NAME = re.compile(r"(?:[a-z]+/)?[a-z][a-z0-9_-]*\.([a-z]+)")
 
 

@@ -34,7 +34,7 @@ EXPECT = "expect"
 SCRIPT_BYTES_MAX = 1_000_000
 """Maximum size of a script."""
 TWIN = "pt:"
-_KEY = re.compile(r"^(lesson|rule|mutation|verdict): (.+)$")
+_KEY = re.compile(r"^(lesson|rule|mutation|verdict|chapter|without|ending|ending-without): (.+)$")
 _NUMBER = re.compile(r"^[A-Z]+\d+\. ")
 
 
@@ -61,6 +61,8 @@ class ServerView(msgspec.Struct, frozen=True):
     commit: int
     disk: int
     """Number of entries on its disk."""
+    is_writing: bool = False
+    """Whether it waits for a write to reach its disk."""
 
 
 class Message(msgspec.Struct, frozen=True):
@@ -97,6 +99,10 @@ class Part(msgspec.Struct, frozen=True):
     command: Command
     story: Words
     checks: tuple[Command, ...]
+    title: Words = Words()
+    """The title of the chapter that begins here."""
+    story_without: Words = Words()
+    """The text that replaces `story` if the rule is switched off."""
 
 
 class Lesson(msgspec.Struct, frozen=True):
@@ -111,6 +117,9 @@ class Lesson(msgspec.Struct, frozen=True):
     """The name of this rule in `without`; empty if the script names none."""
     parts: tuple[Part, ...]
     is_lesson: bool
+    ending: Words = Words()
+    ending_without: Words = Words()
+    """The texts after the last step, with the rule and without it."""
 
 
 class PlayError(Exception):
@@ -146,7 +155,7 @@ def _lesson(file: Path, text: str) -> Lesson:
     commands = _commands(parse(text))
     if not commands:
         raise ScriptError(1, Line(N_("a script begins with `stage` or `genesis`")))
-    keys = {found[1]: found[2] for comment in commands[0][0] for line in comment if (found := _KEY.match(line))}
+    keys = _keys(commands[0][0])
     parts: list[Part] = []
     story = Words()
     for comments, command in commands:
@@ -154,7 +163,8 @@ def _lesson(file: Path, text: str) -> Lesson:
         if command.words[0] == EXPECT and parts:
             parts[-1] = msgspec.structs.replace(parts[-1], checks=(*parts[-1].checks, command))
         else:
-            parts.append(Part(command, story, ()))
+            own = _keys(comments)
+            parts.append(Part(command, story, (), _pair(own.get("chapter", "")), _pair(own.get("without", ""))))
             story = Words()
     first = parts[0].story
     summary = Words(first.en.partition("\n")[0], first.pt.partition("\n")[0])
@@ -166,7 +176,13 @@ def _lesson(file: Path, text: str) -> Lesson:
         removal=keys.get("mutation", ""),
         parts=tuple(parts),
         is_lesson="lesson" in keys,
+        ending=_pair(keys.get("ending", "")),
+        ending_without=_pair(keys.get("ending-without", "")),
     )
+
+
+def _keys(comments: list[list[str]]) -> dict[str, str]:
+    return {found[1]: found[2] for comment in comments for line in comment if (found := _KEY.match(line))}
 
 
 def _commands(items: list[Item]) -> list[tuple[list[list[str]], Command]]:
@@ -230,6 +246,18 @@ class Game:
         """Whether there is no next step."""
         return self.place == len(self.lesson.parts) or bool(self.steps and self.steps[-1].broken)
 
+    @property
+    def is_scripted(self) -> bool:
+        """Whether every step so far is one of the lesson. Otherwise its texts may be false, and are left out."""
+        return self.place == len(self._done)
+
+    @property
+    def ending(self) -> Words:
+        """The text that concludes the lesson; empty before its end."""
+        if not (self.is_over and self.is_scripted):
+            return Words()
+        return self.lesson.ending_without if self.lacks_rule else self.lesson.ending
+
     def next(self) -> Step:
         """Execute the next command of the lesson; raise `PlayError` if there is none."""
         if self.is_over:
@@ -291,7 +319,9 @@ class Game:
         events = tuple(self._events)
         self._events.clear()
         servers, messages = self._servers(), self._messages()
-        return Step(part.command.text, part.story, tuple(shown), checks, servers, messages, broken, events)
+        story = part.story_without if self.lacks_rule and part.story_without.en else part.story
+        story = story if self.is_scripted else Words()
+        return Step(part.command.text, story, tuple(shown), checks, servers, messages, broken, events)
 
     def _servers(self) -> tuple[ServerView, ...]:
         return tuple(_view(server) for server in self._run.stage.servers.values()) if self._run.stage else ()
@@ -310,5 +340,11 @@ def _view(server: Server) -> ServerView:
         (epoch_text(log.position_at(at).epoch), entry_text(entry)) for at, entry in log.entries(1, log.last.index)
     ]
     return ServerView(
-        server.name, role_text(server), epoch_text(replica.promised), tuple(entries), replica.commit, disk
+        server.name,
+        role_text(server),
+        epoch_text(replica.promised),
+        tuple(entries),
+        replica.commit,
+        disk,
+        server.has_unsynced,
     )

@@ -1,24 +1,10 @@
 // The view library (Preact with htm), with types. No other module imports the vendored file.
 
-// @ts-ignore -- the vendored file is minified and has no types
-import * as vendored from "../preact-htm.mjs";
+import { html, render, useEffect, useLayoutEffect, useMemo, useRef, useState } from "../preact-htm.mjs";
 
-/** @typedef {object | string | number | boolean | null | undefined} View What a component returns. */
+export { html, render, useEffect, useLayoutEffect, useMemo, useRef, useState };
 
-/**
- * @typedef {object} Library
- * @property {(strings: TemplateStringsArray, ...values: unknown[]) => View} html
- * @property {(view: View, parent: Element) => void} render
- * @property {<T>(first: T | (() => T)) => [T, (next: T | ((before: T) => T)) => void]} useState
- * @property {(effect: () => void | (() => void), inputs?: unknown[]) => void} useEffect
- * @property {(effect: () => void | (() => void), inputs?: unknown[]) => void} useLayoutEffect
- * @property {<T>(first: T) => { current: T }} useRef
- * @property {<T>(compute: () => T, inputs: unknown[]) => T} useMemo
- */
-
-const library = /** @type {Library} */ (/** @type {unknown} */ (vendored));
-
-export const { html, render, useState, useEffect, useLayoutEffect, useRef, useMemo } = library;
+/** @typedef {import("../preact-htm.mjs").View} View What a component returns. */
 
 /**
  * Follow the size of an element. Give the returned `ref` to the element.

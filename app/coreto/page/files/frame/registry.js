@@ -5,6 +5,8 @@
 /**
  * @typedef {object} Step One step of a lens's explanation.
  * @property {number} time the moment that the step shows, in Unix seconds
+ * @property {number} phase the lens's own number for the step
+ * @property {number} [subject] what the steps are about, such as the index of an entry
  */
 
 /**

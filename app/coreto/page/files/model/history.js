@@ -48,6 +48,8 @@ export class History {
     this.stories = [];
     /** @type {import("./types.js").Delivery[]} */
     this.deliveries = [];
+    /** The `clock_round` events. @type {import("./types.js").JournalEvent[]} */
+    this.rounds = [];
     this.writes = new Writes();
     this.spans = new Spans();
     this.cursor = { place: -1, state: NOTHING };
@@ -73,6 +75,7 @@ export class History {
     this.told.push(...frame.told);
     this.newest = after(this.newest, frame);
     this.spans.add(frame);
+    this.rounds.push(...frame.told.map(({ event }) => event).filter(({ event }) => event === "clock_round"));
     this.deliveries.push(...(frame.deliveries ?? []));
     for (const report of frame.reports ?? []) if (report.event === "log_changed") this.writes.add(report);
     for (const story of frame.stories ?? []) this.#addStory(story);
@@ -92,6 +95,7 @@ export class History {
     const forgotten = this.frames.splice(0, count);
     this.told.splice(0, forgotten.flatMap((frame) => frame.told).length);
     this.kept.splice(0, count / KEEP_EVERY);
+    this.rounds = this.rounds.filter(({ time }) => time >= this.first);
     this.cursor = { place: -1, state: NOTHING };
   }
 

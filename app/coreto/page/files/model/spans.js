@@ -36,7 +36,7 @@ export class Spans {
     const isGone = kind === "role_ended" || kind === "halted";
     const leader = kind === "coordinator_named" ? told.event.coordinator : kind === "role_changed" && state === "coordinator" ? name : "";
     const current = this.epochs.at(-1);
-    if (leader && !(current?.key === leader && current.until === null && kind === "coordinator_named")) {
+    if (leader && !(current && current.key === leader && current.until === null && kind === "coordinator_named")) {
       if (current) current.until ??= time;
       begin(this.epochs, leader, told);
     } else if (isGone || kind === "role_changed") end(this.epochs, name, time);

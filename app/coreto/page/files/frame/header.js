@@ -1,0 +1,61 @@
+// The top of the page: the mark, the tabs, language and colours, and the health of the cluster.
+
+import { Icon, Mark } from "../base/icons.js";
+import { toggleTheme } from "../base/preferences.js";
+import { html } from "../base/view.js";
+import { health } from "../model/health.js";
+import { LANGUAGES, language, setLanguage } from "../texts/catalogue.js";
+import { frameTexts } from "../texts/frame.js";
+import { app, change, page, showTab } from "./app.js";
+import { currentTab, offeredTabs } from "./walk.js";
+
+/** The colour and the sign of each level of health. */
+const LOOKS = /** @type {const} */ ({
+  starting: ["", "wait"],
+  over: ["", "pause"],
+  healthy: ["ok", "ok"],
+  degraded: ["warn", "warn"],
+  electing: ["warn", "wait"],
+  refused: ["bad", "bad"],
+  unsent: ["bad", "bad"],
+});
+
+export function toggleLarge() {
+  document.documentElement.classList.toggle("large", !page.isLarge);
+  change({ isLarge: !page.isLarge });
+}
+
+function Pill() {
+  const words = frameTexts();
+  if (page.contact === "no") return html`<span class="pill bad health"><${Icon} name="bad" />${words.noContact}</span>`;
+  const { level, count, all } = health(page.state);
+  if (!all && !page.isLive) return null;
+  const [colour, sign] = LOOKS[level];
+  return html`<span class="pill health ${colour}" role="status"><${Icon} name=${sign} />${words.health[level]}${all > 0 && level !== "over" && ` · ${words.of(count, all)}`}</span>`;
+}
+
+export function Header() {
+  const words = frameTexts();
+  const open = currentTab();
+  /** @param {() => void} act */
+  const andDraw = (act) => () => {
+    act();
+    app.draw();
+  };
+  return html`<header class="top">
+    <span class="brand row"><${Mark} /><b>Coreto</b></span>
+    <nav aria-label=${words.tabs}>
+      ${offeredTabs().map((tab) => {
+        const badge = tab.badge?.() ?? 0;
+        return html`<button data-tab=${tab.name} aria-current=${tab === open ? "page" : undefined} aria-keyshortcuts=${tab.key} title=${tab.key?.toUpperCase()}
+          onClick=${() => showTab(tab.name)}>${tab.label()}${badge > 0 && html`<span class="num">${badge}</span>`}</button>`;
+      })}
+    </nav>
+    <span class="choices row">
+      ${LANGUAGES.map((lang) => html`<button aria-pressed=${language() === lang} onClick=${andDraw(() => setLanguage(lang))}>${lang.toUpperCase()}</button>`)}
+      <button aria-label=${words.theme} title=${words.theme} onClick=${andDraw(toggleTheme)}><${Icon} name="theme" /></button>
+      <button class="letters" aria-label=${words.large} title=${words.large} aria-pressed=${page.isLarge} onClick=${toggleLarge}>Aa</button>
+    </span>
+    <${Pill} />
+  </header>`;
+}

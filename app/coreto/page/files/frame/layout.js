@@ -1,0 +1,38 @@
+// The frame around every lens.
+
+import { html } from "../base/view.js";
+import { frameTexts } from "../texts/frame.js";
+import { page } from "./app.js";
+import { ActiveFaults, FaultKeys, RoleMenu, isTeacher } from "./breaking.js";
+import { Header } from "./header.js";
+import { panels } from "./registry.js";
+import { Timeline } from "./timeline.js";
+import { currentTab } from "./walk.js";
+
+/** @param {import("./registry.js").Panel["place"]} place */
+const panelsAt = (place) => panels.filter((panel) => panel.place === place && panel.isShown()).map(({ name, View }) => html`<${View} key=${name} />`);
+
+export function Layout() {
+  const words = frameTexts();
+  if (page.contact === "refused") return html`<main class="refused"><h1>Coreto</h1><p class="notice bad" role="alert">${words.noKey}</p></main>`;
+  const tab = currentTab();
+  const [side, tools] = [panelsAt("side"), panelsAt("tools")];
+  const notice = page.contact === "no" ? words.lostContact : page.notice;
+  return html`<div class="frame">
+    <${Header} />
+    <div class="middle">
+      <div class="band">${panelsAt("top")}</div>
+      <div class="columns">
+        <main class="lens lens-${tab.name}" key=${tab.name} tabindex="0"><${tab.View} /></main>
+        ${side.length > 0 && html`<aside class="side" tabindex="0">${side}</aside>`}
+      </div>
+      <div class="floating">${notice && html`<p class="notice page-notice" role="alert">${notice}</p>`}<${RoleMenu} /></div>
+    </div>
+    <footer class="bottom">
+      <${ActiveFaults} />
+      ${!page.isScript && (isTeacher() || tools.length > 0) && html`<div class="tools row"><${FaultKeys} /><span class="end row">${tools}</span></div>`}
+      ${!page.isScript && html`<${Timeline} />`}
+    </footer>
+    ${panelsAt("over")}
+  </div>`;
+}

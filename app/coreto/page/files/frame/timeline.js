@@ -1,0 +1,94 @@
+// The bottom of the page: who coordinated, what was broken, and the playhead.
+
+import { hueClass } from "../base/colours.js";
+import { Icon } from "../base/icons.js";
+import { html } from "../base/view.js";
+import { SPEEDS } from "../model/player.js";
+import { joined } from "../model/spans.js";
+import { language, timeOfDay } from "../texts/catalogue.js";
+import { frameTexts } from "../texts/frame.js";
+import { app, change, goLive, page } from "./app.js";
+
+const WINDOW_SECONDS = 300; // of a running cluster
+const POSITIONS = 2000; // of the slider
+const BARS = 120;
+
+/** Hold a moment. @param {number} moment */
+export function hold(moment) {
+  app.player.goTo(moment);
+  change({ walk: null });
+}
+
+/** Go to the next state event (1) or the previous one (−1). @param {number} direction */
+export const stepByEvent = (direction) => hold(app.player.neighbour(direction) ?? app.player.at);
+
+export function togglePlaying() {
+  const { player } = app;
+  if (player.playing) return hold(player.at);
+  if (!page.isLive && player.at >= player.history.last) player.goTo(player.history.first);
+  player.playing = true;
+  return change({ walk: null });
+}
+
+/** @param {import("../model/types.js").Told} told */
+function labelOf({ event, words }) {
+  const short = frameTexts().timeline;
+  if (event.event === "role_ended" || event.event === "halted") return `✕ ${short.down(event.name)}`;
+  return `${event.event === "violated" ? "✕" : "▲"} ${words[language()]}`;
+}
+
+/** The requests of each period, as the outline of a shape 100 wide and 1 high. @param {number} from @param {number} to */
+function load(from, to) {
+  const sums = Array(BARS).fill(0);
+  for (const [second, count] of app.player.history.spans.counts) {
+    if (second >= from && second < to) sums[Math.floor(((second - from) / (to - from)) * BARS)] += count;
+  }
+  const most = Math.max(1, ...sums);
+  return sums.map((sum, place) => (sum ? `M${place} 1v${-sum / most}h1V1z` : "")).join("");
+}
+
+function Track() {
+  const { player } = app;
+  const { first, last: to, spans } = player.history;
+  const words = frameTexts().timeline;
+  const from = page.isLive ? Math.max(first, Math.min(to - WINDOW_SECONDS, player.at - 10)) : first;
+  const share = (/** @type {number} */ time) => Math.min(1, Math.max(0, (time - from) / (to - from || 1)));
+  /** @param {number} since @param {number} until @param {string} look @param {string} text */
+  const span = (since, until, look, text) =>
+    until >= from && html`<span class=${look} style=${{ left: `${100 * share(since)}%`, width: `${100 * (share(until) - share(since))}%` }}>${text}</span>`;
+  /** @param {{ target: HTMLInputElement }} event */
+  const seek = ({ target }) => hold(from + (Number(target.value) / POSITIONS) * (to - from));
+  return html`<div class="track">
+    <div class="spans" aria-hidden="true">
+      ${spans.epochs.map(({ key, told: { event }, since, until }, place) =>
+        span(since, until ?? to, `epoch ${hueClass(event.epoch ?? place)}`, event.epoch ? words.epoch(event.epoch, key) : words.announced(key)),
+      )}
+    </div>
+    <div class="spans" aria-hidden="true">
+      ${joined(spans.faults, to).map(({ told, since, until }) => span(since, until, told.event.event === "fault_changed" ? "note" : "down", labelOf(told)))}
+    </div>
+    <svg viewBox="0 0 ${BARS} 1" preserveAspectRatio="none" aria-hidden="true"><path d=${load(from, to)} /></svg>
+    <input type="range" min="0" max=${POSITIONS} value=${Math.round(share(player.at) * POSITIONS)} aria-label=${words.label} aria-valuetext=${timeOfDay(player.at)} onInput=${seek} />
+    <i style=${{ left: `${100 * share(player.at)}%` }} />
+  </div>`;
+}
+
+export function Timeline() {
+  const { player } = app;
+  const words = frameTexts().timeline;
+  /** @param {{ target: HTMLSelectElement }} event */
+  const setSpeed = ({ target }) => (player.speed = Number(target.value));
+  return html`<div class="timeline row">
+    <button class="mode" title=${player.playing ? words.hold : words.play} onClick=${togglePlaying}>
+      <${Icon} name=${player.playing ? "pause" : "play"} />${player.live ? words.live : player.playing ? words.playing : words.held}
+    </button>
+    <button aria-label=${words.back} title=${words.back} onClick=${() => stepByEvent(-1)}><${Icon} name="back" /></button>
+    <button aria-label=${words.on} title=${words.on} disabled=${player.live} onClick=${() => stepByEvent(1)}><${Icon} name="next" /></button>
+    <${Track} />
+    ${!player.live && html`<select aria-label=${words.speed} value=${String(player.speed)} onChange=${setSpeed}>
+      ${SPEEDS.map((speed) => html`<option value=${String(speed)}>× ${speed < 1 ? `1/${1 / speed}` : speed}</option>`)}
+    </select>`}
+    <time class="soft">${player.at > 0 && timeOfDay(player.at, !player.playing)}</time>
+    ${page.isLive && !player.live && html`<button class="to-live" onClick=${goLive}>${words.toLive}</button>`}
+  </div>`;
+}

@@ -1,0 +1,58 @@
+// Steps at the presenter's pace: a lens names its steps, and Space goes from one to the next.
+
+import { html } from "../base/view.js";
+import { frameTexts } from "../texts/frame.js";
+import { app, change, goLive, page } from "./app.js";
+import { tabs } from "./registry.js";
+
+/** @typedef {import("./registry.js").Step} Step */
+
+export const offeredTabs = () => tabs.filter((tab) => tab.isOffered?.() ?? true);
+
+/** The chosen tab, or the first one that this journal has data for. */
+export const currentTab = () => offeredTabs().find((tab) => tab.name === page.tab) ?? offeredTabs()[0];
+
+export const isWalking = () => page.walk !== null;
+
+/** The step that is shown, or undefined. */
+export const currentStep = () => page.walk?.steps[page.walk.place];
+
+/** Hold one of these steps. @param {Step[]} steps @param {number} place */
+export function walkTo(steps, place) {
+  app.player.goTo(steps[place].time);
+  change({ walk: { tab: currentTab().name, steps, place }, notice: "" });
+}
+
+const stepsNow = () => page.walk?.steps ?? (page.isScript ? [] : (currentTab().steps?.() ?? []));
+
+/** Begin the steps of the open lens, or go to the next one; after the last, return to the present. Return false if there are none. */
+export function nextStep() {
+  const steps = stepsNow();
+  const place = page.walk ? page.walk.place + 1 : 0;
+  if (place < steps.length) walkTo(steps, place);
+  else if (page.walk && page.isLive) goLive();
+  else change({ walk: null });
+  return steps.length > 0;
+}
+
+export function previousStep() {
+  if (page.walk?.place) walkTo(page.walk.steps, page.walk.place - 1);
+}
+
+/** The button for Space. `begin`: what the steps will show. @param {{ begin: string }} props */
+export function NextButton({ begin }) {
+  const steps = stepsNow();
+  if (!steps.length) return null;
+  const words = frameTexts().walk;
+  const last = page.isLive ? words.live : words.done;
+  const label = !page.walk ? begin : page.walk.place + 1 < steps.length ? words.next : last;
+  return html`<button class="primary next" onClick=${nextStep}><kbd>${words.space}</kbd>${label}</button>`;
+}
+
+/** A row of numbered phases; those before `now` (from 1) are done. @param {{ names: string[], now: number }} props */
+export const Phases = ({ names, now }) => html`<ol class="phases">
+  ${names.map((name, place) => {
+    const look = place + 1 < now ? "done" : place + 1 === now ? "now" : "";
+    return html`<li class=${look} aria-current=${look === "now" ? "step" : undefined}><span><i class="num">${look === "done" ? "✓" : place + 1}</i>${name}</span></li>`;
+  })}
+</ol>`;

@@ -1,0 +1,33 @@
+// What there is to learn, as Coreto lists it in the current language.
+
+import { app } from "../frame/app.js";
+import { language } from "../texts/catalogue.js";
+
+/**
+ * @typedef {{ name: string, title: string, explanation: string, watch: string[], questions: string[], answers: string[] }} Scenario
+ * @typedef {{ name: string, title: string, summary: string, rule: string }} Script
+ * @typedef {{ scenarios: Scenario[], lessons: Script[], chapters: { name: string, title: string }[] }} Guide
+ */
+
+const AGAIN_MS = 2000;
+/** @type {Guide} */
+const EMPTY = { scenarios: [], lessons: [], chapters: [] };
+/** @type {Map<string, Guide>} */
+const guides = new Map();
+
+/** @param {string} lang */
+async function load(lang) {
+  guides.set(lang, EMPTY);
+  try {
+    guides.set(lang, { ...EMPTY, ...JSON.parse(await app.link.get("/guide", { lang })) });
+    app.draw();
+  } catch {
+    setTimeout(() => guides.delete(lang), AGAIN_MS); // there was no contact
+  }
+}
+
+/** Empty until Coreto has answered. */
+export function guide() {
+  if (!guides.has(language())) load(language());
+  return guides.get(language()) ?? EMPTY;
+}

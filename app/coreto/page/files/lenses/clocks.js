@@ -1,0 +1,144 @@
+// The Clocks lens: a round of Berkeley's algorithm, held step by step.
+
+import { html, useState } from "../base/view.js";
+import { app, page } from "../frame/app.js";
+import { canBreak } from "../frame/breaking.js";
+import { addTab } from "../frame/registry.js";
+import { wearsRoof } from "../frame/roles.js";
+import { NextButton, Phases, currentStep } from "../frame/walk.js";
+import { NARROW_SECONDS, roundAt, roundOf, strays, withLiars } from "../model/clocks.js";
+import { servers } from "../model/health.js";
+import { decimal, timeOfDay } from "../texts/catalogue.js";
+import { clockTexts, signed } from "../texts/clocks.js";
+import { Dials } from "./dials.js";
+
+/** @typedef {import("../model/clocks.js").Round} Round */
+/** @typedef {import("../model/clocks.js").Clock} Clock */
+
+const [ASK, TRIP, STRIKE, AVERAGE, ADJUST, OVER] = [1, 2, 3, 4, 5, 6];
+
+const shownEvent = () => {
+  const { rounds } = app.player.history;
+  const step = currentStep();
+  return step ? rounds.find(({ time }) => time === step.time) : roundAt(rounds, app.player.at);
+};
+
+const dialsNow = () => servers(page.state).flatMap((role) => (role.ahead === null ? [] : [{ name: role.name, ahead: role.ahead, hasRoof: wearsRoof(role) }]));
+
+/** @param {Round | undefined} round @param {number} phase @param {boolean} isSupposed whether the liar counts */
+function sentenceOf(round, phase, isSupposed) {
+  const words = clockTexts();
+  const off = strays(dialsNow()).map(({ name }) => name);
+  if (phase === OVER && off.length && round?.average !== null) return words.stray(off);
+  if (!round) return words.noRound;
+  const liars = round.liars.map(({ name }) => name);
+  if (phase < STRIKE) return phase === ASK ? words.ask(round.coordinator) : words.trip;
+  if (round.average === null) return words.noMajority;
+  if (phase === AVERAGE || phase === ADJUST) return phase === AVERAGE ? words.average(round.average) : words.adjust;
+  if (isSupposed) return words.supposed;
+  if (phase === OVER) return round.clocks.some(({ correction }) => Math.abs(correction ?? 0) > 0.05) ? words.corrected(round.number, liars) : words.quiet;
+  if (round.tolerance > NARROW_SECONDS && !liars.length) return words.wide(NARROW_SECONDS, round.tolerance);
+  return liars.length ? words.strike(liars) : words.noLiar;
+}
+
+/** @param {{ real?: Round, round?: Round, phase: number }} props */
+function Picture({ real, round, phase }) {
+  const words = clockTexts();
+  if (!round || !real || phase === OVER) return html`<p class="soft">${words.dialsNow}</p><${Dials} dials=${dialsNow()} markers=${[]} label=${words.dialsNow} />`;
+  const dials = round.clocks.flatMap((clock) => {
+    const ahead = round.ahead + (clock.offset ?? 0) + (phase === ADJUST ? (clock.correction ?? 0) : 0);
+    return clock.offset === null ? [] : [{ name: clock.name, ahead, hasRoof: clock.name === round.coordinator, isLiar: phase >= STRIKE && phase < ADJUST && round.liars.includes(clock) }];
+  });
+  const markers = phase < AVERAGE || real.average === null ? [] : [{ ahead: real.ahead + real.average, text: words.averageMark, look: "act" }];
+  if (markers.length && real.liars.length) markers.push({ ahead: real.ahead + (withLiars(real).average ?? 0), text: words.withLiarMark, look: "warn" });
+  const label = phase === ADJUST ? words.dialsAfter : words.dialsBefore;
+  return html`<p class="soft">${label}</p><${Dials} dials=${dials} markers=${markers} label=${label} />`;
+}
+
+/** @param {{ round: Round, clock: Clock, phase: number }} props */
+function Row({ round, clock, phase }) {
+  const words = clockTexts();
+  const { name, offset, leftOut, correction } = clock;
+  if (offset === null) return html`<tr data-server=${name}><th scope="row">${name}</th><td colspan="5" class="soft">${words.leftOut[leftOut] ?? leftOut}</td></tr>`;
+  return html`<tr class=${phase >= STRIKE && round.liars.includes(clock) ? "liar" : ""} data-server=${name}>
+    <th scope="row">${name}</th>
+    <td class="reading">${timeOfDay(clock.reading, true)}</td>
+    <td class="trip">${phase >= TRIP && (name === round.coordinator ? html`<span class="soft">${words.own}</span>` : `${decimal(clock.halfTrip, 3)}\u00a0s`)}</td>
+    <td class="offset">${phase >= TRIP && signed(offset)}</td>
+    <td class="counted strong ${leftOut ? "bad" : "ok"}">${phase >= STRIKE && (leftOut ? words.no : words.yes)}</td>
+    <td class="correction strong">${phase >= ADJUST && (correction === null ? "–" : signed(correction))}</td>
+  </tr>`;
+}
+
+/** @param {{ round: Round, phase: number }} props */
+function Table({ round, phase }) {
+  const words = clockTexts();
+  return html`<div class="round" tabindex="0" role="group" aria-label=${words.round(round.number)}><table data-round=${round.number} data-time=${round.time}>
+    <thead><tr><th scope="col">${words.round(round.number)}</th>${Object.values(words.columns).map((title) => html`<th scope="col">${title}</th>`)}</tr></thead>
+    <tbody>${round.clocks.map((clock) => html`<${Row} key=${clock.name} round=${round} clock=${clock} phase=${phase} />`)}</tbody>
+  </table></div>
+  <p class="rules soft"><span>${words.offsetRule(round.coordinator)}</span><span>${words.correctionRule}</span></p>`;
+}
+
+/** "(5.000 − 0.200 + 0.000) ÷ 3 = +1.600 s" @param {{ round: Round, look: string }} props */
+function Sum({ round, look }) {
+  const terms = round.clocks.filter(({ leftOut }) => !leftOut).map(({ offset }) => decimal(offset ?? 0, 3));
+  const sum = terms.map((term, place) => (!place ? term : term.startsWith("−") ? ` − ${term.slice(1)}` : ` + ${term}`)).join("");
+  return html`<p class="sum">(${sum})${"\u00a0÷\u00a0"}${terms.length} <span class="result">=${"\u00a0"}<span class=${look}>${signed(round.average ?? 0)}</span></span></p>`;
+}
+
+/** The other way to count. @param {{ real: Round, isSupposed: boolean, toggle: () => void }} props */
+function WhatIf({ real, isSupposed, toggle }) {
+  const words = clockTexts();
+  const other = isSupposed ? real : withLiars(real);
+  const isOutvoted = real.liars.every(({ offset }) => Math.abs(real.ahead + (offset ?? 0)) < Math.abs(real.ahead + (real.average ?? 0)));
+  return html`<div class="card what-if">
+    <label class="row"><input type="checkbox" role="switch" checked=${isSupposed} onChange=${toggle} /><b>${words.countLiar}</b></label>
+    <p class="soft">${isSupposed ? words.really : words.wouldBe}</p><${Sum} round=${other} look="warn" />
+    <p class="soft">${words.corrections}</p>
+    <p class="corrections">${other.clocks.map(({ name, correction }) => correction !== null && html`<span data-server=${name}><b>${name}</b> ${signed(correction)}</span>`)}</p>
+    <p>${isOutvoted ? words.outvoted : words.drags}</p>
+  </div>`;
+}
+
+function ClocksLens() {
+  const words = clockTexts();
+  const [wantsLiar, setWantsLiar] = useState(false);
+  const event = shownEvent();
+  const phase = currentStep()?.phase ?? OVER;
+  const real = event && roundOf(event);
+  const hasLiar = Boolean(real?.liars.length) && phase >= AVERAGE;
+  const isSupposed = wantsLiar && hasLiar;
+  const round = real && isSupposed ? withLiars(real) : real;
+  const counted = round?.clocks.filter(({ leftOut }) => !leftOut).map(({ name }) => name) ?? [];
+  return html`<div class="headline"><h1 aria-live="polite">${sentenceOf(round, phase, isSupposed)}</h1><${NextButton} begin=${words.begin} /></div>
+    <${Phases} names=${words.phases} now=${round ? phase : 0} />
+    <div class="with-cards">
+      <div class="card clocks"><${Picture} real=${real} round=${round} phase=${phase} />${round && html`<${Table} round=${round} phase=${phase} />`}</div>
+      <div class="cards">
+        ${round && html`<div class="card average">
+          ${phase < AVERAGE || round.average === null
+            ? html`<p>${phase < AVERAGE ? words.averageLater : words.noMajority}</p>`
+            : html`<h2>${words.averageOf(counted)}</h2><${Sum} round=${round} look="act" />`}
+          ${phase >= STRIKE && round.tolerance > 0 && !isSupposed && html`<p class="tolerance">${words.agree(round.tolerance)}</p>`}</div>`}
+        ${hasLiar && html`<${WhatIf} real=${real} isSupposed=${isSupposed} toggle=${() => setWantsLiar(!wantsLiar)} />`}
+        ${!hasLiar && canBreak() && html`<p class="card soft">${words.tryIt}</p>`}
+      </div>
+    </div>`;
+}
+
+function steps() {
+  const event = shownEvent();
+  const phases = event?.agreed ? [ASK, TRIP, STRIKE, AVERAGE, ADJUST] : [ASK, TRIP, STRIKE];
+  return event ? phases.map((phase) => ({ time: event.time, phase })) : [];
+}
+
+addTab({
+  name: "clocks",
+  order: 40,
+  key: "c",
+  label: () => clockTexts().tab,
+  isOffered: () => !page.state.isTapped && ((page.isLive && !page.isScript) || app.player.history.rounds.length > 0),
+  View: ClocksLens,
+  steps,
+});

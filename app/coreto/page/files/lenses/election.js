@@ -1,0 +1,134 @@
+// The Election lens: ranks, timers as rings, promises, and the five phases.
+
+import { hueClass } from "../base/colours.js";
+import { Roof } from "../base/icons.js";
+import { html, useState } from "../base/view.js";
+import { app, page } from "../frame/app.js";
+import { toggleRole } from "../frame/breaking.js";
+import { addTab } from "../frame/registry.js";
+import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
+import { hold } from "../frame/timeline.js";
+import { NextButton, Phases, currentStep } from "../frame/walk.js";
+import { ANNOUNCEMENT, ballotOf, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
+import { majorityOf, servers, votersOf } from "../model/health.js";
+import { decimal, language } from "../texts/catalogue.js";
+import { electionTexts } from "../texts/election.js";
+import { frameTexts } from "../texts/frame.js";
+import { TappedElection, tappedSteps } from "./tapped-election.js";
+
+/** @typedef {import("../model/types.js").Role} Role */
+/** @typedef {import("../model/types.js").Told} Told */
+/** @typedef {NonNullable<ReturnType<typeof storyAt>>} Story */
+
+const RING_SECONDS_MIN = 2;
+const ROOMY_MAX = 5; // more servers get smaller rings
+
+/** The text for an event in a table of texts, or "". @param {import("../texts/election.js").Sentences} texts @param {import("../model/types.js").JournalEvent} event */
+function textFor(texts, event) {
+  const key = [event.outcome, event.state, event.event === "suspected" && event.reason, event.event].find((one) => one && Object.hasOwn(texts, one));
+  const voters = votersOf(page.state).length;
+  return key ? texts[key](event, { voters, majority: majorityOf(voters), promised: ballotOf(page.state)?.promised ?? event.backers ?? [] }) : "";
+}
+
+/** The event that the shown moment is about; undefined while a coordinator is simply at work. @param {Story | undefined} story */
+function currentEvent(story) {
+  const { at } = app.player;
+  const step = currentStep();
+  const told = (page.isScript || !story ? app.player.toldUntil() : story.told).filter(({ event }) => event.time <= at && phaseOf(event) >= 0);
+  if (step) return told.findLast(({ event }) => phaseOf(event) === step.phase);
+  const latest = told.at(-1);
+  const isSettled = page.state.coordinator && latest && phaseOf(latest.event) === ANNOUNCEMENT && (app.player.live || at > latest.event.time);
+  if (isSettled || !app.player.live || page.isScript) return isSettled ? undefined : latest;
+  return told.findLast(({ event }) => event.event !== "call_started"); // live, the result of a pre-vote must stay until the next one
+}
+
+/** @param {Told | undefined} told */
+function sentenceOf(told) {
+  const { coordinator, epoch } = page.state;
+  if (!told) return coordinator ? electionTexts().reigns(coordinator, epoch, ballotOf(page.state)?.promised ?? []) : statusSentence();
+  return textFor(electionTexts().sentences, told.event) || `${told.words[language()]}.`;
+}
+
+function Promises() {
+  const words = electionTexts();
+  const ballot = ballotOf(page.state);
+  if (!ballot) return html`<div class="promises"></div>`;
+  const look = (/** @type {string} */ name) => (ballot.promised.includes(name) ? "yes" : ballot.refused.includes(name) ? "no" : "");
+  return html`<div class="promises" data-epoch=${ballot.epoch} data-candidate=${ballot.candidate}>
+    <p>${words.promisesFor} <b class="tinted ${hueClass(ballot.epoch)}">${frameTexts().epoch(ballot.epoch)} · ${ballot.candidate}</b></p>
+    <p class="row">${ballot.voters.map((name) => html`<span class="ballot ${look(name)}">${name}</span>`)}
+      <b class="tally ${ballot.hasMajority ? "ok" : "warn"}">${frameTexts().of(ballot.promised.length, ballot.voters.length)}</b></p>
+  </div>`;
+}
+
+/** @param {{ role: Role, full: number, isActive: boolean }} props `isActive`: whether an election is under way */
+function Voter({ role, full, isActive }) {
+  const words = electionTexts();
+  const timer = timerOf(role, app.player.at);
+  const said = isActive && role.life === "up" && role.said ? textFor(words.says, role.said) : "";
+  const reign = app.player.history.spans.epochs.findLast(({ key, since }) => key === role.name && since <= app.player.at);
+  const runs = role.life === "up" && role.part !== "follower" && role.part !== "";
+  return html`<li class="voter ${role.life} ${runs ? `runs ${hueClass(role.epoch)}` : ""}" data-server=${role.name}>
+    <p class="says ${said ? "" : "nothing"} ${role.said?.event === "promised" ? "ok" : ""}">${said}</p>
+    <button class="ring" aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}>
+      <svg viewBox="0 0 100 100" aria-hidden="true"><circle class="whole" cx="50" cy="50" r="46" />
+        ${timer && html`<circle class="left" cx="50" cy="50" r="46" pathLength="100" stroke-dasharray="${(100 * timer.left) / full} 100" />`}</svg>
+      ${wearsRoof(role) && html`<${Roof} />`}<b>${role.name}</b>${role.rank > 0 && html`<span class="soft">${words.rank(role.rank)}</span>`}
+    </button>
+    <p class=${partLook(role)}>${partOf(role)}</p>
+    <p class="soft wait">${timer
+      ? html`${words.timers[timer.kind] ?? ""} <b class="warn">${decimal(timer.left, 1)} s</b>`
+      : wearsRoof(role) ? frameTexts().epoch(role.epoch) : reign && words.coordinated(reign.told.event.epoch)}</p>
+  </li>`;
+}
+
+/** All events of a story; each leads to its moment. @param {{ story: Story }} props */
+function Events({ story }) {
+  const words = electionTexts();
+  const [since] = story.times;
+  const won = story.told.findLast(({ event }) => event.state === "coordinator");
+  return html`<section class="card why" aria-label=${words.eventsTitle}><h2>${words.eventsTitle}</h2>
+    ${won && html`<p class="soft">${words.took(won.event.time - since)}</p>`}
+    <ol>${story.told.map(({ event, words: said }) => html`<li><button aria-current=${!app.player.live && event.time === app.player.at ? "step" : undefined} onClick=${() => hold(event.time)}>
+      <time>${decimal(event.time - since, 3)} s</time><span>${said[language()]}</span></button></li>`)}</ol>
+  </section>`;
+}
+
+function ElectionLens() {
+  const [showsEvents, setShowsEvents] = useState(false);
+  if (page.state.isTapped) return html`<${TappedElection} />`;
+  const words = electionTexts();
+  const story = storyAt(app.player.history, app.player.at);
+  const told = currentEvent(story);
+  const all = servers(page.state);
+  const voters = votersOf(page.state).length;
+  const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
+  return html`<${Phases} names=${words.phases} now=${told ? phaseOf(told.event) : page.state.coordinator ? ANNOUNCEMENT + 1 : 0} />
+    <div class="election ${all.length > ROOMY_MAX || showsEvents ? "many" : ""}">
+      <div class="arena">
+        <p class="soft hint">${voters > 0 && words.rule(majorityOf(voters), voters)}</p><${Promises} />
+        <p class="soft hint">${all.some(({ timer }) => timer) && words.rings(full)}</p>
+        <ul class="voters">${all.map((role) => html`<${Voter} key=${role.name} role=${role} full=${full} isActive=${Boolean(told)} />`)}</ul>
+      </div>
+      ${showsEvents && story && html`<${Events} story=${story} />`}
+    </div>
+    <div class="card headline caption"><h1 aria-live="polite">${sentenceOf(told)}</h1>
+      ${story && html`<button aria-expanded=${showsEvents} onClick=${() => setShowsEvents(!showsEvents)}>${words.events}</button>`}
+      <${NextButton} begin=${words.begin} /></div>`;
+}
+
+function steps() {
+  if (page.state.isTapped) return tappedSteps();
+  const story = storyAt(app.player.history, app.player.at);
+  return story ? stepsOf(story) : [];
+}
+
+addTab({
+  name: "election",
+  order: 30,
+  key: "e",
+  label: () => electionTexts().tab,
+  isOffered: () => page.isLive || page.isScript || app.player.history.newest.isTapped || servers(app.player.history.newest).some(({ part }) => part),
+  View: ElectionLens,
+  steps,
+});

@@ -1,0 +1,151 @@
+// The Overview: what Coreto is, three steps to begin with, and the latest message on its way to the disks.
+
+import { personClass } from "../base/colours.js";
+import { Icon, Roof } from "../base/icons.js";
+import { html } from "../base/view.js";
+import { app, change, page, runCommand, showTab } from "../frame/app.js";
+import { breakByKey, canBreak, toggleRole } from "../frame/breaking.js";
+import { addTab } from "../frame/registry.js";
+import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
+import { NextButton, currentStep, nextStep } from "../frame/walk.js";
+import { majorityOf, servers, votersOf } from "../model/health.js";
+import { isSame } from "../model/log-tail.js";
+import { entryOf, standingOf } from "../model/log.js";
+import { StageView } from "../network/stage.js";
+import { logTexts } from "../texts/log.js";
+import { journeySteps, labelOf, latestMessage } from "./entries.js";
+
+/** @typedef {import("../model/types.js").Role} Role */
+/** @typedef {import("../model/log.js").Standing} Standing */
+
+const IN_A_ROW_MAX = 3; // more servers stand without arrows between them
+
+/** How far this visitor has come. */
+const progress = { wrote: "", isSending: false, hasWatched: false };
+
+const userName = () => app.chat?.user() ?? "";
+
+/** @param {SubmitEvent} event */
+async function write(event) {
+  event.preventDefault();
+  const form = /** @type {HTMLFormElement} */ (event.target);
+  const [name, text] = ["name", "text"].map((field) => String(new FormData(form).get(field) ?? "").trim());
+  if (!text || progress.isSending) return;
+  progress.isSending = true;
+  app.draw();
+  const entered = userName() ? {} : await (app.chat?.enter(name) ?? runCommand(`/login "${name.replaceAll('"', "")}"`));
+  const { error = "" } = entered.error ? entered : await (app.chat?.publish(text) ?? runCommand(`/publish geral ${text}`));
+  Object.assign(progress, { wrote: error ? "" : text, isSending: false });
+  change({ notice: error });
+}
+
+function WriteForm() {
+  const words = logTexts().overview;
+  return html`<form onSubmit=${write}>
+    ${!userName() && html`<input name="name" required maxlength="40" aria-label=${words.name} placeholder=${words.name} autocomplete="off" autocapitalize="none" />`}
+    <input name="text" required maxlength="200" aria-label=${words.text} placeholder=${words.text} autocomplete="off" />
+    <button class="primary" disabled=${progress.isSending}>${words.send}</button>
+  </form>`;
+}
+
+/** @param {{ number: number, now: number, title: string, children: import("../base/view.js").View }} props */
+const Step = ({ number, now, title, children }) => html`<li class="card step ${number < now ? "done" : number === now ? "now" : ""}">
+  <span class="num">${number < now ? "✓" : number}</span><h2>${title}</h2>${children}</li>`;
+
+function Steps() {
+  const words = logTexts().overview;
+  const voters = votersOf(page.state).length;
+  const canWrite = page.isLive && !page.play;
+  const isReplaced = page.state.epoch > 1 && page.state.coordinator !== "" && app.player.history.stories.filter(({ winner }) => winner).length > 1;
+  progress.hasWatched ||= page.walk !== null;
+  const now = page.walk ? 2 : canWrite && !progress.wrote ? 1 : !progress.hasWatched ? 2 : isReplaced ? 4 : 3;
+  const seeHow = () => {
+    showTab("election");
+    nextStep();
+  };
+  return html`<ol class="steps">
+    <${Step} number=${1} now=${now} title=${words.write}>
+      ${canWrite && !progress.wrote && !page.walk ? html`<${WriteForm} />` : html`<p class="soft">${progress.wrote ? words.wrote(progress.wrote) : words.others}</p>`}<//>
+    <${Step} number=${2} now=${now} title=${words.watch(majorityOf(voters), voters)}>
+      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))}</p><${NextButton} begin=${logTexts().follow} />`}<//>
+    <${Step} number=${3} now=${now} title=${words.kill}>
+      <p class="row"><span class="soft">${isReplaced ? words.tookOver(page.state.coordinator) : words.who}</span>
+        ${isReplaced && html`<button onClick=${seeHow}>${words.how}</button>`}</p>
+      ${now === 3 && canBreak() && html`<button class="primary" disabled=${!page.state.coordinator} onClick=${() => breakByKey("1")}><kbd>1</kbd>${words.killNow}</button>`}<//>
+  </ol>`;
+}
+
+/** @param {Role} role @param {Standing | undefined} standing */
+const isOnDisk = (role, standing) =>
+  Boolean(standing && (role.log?.durable ?? 0) >= standing.entry.index && isSame(entryOf(page.state, role, standing.entry.index), standing.entry));
+
+/** @param {{ role: Role, standing?: Standing }} props */
+function Server({ role, standing }) {
+  const has = isOnDisk(role, standing);
+  const text = !standing ? "" : has ? labelOf(standing.entry).text : logTexts().overview.notYet;
+  return html`<div class="machine ${role.life}" data-server=${role.name}>
+    ${wearsRoof(role) && html`<${Roof} />`}
+    <button class="server" aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}><b>${role.name}</b><span class=${partLook(role)}>${partOf(role)}</span></button>
+    <div class="disk ${has ? "has" : ""}">
+      <svg viewBox="0 0 160 94" preserveAspectRatio="none" aria-hidden="true"><path d="M3 18v58a77 15 0 0 0 154 0V18" /><ellipse cx="80" cy="18" rx="77" ry="15" /></svg>
+      <span>${text}</span></div>
+  </div>`;
+}
+
+/** The arrow from the coordinator to a neighbour. @param {{ role: Role, standing?: Standing, side: string }} props */
+function Copy({ role, standing, side }) {
+  const words = logTexts().overview;
+  const isShown = standing && page.state.coordinator && role.life === "up";
+  const has = isOnDisk(role, standing);
+  return html`<div class="copy ${side} ${!isShown ? "idle" : has ? "ok" : "soft"}">${isShown && (has ? words.copied : words.copying)}</div>`;
+}
+
+function Picture() {
+  const words = logTexts().overview;
+  const { state } = page;
+  const followed = currentStep()?.subject;
+  const write = followed ? app.player.history.writes.until(app.player.at).findLast(({ entry }) => entry.index === followed) : latestMessage();
+  const standing = write && standingOf(state, write.entry);
+  const all = servers(state);
+  const others = all.filter(({ name }) => name !== state.coordinator);
+  const middle = Math.floor(all.length / 2);
+  const row = state.roles[state.coordinator] ? [...others.slice(0, middle), state.roles[state.coordinator], ...others.slice(middle)] : all;
+  const hasArrows = all.length <= IN_A_ROW_MAX;
+  const isCommitted = standing?.verdict === "committed";
+  return html`<div class="card journey">
+    <p class="bubble">${standing
+      ? html`<b class="tinted ${personClass(standing.entry.user)}">${standing.entry.user}</b><span>${labelOf(standing.entry).text}</span>
+          <span class=${isCommitted ? "ok" : "soft"}><${Icon} name=${isCommitted ? "ok" : "wait"} /></span>`
+      : words.nobody}</p>
+    <div class="machines ${hasArrows ? "" : "many"}">
+      ${row.map((role, place) => [
+        hasArrows && place > middle && html`<${Copy} role=${role} standing=${standing} side="right" />`,
+        html`<${Server} role=${role} standing=${standing} />`,
+        hasArrows && place < middle && html`<${Copy} role=${role} standing=${standing} side="left" />`,
+      ])}
+    </div>
+    ${standing && html`<p class="outcome"><b class=${isCommitted ? "ok" : "warn"}>${words.onDisks(standing.disks.length, standing.voters)}</b> ${words.because[standing.verdict]}</p>`}
+    <p class="status soft" role="status">${statusSentence()}</p>
+  </div>`;
+}
+
+function Overview() {
+  if (page.state.isTapped) return html`<${StageView} />`;
+  const words = logTexts().overview;
+  const count = servers(page.state).length;
+  const services = Object.entries(words.services).filter(([name]) => page.state.roles[name]);
+  return html`<h1 class="welcome">${count ? words.headline(count) : statusSentence()}</h1>
+    ${count > 0 && html`<div class="overview"><${Steps} /><${Picture} />
+      <p class="services soft">${services.map(([name, job]) => html`<span><b>${name}</b> ${page.state.roles[name].life === "up" ? job : html`<b class="bad">${partOf(page.state.roles[name])}</b>`}</span>`)}</p>
+    </div>`}`;
+}
+
+addTab({
+  name: "overview",
+  order: 10,
+  key: "o",
+  label: () => logTexts().overview.tab,
+  isOffered: () => !page.isScript && (page.isLive || app.player.history.newest.isTapped || app.player.history.newest.epoch > 0),
+  View: Overview,
+  steps: () => (page.state.isTapped ? [] : journeySteps()),
+});

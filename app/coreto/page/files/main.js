@@ -1,0 +1,64 @@
+// The page: loads its parts, connects to Coreto or reads an exported journal, and draws.
+
+import { Link, takeKey } from "./base/link.js";
+import { applyTheme } from "./base/preferences.js";
+import { html, render } from "./base/view.js";
+import { app, change, page } from "./frame/app.js";
+import { listenToKeys } from "./frame/keyboard.js";
+import { Layout } from "./frame/layout.js";
+import { messageWatchers, takeLine } from "./frame/stream.js";
+import "./learn/path.js";
+import "./lenses/clocks.js";
+import "./lenses/election.js";
+import "./lenses/lamport.js";
+import "./lenses/log.js";
+import "./lenses/overview.js";
+import "./network/views.js";
+import { language } from "./texts/catalogue.js";
+
+const PLAY_MS = 100; // between two pictures while the past plays
+
+let isDue = false;
+
+function drawNow() {
+  isDue = false;
+  page.state = app.player.state;
+  document.documentElement.lang = language();
+  render(html`<${Layout} />`, document.body);
+}
+
+/** Draw once, after everything that the current event changes. */
+app.draw = () => {
+  page.state = app.player.state;
+  if (!isDue) queueMicrotask(drawNow);
+  isDue = true;
+};
+
+/** @param {any} line */
+function onLine(line) {
+  takeLine(line);
+  // A browser that is catching up gets many lines at once: it draws at the pace of the screen.
+  if (!isDue) requestAnimationFrame(drawNow);
+  isDue = true;
+}
+
+function play() {
+  const { player } = app;
+  if (player.live || !player.playing) return;
+  const messages = player.advance(PLAY_MS / 1000);
+  messageWatchers.forEach((watcher) => watcher(messages));
+  if (!page.isLive && player.at >= player.history.last) player.playing = false;
+  app.draw();
+}
+
+applyTheme();
+const recording = document.getElementById("recording");
+if (recording) JSON.parse(recording.textContent ?? "[]").forEach(takeLine);
+else {
+  app.link = new Link(takeKey(), onLine, (contact) => change({ contact }));
+  app.link.open();
+}
+Object.assign(globalThis, { coreto: { app, page } }); // for the browser's console, and for tests
+drawNow();
+listenToKeys();
+setInterval(play, PLAY_MS);

@@ -1,0 +1,100 @@
+// A round of Berkeley's algorithm, as a table that can be checked by hand.
+
+import { inOrder } from "./health.js";
+
+/** @typedef {import("./types.js").JournalEvent} JournalEvent */
+
+/**
+ * @typedef {object} Clock One clock in a round; all values are seconds.
+ * @property {string} name
+ * @property {number | null} offset ahead of the coordinator's clock; null without a usable answer
+ * @property {number} halfTrip
+ * @property {number} reading what it answered, in Unix seconds
+ * @property {string} leftOut why the average ignores it, or ""
+ * @property {number | null} correction what the coordinator sent
+ */
+
+/**
+ * @typedef {object} Round
+ * @property {number} number
+ * @property {number} time
+ * @property {string} coordinator
+ * @property {number} ahead how far the coordinator's clock was ahead of its machine's
+ * @property {number} tolerance within which clocks agreed; 0 if unknown
+ * @property {Clock[]} clocks
+ * @property {Clock[]} liars those that disagree with the majority
+ * @property {number | null} average of the counted offsets; null if no majority agreed
+ */
+
+export const NARROW_SECONDS = 0.256; // SYNCHRONISED_TOLERANCE of machines/clocks/berkeley.py
+const STEP_SECONDS = 0.128; // a larger correction is made at once
+const NOTABLE_SECONDS = 0.05;
+const REMEMBERED_SECONDS = 300; // how long a notable round is shown instead of the quiet ones after it
+
+/** @param {Clock[]} clocks */
+export const averageOf = (clocks) => clocks.reduce((sum, { offset }) => sum + (offset ?? 0), 0) / clocks.length;
+
+/** @param {JournalEvent} event a `clock_round` @returns {Round} */
+export function roundOf(event) {
+  /** @type {{ name: string, offset: number | null, round_trip: number | null, adjustment: number | null, left_out?: string }[]} */
+  const rows = event.clocks;
+  const own = rows.find(({ name }) => name === event.name)?.adjustment ?? 0;
+  // An older journal has only the coordinator's clock after the round.
+  const reading = event.reading ?? (event.app ?? event.time) - (Math.abs(own) > STEP_SECONDS ? own : 0);
+  const clocks = rows
+    .map(({ name, offset = null, round_trip: trip, adjustment = null, left_out: leftOut = "" }) => {
+      const halfTrip = (trip ?? 0) / 2;
+      return { name, offset, halfTrip, reading: reading + (offset ?? 0) + halfTrip, leftOut, correction: adjustment };
+    })
+    .sort((one, other) => inOrder(one.name, other.name));
+  const counted = clocks.filter(({ leftOut }) => !leftOut);
+  const isAgreed = event.agreed && counted.length > 0;
+  return {
+    number: event.round,
+    time: event.time,
+    coordinator: event.name,
+    ahead: reading - event.time,
+    tolerance: event.tolerance ?? 0,
+    clocks,
+    liars: isAgreed ? clocks.filter(({ leftOut }) => leftOut === "disagrees") : [],
+    average: isAgreed ? averageOf(counted) : null,
+  };
+}
+
+/** The same round if the liars had counted too. @param {Round} round @returns {Round} */
+export function withLiars(round) {
+  const counted = round.clocks.filter((clock) => !clock.leftOut || round.liars.includes(clock));
+  const average = averageOf(counted);
+  const clocks = round.clocks.map((clock) => ({ ...clock, leftOut: counted.includes(clock) ? "" : clock.leftOut, correction: clock.offset === null ? null : average - clock.offset }));
+  return { ...round, clocks, liars: [], average };
+}
+
+/** @param {JournalEvent} event */
+const isNotable = ({ agreed, clocks }) => !agreed || clocks.some((/** @type {{ adjustment: number | null }} */ { adjustment }) => Math.abs(adjustment ?? 0) > NOTABLE_SECONDS);
+
+/**
+ * The round to show at a moment: the latest one that corrected something, because a quiet one follows within seconds.
+ * @param {JournalEvent[]} rounds
+ * @param {number} moment
+ */
+export function roundAt(rounds, moment) {
+  const recent = rounds.filter(({ time }) => time <= moment && time > moment - REMEMBERED_SECONDS);
+  return recent.findLast(isNotable) ?? recent.at(-1) ?? rounds.findLast(({ time }) => time <= moment);
+}
+
+/** The clocks that are far from their machine's time, while others are not. @param {{ name: string, ahead: number }[]} clocks */
+export function strays(clocks) {
+  const values = clocks.map(({ ahead }) => ahead);
+  return Math.max(...values) - Math.min(...values) > STEP_SECONDS ? clocks.filter(({ ahead }) => Math.abs(ahead) > NOTABLE_SECONDS) : [];
+}
+
+/** An axis with round numbers that has 0 and all values. @param {number[]} values @param {number} most maximum intervals */
+export function axisOf(values, most) {
+  const [low, high] = [Math.min(-0.05, ...values), Math.max(0.05, ...values)];
+  const rough = (high - low) / Math.max(1, most - 2);
+  const power = 10 ** Math.floor(Math.log10(rough));
+  const step = power * ([1, 2, 5].find((factor) => factor * power >= rough) ?? 10);
+  const [first, last] = [Math.floor(low / step), Math.ceil(high / step)];
+  const ticks = Array.from({ length: last - first + 1 }, (_, place) => (first + place) * step);
+  return { from: first * step, to: last * step, ticks, digits: Math.max(0, -Math.floor(Math.log10(step) + 1e-9)) };
+}

@@ -1,0 +1,99 @@
+// The logs of all servers side by side: which disks have an entry, and why it is committed or not.
+
+import { majorityOf, servers, votersOf } from "./health.js";
+import { entryAt, isSame } from "./log-tail.js";
+
+/** @typedef {import("./types.js").State} State */
+/** @typedef {import("./types.js").Entry} Entry */
+/** @typedef {import("./types.js").Role} Role */
+
+/**
+ * @typedef {object} Standing Where an entry stands.
+ * @property {Entry} entry
+ * @property {string[]} disks the voters that have it on disk
+ * @property {number} voters
+ * @property {"committed" | "stream" | "few" | "old" | "unheard" | "replaced"} verdict why it is not committed: it waits for
+ *   the stream, is on too few disks, is from an old epoch, the coordinator has not heard from a majority, or another entry has its index
+ */
+
+/** The highest index that any server knows to be committed. @param {State} state */
+export const commitOf = (state) => Math.max(0, ...servers(state).map(({ log }) => log?.commit ?? 0));
+
+/** A server that is down has only what reached its disk. @param {Role} role */
+export const lengthOf = ({ log, life }) => (!log ? 0 : life === "down" ? Math.min(log.last, log.durable) : log.last);
+
+/** The committed entry at an index, if some report has listed it. @param {State} state @param {number} index */
+function committedAt(state, index) {
+  const knowing = servers(state).flatMap(({ log }) => (log && log.commit >= index ? [entryAt(log, index)] : []));
+  return knowing.find(Boolean);
+}
+
+/** The entry of a server at an index. @param {State} state @param {Role} role @param {number} index */
+export function entryOf(state, role, index) {
+  if (!role.log || index > lengthOf(role)) return undefined;
+  return entryAt(role.log, index) ?? (index <= role.log.commit ? committedAt(state, index) : undefined);
+}
+
+/** The server whose log counts: the running one with the latest epoch of its own. @param {State} state */
+export function writerOf(state) {
+  const writers = servers(state).filter(({ life, part }) => life !== "down" && (part === "coordinator" || part === "establishing"));
+  return writers.sort((one, other) => other.epoch - one.epoch).at(0);
+}
+
+/** @param {State} state @param {Entry} entry @returns {Standing} */
+export function standingOf(state, entry) {
+  const voters = votersOf(state);
+  const isOnDisk = (/** @type {Role | undefined} */ role) => role?.log && role.log.durable >= entry.index && isSame(entryOf(state, role, entry.index), entry);
+  const disks = voters.filter((name) => isOnDisk(state.roles[name]));
+  const committed = committedAt(state, entry.index);
+  const standing = { entry, disks, voters: voters.length };
+  if (committed) return { ...standing, verdict: isSame(committed, entry) ? "committed" : "replaced" };
+  if (state.hasStream) return { ...standing, verdict: "stream" };
+  if (disks.length < majorityOf(voters.length)) return { ...standing, verdict: "few" };
+  const writer = writerOf(state);
+  return { ...standing, verdict: writer?.name === entry.owner && writer.epoch === entry.epoch ? "unheard" : "old" };
+}
+
+/** The entry that an index is about: the committed one, or the writer's, or the one on most disks. @param {State} state @param {number} index */
+export function standingAt(state, index) {
+  const writer = writerOf(state);
+  const chosen = committedAt(state, index) ?? (writer && entryOf(state, writer, index));
+  const entries = chosen ? [chosen] : servers(state).flatMap((role) => entryOf(state, role, index) ?? []);
+  return entries.map((entry) => standingOf(state, entry)).sort((one, other) => other.disks.length - one.disks.length).at(0);
+}
+
+/**
+ * The indexes to show: the end of the logs, but with the commit line, and with `wanted` if it is not 0.
+ * @param {State} state
+ * @param {number} count how many fit
+ * @param {number} wanted
+ */
+export function columnsOf(state, count, wanted) {
+  const lowest = Math.min(...servers(state).map(({ log }) => log?.entries[0]?.index ?? Infinity));
+  const highest = Math.max(0, ...servers(state).map(lengthOf));
+  const end = Math.min(highest, Math.max(lowest + count - 1, wanted || commitOf(state) + count - 1));
+  const first = Math.max(lowest, end - count + 1);
+  return { lowest, highest, indexes: Array.from({ length: Math.max(0, end - first + 1) }, (_, place) => first + place) };
+}
+
+/** Whether an entry is something that a person wrote. @param {Entry} entry */
+export const isMessage = ({ kind }) => kind === "publish" || kind === "message";
+
+/** The entry that the headline is about: the first message that waits, or the first entry that does, or the latest message. @param {State} state @param {number[]} indexes */
+export function focusOf(state, indexes) {
+  const all = indexes.flatMap((index) => standingAt(state, index) ?? []);
+  const waiting = all.filter(({ verdict }) => verdict !== "committed");
+  return waiting.find(({ entry }) => isMessage(entry)) ?? waiting.at(0) ?? all.findLast(({ entry }) => isMessage(entry)) ?? all.at(-1);
+}
+
+/**
+ * The steps of an entry: it is added, reaches the first disk and then a majority, is committed, and reaches the last disk.
+ * @param {import("./writes.js").Write} write
+ * @param {number} voters
+ * @returns {{ time: number, phase: number, subject: number }[]}
+ */
+export function journeyOf({ entry, added, disks, committed }, voters) {
+  const times = [added, disks[0]?.time, disks[majorityOf(voters) - 1]?.time, committed, disks.at(-1)?.time];
+  const known = [...new Set(times.filter(Number.isFinite))].map(Number).sort((one, other) => one - other);
+  return known.map((time, place) => ({ time, phase: place + 1, subject: entry.index }));
+}

@@ -1,0 +1,133 @@
+// The stage: every role at a fixed place, the traffic between them, and cuts that are drawn by hand.
+
+import { hueClass } from "../base/colours.js";
+import { Roof } from "../base/icons.js";
+import { html, useSize, useState } from "../base/view.js";
+import { app, change, page } from "../frame/app.js";
+import { breakIt, canBreak, toggleRole } from "../frame/breaking.js";
+import { panels } from "../frame/registry.js";
+import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
+import { namedCoordinators } from "../lenses/tapped-election.js";
+import { faultsInForce, groups } from "../model/health.js";
+import { CLIENTS, linesOf, planOf, sidesOf } from "../model/stage.js";
+import { electionTexts } from "../texts/election.js";
+import { networkTexts } from "../texts/network.js";
+import { AboutMessage, Dots, isShown, shownName, stageChoices } from "./dots.js";
+
+/** @typedef {import("../model/stage.js").Plan} Plan */
+/** @typedef {import("../model/stage.js").Box} Box */
+/** @typedef {import("../model/stage.js").Point} Point */
+
+const CUT_MIN = 2.5; // rem; a shorter line is a click
+const RECENT_SECONDS = 30; // in which a line or the button finds the latest message
+
+/** @param {Box} box */
+const styleOf = ({ x, y, width, height }) => ({ left: `${x - width / 2}rem`, top: `${y - height / 2}rem`, width: `${width}rem`, height: `${height}rem` });
+
+/** Select the latest message that concerns all these roles. @param {string[]} names */
+function selectLatest(names) {
+  const { history, at } = app.player;
+  const found = history.messages(at - RECENT_SECONDS, at).filter(({ source, target }) => names.every((name) => name === source || name === target));
+  found.sort((one, other) => one.time - other.time);
+  change({ message: found.findLast(isShown) ?? found.at(-1) ?? null });
+}
+
+/** @param {{ name: string, box: Box, named: string[] }} props */
+function Node({ name, box, named }) {
+  const role = page.state.roles[name];
+  if (!role) {
+    const here = name === CLIENTS && !page.play && !page.isScript && networkTexts().peopleHere(page.here.phones ?? 0, page.here.bots ?? 0);
+    return html`<div class="node plain" style=${styleOf(box)}><b>${shownName(name)}</b>${here && html`<span class="soft">${here}</span>`}</div>`;
+  }
+  const isNamed = named.includes(name);
+  const isTall = box.height > 2;
+  const hasPart = role.life !== "up" || (role.kind === "server" && !page.state.isTapped);
+  return html`<button class="node ${role.life} ${role.kind} ${isTall ? "" : "flat"} ${page.state.isTapped ? "container" : ""}" style=${styleOf(box)} title=${name}
+    aria-pressed=${page.selected === name} data-role=${name} onClick=${() => toggleRole(name)}>
+    ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${name}</b>
+    ${hasPart && html`<span class=${isTall ? partLook(role) : "unseen"}>${partOf(role)}</span>`}
+    ${isNamed && role.life === "up" && html`<span class=${isTall ? "guess" : "unseen"}>${electionTexts().tap.coordinator}</span>`}
+  </button>`;
+}
+
+/** @param {{ plan: Plan, cut: Point[] | null }} props */
+function Lines({ plan, cut }) {
+  const words = networkTexts();
+  const { state } = page;
+  /** @param {string[]} names */
+  const boxesOf = (names) => names.flatMap((name) => plan.boxes.get(name) ?? []);
+  const cuts = faultsInForce(state).filter(({ fault }) => fault === "cut").map(({ source, target }) => [source, target].sort());
+  const traffic = linesOf(state, stageChoices.hasPlumbing).filter(({ ends }) => !cuts.some((pair) => pair.join() === ends.join()));
+  const lines = [...traffic.map((line) => ({ ...line, isCut: false })), ...cuts.map((ends) => ({ ends, sort: "", rate: 0, lost: 0, isCut: true }))];
+  const islands = state.isTapped ? [] : groups(state);
+  return html`<svg viewBox="0 0 ${plan.width} ${plan.height}" aria-hidden="true">
+    ${islands.length > 1 && islands.map((names, place) => html`<path class="island ${hueClass(3 * place + 1)}" d="M${boxesOf(names).map(({ x, y }) => `${x} ${y}`).join("L")}h0.01" />`)}
+    ${lines.map(({ ends, sort, rate, lost, isCut }) => {
+      const [from, to] = boxesOf(ends);
+      const isFew = plan.boxes.size <= 9;
+      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew && !state.isTapped ? `${Math.round(rate)}/s` : "";
+      const path = to && `M${from.x} ${from.y}L${to.x} ${to.y}`;
+      return path && html`<g class="line ${sort} ${isCut || lost ? "broken" : ""}" key=${ends.join()} onClick=${() => selectLatest(ends)}>
+        <path d=${path} stroke-width=${0.09 + 0.1 * Math.log10(1 + rate)} /><path class="reach" d=${path} />
+        ${text && html`<text x=${(from.x + to.x) / 2} y=${(from.y + to.y) / 2 - 0.3}>${text}</text>`}</g>`;
+    })}
+    ${cut && html`<path class="knife" d="M${cut[0]}L${cut[1]}" />`}
+  </svg>`;
+}
+
+function Floor() {
+  const { ref, width, height, rem } = useSize();
+  const [cut, setCut] = useState(/** @type {Point[] | null} */ (null));
+  const plan = planOf(page.state, width / rem, height / rem);
+  const named = page.state.isTapped ? namedCoordinators() : [];
+  /** @param {PointerEvent} event @returns {Point} */
+  const pointOf = ({ clientX, clientY, currentTarget }) => {
+    const { left, top } = /** @type {Element} */ (currentTarget).getBoundingClientRect();
+    return [(clientX - left) / rem, (clientY - top) / rem];
+  };
+  /** A finger scrolls the stage instead. @param {PointerEvent} event */
+  const grab = (event) => canBreak() && event.pointerType !== "touch" && !(/** @type {Element} */ (event.target).closest("button, .dot")) && setCut([pointOf(event), pointOf(event)]);
+  /** @param {PointerEvent} event */
+  const drop = (event) => {
+    const [from, to] = [cut?.[0], pointOf(event)];
+    setCut(null);
+    const sides = from && Math.hypot(to[0] - from[0], to[1] - from[1]) > CUT_MIN && sidesOf(page.state, plan, from, to);
+    if (sides) breakIt([`/partition ${sides.map((side) => side.join(",")).join(" | ")}`]);
+  };
+  /** @param {Box & { kind: string }} frame */
+  const frameOf = (frame) => {
+    const isGuess = Object.values(page.state.roles).some((role) => role.kind === frame.kind && role.isGuess);
+    return html`<div class="group ${isGuess ? "guess" : ""}" style=${styleOf(frame)}>${isGuess && "≈ "}${networkTexts().tap.kinds[frame.kind]}</div>`;
+  };
+  return html`<div class="floor" ref=${ref} tabindex="0" role="group" aria-label=${networkTexts().views.stage}>
+    ${width > 0 && html`<div class="stage ${canBreak() ? "cuts" : ""}" style=${{ width: `${Math.floor(plan.width * rem)}px` }} onPointerDown=${grab}
+      onPointerMove=${(/** @type {PointerEvent} */ event) => cut && setCut([cut[0], pointOf(event)])} onPointerUp=${drop} onPointerLeave=${drop}>
+      ${plan.frames.map(frameOf)}<${Lines} plan=${plan} cut=${cut} /><${Dots} plan=${plan} />
+      ${[...plan.boxes].map(([name, box]) => html`<${Node} key=${name} name=${name} box=${box} named=${named} />`)}
+    </div>`}
+  </div>`;
+}
+
+export const networkHeadline = () => (page.state.isTapped ? networkTexts().tap.headline(Object.keys(page.state.roles).length) : statusSentence());
+
+export function Stage() {
+  const words = networkTexts();
+  const { isTapped } = page.state;
+  const togglePlumbing = () => {
+    stageChoices.hasPlumbing = !stageChoices.hasPlumbing;
+    app.draw();
+  };
+  const hasPanel = isTapped && panels.some((panel) => panel.place === "side" && panel.isShown()); // it shows the message
+  return html`<div class="card stage-card"><${Floor} />
+    ${page.message && !hasPanel && html`<${AboutMessage} message=${page.message} />`}
+    <div class="row stage-tools">
+      ${isTapped
+        ? html`<b class="observed">${words.tap.observed}</b><span class="guess">${words.tap.inferred}</span>`
+        : Object.entries(words.sorts).map(([sort, name]) => html`<span class="row"><i class="dot still ${sort}" />${name}</span>`)}
+      ${canBreak() && !isTapped && html`<span class="soft">${words.draw}</span>`}
+      <label class="row end"><input type="checkbox" role="switch" checked=${stageChoices.hasPlumbing} onChange=${togglePlumbing} />${words.plumbing}</label>
+      <button onClick=${() => selectLatest(page.selected ? [page.selected] : [])}>${words.latest}</button>
+    </div></div>`;
+}
+
+export const StageView = () => html`<div class="headline"><h1>${networkHeadline()}</h1></div><${Stage} />`;

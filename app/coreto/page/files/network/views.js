@@ -1,0 +1,28 @@
+// The Network tab: the traffic itself, in four views.
+
+import { html } from "../base/view.js";
+import { app, page, showTab } from "../frame/app.js";
+import { addTab } from "../frame/registry.js";
+import { networkTexts } from "../texts/network.js";
+import { Drawing, exported } from "./drawing.js";
+import { Links } from "./links.js";
+import { Stage, networkHeadline } from "./stage.js";
+
+function offeredViews() {
+  const drawn = page.isScript ? [] : ["lanes", "plots"].filter((name) => !exported || exported[name]);
+  const hasRoles = page.isLive || page.isScript || app.player.history.newest.isTapped || app.player.history.newest.epoch > 0;
+  return ["stage", "lanes", "links", "plots"].filter((name) => drawn.includes(name) || ((hasRoles || !drawn.length) && ["stage", "links"].includes(name)));
+}
+
+function Network() {
+  const words = networkTexts();
+  const views = offeredViews();
+  if (!views.includes(page.networkView)) [page.networkView] = views;
+  const view = page.networkView;
+  return html`<div class="headline"><h1 aria-live="polite">${networkHeadline()}</h1>
+      <span class="either" role="group" aria-label=${words.viewsLabel}>
+        ${views.map((name) => html`<button aria-pressed=${name === view} onClick=${() => showTab(name)}>${words.views[name]}</button>`)}</span></div>
+    ${view === "stage" ? html`<${Stage} />` : view === "links" ? html`<${Links} />` : html`<${Drawing} key=${view} />`}`;
+}
+
+addTab({ name: "network", order: 60, key: "n", label: () => networkTexts().tab, View: Network });

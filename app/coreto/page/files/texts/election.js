@@ -1,0 +1,125 @@
+// The texts of the Election lens.
+
+import { decimal, listOf, section } from "./catalogue.js";
+
+/** @typedef {import("../model/types.js").JournalEvent} JournalEvent */
+/** @typedef {{ voters: number, majority: number, promised: string[] }} Count */
+/** @typedef {Record<string, (event: JournalEvent, count: Count) => string>} Sentences */
+
+/** @param {JournalEvent} event */
+const answering = ({ answered = [] }) => answered.length + 1;
+/** @param {JournalEvent} event @param {Count} count */
+const backers = ({ name }, { promised }) => promised.filter((other) => other !== name);
+
+const en = {
+  tab: "Election",
+  phases: ["Suspicion", "Pre-vote", "Promise", "First entry", "Announcement"],
+  begin: "step by step",
+  rank: (/** @type {number} */ rank) => `rank ${rank}`,
+  promisesFor: "promises for",
+  rings: (/** @type {number} */ seconds) => `A ring is the time left to wait; full is ${seconds} s.`,
+  rule: (/** @type {number} */ majority, /** @type {number} */ voters) => `The highest rank runs, and needs ${majority} of ${voters}.`,
+  /** @type {Record<string, string>} */
+  timers: { heartbeat: "suspects in", election: "starts a pre-vote in", pre_vote: "waits for answers for", promises: "gives up in" },
+  coordinated: (/** @type {number} */ epoch) => `coordinated epoch ${epoch}`,
+  reigns: (/** @type {string} */ name, /** @type {number} */ epoch, /** @type {string[]} */ promised) =>
+    `${name} coordinates epoch ${epoch}${promised.length > 1 ? `, with the promises of ${listOf(promised)}` : ""}.`,
+  took: (/** @type {number} */ seconds) => `${decimal(seconds, 2)} s from the cause to the new coordinator`,
+  events: "Why?",
+  eventsTitle: "Everything that led here",
+  /** What a server has just said, by event and outcome. @type {Sentences} */
+  says: {
+    suspected: ({ suspect }) => `“Is ${suspect} gone?”`,
+    call_started: () => "“Who hears a coordinator?”",
+    runs: () => "“I will run”",
+    yielded: ({ higher = [] }) => `“After you, ${higher[0]}”`,
+    denied: () => "“Others still hear it”",
+    unreached: () => "“Too few answer”",
+    candidate: ({ epoch }) => `“Promise me epoch ${epoch}”`,
+    promised: ({ candidate }) => `“I promise, ${candidate}”`,
+    promise_refused: ({ candidate }) => `“No, ${candidate}”`,
+    establishing: () => "“Store my noop”",
+    announced: () => "“I coordinate”",
+  },
+  /** One short sentence for each step. @type {Sentences} */
+  sentences: {
+    silence: ({ name, suspect, seconds = 0 }) => `${name} suspects ${suspect}: no message from it for ${decimal(seconds, 1)} s.`,
+    link_broken: ({ name, suspect }) => `${name} suspects ${suspect}: the connection to it broke.`,
+    call_started: ({ name }) => `${name} asks the others whether they still hear a coordinator.`,
+    runs: (event, { voters }) => `${answering(event)} of ${voters} answer, and ${event.higher ? "a higher rank did not take over" : `${event.name} has the highest rank`}: ${event.name} runs.`,
+    yielded: ({ name, higher = [] }) => `${name} steps back for ${listOf(higher)}: a higher rank goes first.`,
+    denied: ({ name, denied = [] }) => `${name} does not run: a coordinator is still heard by ${listOf(denied)}.`,
+    unreached: (event, { voters, majority }) => `${event.name} reaches only ${answering(event)} of ${voters}. Without ${majority}, nobody can be elected.`,
+    candidate: ({ name, epoch }) => `${name} asks everybody to promise epoch ${epoch}.`,
+    promised: ({ name, candidate, epoch }) => `${name} promises ${candidate} to refuse every epoch before ${epoch}.`,
+    promise_refused: ({ name, candidate, epoch }) => `${name} refuses epoch ${epoch} of ${candidate}.`,
+    establishing: (event, count) => `${event.name} has a majority: its own promise${backers(event, count).length ? `, and that of ${listOf(backers(event, count))}` : ""}.`,
+    coordinator: ({ name, index }) => `The noop of ${name}, entry ${index}, is committed: now ${name} coordinates.`,
+    announced: ({ name, epoch }) => `${name} announces to everybody that it coordinates epoch ${epoch}.`,
+  },
+  tap: {
+    none: "No coordinator has been announced in the traffic.",
+    one: (/** @type {string} */ name) => `The latest announcement names ${name} as coordinator.`,
+    several: (/** @type {string[]} */ names) => `The announcements disagree: they name ${listOf(names)}.`,
+    gone: (/** @type {string} */ name) => `${name} is down, and nobody has been announced since.`,
+    named: (/** @type {string} */ name) => `announced ${name}`,
+    coordinator: "≈ coordinator",
+    limit: "Only announcements can be seen in the traffic: ranks, timers and votes stay inside the programs.",
+  },
+};
+
+/** @type {typeof en} */
+const pt = {
+  tab: "Eleição",
+  phases: ["Suspeita", "Pré-voto", "Promessa", "Primeira entrada", "Anúncio"],
+  begin: "passo a passo",
+  rank: (rank) => `rank ${rank}`,
+  promisesFor: "promessas para",
+  rings: (seconds) => `O anel é o tempo que falta; cheio, são ${seconds} s.`,
+  rule: (majority, voters) => `Concorre o maior rank, e precisa de ${majority} de ${voters}.`,
+  timers: { heartbeat: "suspeita em", election: "abre um pré-voto em", pre_vote: "espera respostas por", promises: "desiste em" },
+  coordinated: (epoch) => `coordenou a época ${epoch}`,
+  reigns: (name, epoch, promised) => `${name} coordena a época ${epoch}${promised.length > 1 ? `, com as promessas de ${listOf(promised)}` : ""}.`,
+  took: (seconds) => `${decimal(seconds, 2)} s da causa até o novo coordenador`,
+  events: "Por quê?",
+  eventsTitle: "Tudo o que levou até aqui",
+  says: {
+    suspected: ({ suspect }) => `“${suspect} caiu?”`,
+    call_started: () => "“Quem ouve um coordenador?”",
+    runs: () => "“Vou concorrer”",
+    yielded: ({ higher = [] }) => `“Você primeiro, ${higher[0]}”`,
+    denied: () => "“Outros ainda o ouvem”",
+    unreached: () => "“Poucos respondem”",
+    candidate: ({ epoch }) => `“Prometam a época ${epoch}”`,
+    promised: ({ candidate }) => `“Prometo, ${candidate}”`,
+    promise_refused: ({ candidate }) => `“Não, ${candidate}”`,
+    establishing: () => "“Guardem meu noop”",
+    announced: () => "“Eu coordeno”",
+  },
+  sentences: {
+    silence: ({ name, suspect, seconds = 0 }) => `${name} suspeita de ${suspect}: nenhuma mensagem dele há ${decimal(seconds, 1)} s.`,
+    link_broken: ({ name, suspect }) => `${name} suspeita de ${suspect}: a conexão com ele caiu.`,
+    call_started: ({ name }) => `${name} pergunta aos outros se ainda ouvem um coordenador.`,
+    runs: (event, { voters }) => `${answering(event)} de ${voters} respondem, e ${event.higher ? "um rank maior não assumiu" : `${event.name} tem o maior rank`}: ${event.name} concorre.`,
+    yielded: ({ name, higher = [] }) => `${name} cede a vez a ${listOf(higher)}: o rank maior vai primeiro.`,
+    denied: ({ name, denied = [] }) => `${name} não concorre: o coordenador ainda é ouvido por ${listOf(denied)}.`,
+    unreached: (event, { voters, majority }) => `${event.name} alcança só ${answering(event)} de ${voters}. Sem ${majority}, ninguém se elege.`,
+    candidate: ({ name, epoch }) => `${name} pede a todos a promessa da época ${epoch}.`,
+    promised: ({ name, candidate, epoch }) => `${name} promete a ${candidate} recusar toda época anterior à ${epoch}.`,
+    promise_refused: ({ name, candidate, epoch }) => `${name} recusa a época ${epoch} de ${candidate}.`,
+    establishing: (event, count) => `${event.name} tem maioria: a própria promessa${backers(event, count).length ? ` e a de ${listOf(backers(event, count))}` : ""}.`,
+    coordinator: ({ name, index }) => `O noop de ${name}, a entrada ${index}, foi confirmado: agora ${name} coordena.`,
+    announced: ({ name, epoch }) => `${name} anuncia a todos que coordena a época ${epoch}.`,
+  },
+  tap: {
+    none: "Nenhum coordenador foi anunciado no tráfego.",
+    one: (name) => `O último anúncio aponta ${name} como coordenador.`,
+    several: (names) => `Os anúncios discordam: apontam ${listOf(names)}.`,
+    gone: (name) => `${name} está fora do ar, e ninguém foi anunciado depois disso.`,
+    named: (name) => `anunciou ${name}`,
+    coordinator: "≈ coordenador",
+    limit: "No tráfego só aparecem os anúncios: ranks, temporizadores e votos ficam dentro dos programas.",
+  },
+};
+
+export const electionTexts = section({ en, pt });

@@ -1,0 +1,77 @@
+"""Passes the servers' logs and timers on to the frames.
+
+A browser may miss frames, so the latest snapshots of a running cluster are repeated. An older journal has no snapshots:
+its logs are rebuilt from the entries that each server applied.
+"""
+
+from __future__ import annotations
+
+import math
+
+from coreto.journal import events as ev
+from coreto.journal.event import Event
+from coreto.journal.traffic import LogChanged, LoggedEntry, Snapshot
+from coreto.page.link import snapshot_subject
+
+REPEAT_SECONDS = 2.0
+SUBJECTS_MAX = 300
+"""Maximum snapshots that are repeated; far more than the servers of a cluster need."""
+EPOCHS_MAX = 100
+"""Maximum epochs that are remembered for an older journal."""
+ENTRIES_MAX = 12
+"""Maximum entries in a rebuilt snapshot."""
+
+
+class Snapshots:
+    """Collects the snapshots for the next frame."""
+
+    def __init__(self, *, repeats: bool) -> None:
+        self._next_repeat = 0.0 if repeats else math.inf
+        self._new: list[Snapshot] = []
+        self._latest: dict[object, Snapshot] = {}
+        self._has_logs = False
+        self._epochs: list[ev.RoleChanged] = []
+        """The events with which the latest epochs got their first entries."""
+
+    def add(self, event: Event) -> None:
+        match event:
+            case Snapshot():
+                self._has_logs |= isinstance(event, LogChanged)
+                self._keep(event)
+            case ev.RoleChanged(state="establishing" | "coordinator"):
+                self._epochs = [*self._epochs[-EPOCHS_MAX:], event]
+            case ev.Applied() if not self._has_logs:
+                self._keep(self._rebuilt(event))
+            case _:
+                pass
+
+    def take(self, now: float) -> list[Snapshot]:
+        """Return the snapshots for the frame that ends `now`, in Unix seconds."""
+        snapshots, self._new = self._new, []
+        if now >= self._next_repeat:
+            self._next_repeat = now + REPEAT_SECONDS
+            return [*(known for known in self._latest.values() if known not in snapshots), *snapshots]
+        return snapshots
+
+    def _keep(self, snapshot: Snapshot) -> None:
+        self._new.append(snapshot)
+        subject = snapshot_subject(snapshot)
+        self._latest.pop(subject, None)
+        self._latest[subject] = snapshot
+        if len(self._latest) > SUBJECTS_MAX:
+            del self._latest[next(iter(self._latest))]
+
+    def _rebuilt(self, event: ev.Applied) -> LogChanged:
+        last = event.first + len(event.entries) - 1
+        entries = tuple(
+            LoggedEntry(*self._epoch_at(index), entry.stamp, entry.kind, topic=entry.topic)
+            for index, entry in list(enumerate(event.entries, event.first))[-ENTRIES_MAX:]
+        )
+        return LogChanged(
+            role=event.role, lane=event.lane, time=event.time, name=event.name, last=last, durable=last, commit=last,
+            entries=entries,
+        )  # fmt: skip
+
+    def _epoch_at(self, index: int) -> tuple[int, str]:
+        """Return the epoch of a committed entry and its coordinator, or 0 if it began before the journal."""
+        return next(((event.epoch, event.name) for event in reversed(self._epochs) if event.index <= index), (0, ""))
