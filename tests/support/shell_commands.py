@@ -55,6 +55,7 @@ EXAMPLES = {
     "erase": Example("erase --user ana --yes", "stopped"),
     "move-log": Example("move-log --to disk", "stopped"),
     "bench": Example("bench publish --runs 1 --seconds 0.2 --clients 1 --window 8", "ports"),
+    "tap": Example("tap run.pcap", "own cluster"),
     "diagram": Example("diagram journal.jsonl", "journal"),
     "plot": Example("plot journal.jsonl", "journal"),
     "open": Example("open --no-browser journal.jsonl", "serves", data=False),

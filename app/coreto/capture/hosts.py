@@ -186,6 +186,7 @@ def _alias(host: Host, hosts: list[Host]) -> str:
 class _Roles:
     def __init__(self, hosts: list[Host]) -> None:
         self.guesses: dict[Host, Guess] = {}
+        self._hosts = hosts
         for step in (self._middle, self._behind_broker, self._answering, self._like_servers, self._asking):
             # Each step sees only the results of the steps before it, so the order of the hosts does not matter.
             found = {host: step(host) for host in hosts if host not in self.guesses}
@@ -237,7 +238,8 @@ class _Roles:
             # The sockets of one program cannot be told from those of several.
             if _is_asked_for_ranks(host):
                 return "reference", "answers_servers"
-            return ("unknown", "unclear") if has_broker else ("server", "answers_clients")
+            others = [other for other in self._hosts if _askers(other) and not _is_asked_for_ranks(other)]
+            return ("server", "answers_clients") if others == [host] and not has_broker else ("unknown", "unclear")
         if servers and not _asked(host) and (len(servers) == len(askers) or has_broker or _is_asked_for_ranks(host)):
             return "reference", "answers_servers"
         if len(servers) < len(askers) and (host.answers or _has(host, "REP")):
@@ -250,7 +252,10 @@ class _Roles:
         return None
 
     def _asking(self, host: Host) -> Guess:
-        if not _has(host, *_ANSWERING) and any(self._role(peer) in ("broker", "server") for peer in _asked(host)):
+        is_doubtful = host.is_socket and _has(host, "DEALER")
+        if not (is_doubtful or _has(host, *_ANSWERING)) and any(
+            self._role(peer) in ("broker", "server") for peer in _asked(host)
+        ):
             return "client", "only_asks"
         if not host.is_socket and all(link.socket == "SUB" for link in host.links):
             return "client", "only_subscribes"

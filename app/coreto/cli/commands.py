@@ -374,7 +374,7 @@ BENCH = Command("bench", N_("measure a cluster, and check its answers"), "bench:
     value("--job", None, None, argparse.SUPPRESS),
 ))  # fmt: skip
 
-_FILE = value("file", "FILE", None, N_("journal file, written with --journal"))
+_FILE = value("file", "FILE", None, N_("journal file, written with --journal; or a capture"))
 _JOURNALS = value(
     "files",
     "FILE",
@@ -389,8 +389,14 @@ _WINDOW = (
     [value("--around", "STORY", None, ", ".join(STORIES), choices=STORIES),
      value("--last", "N", kinds.messages, N_("only the last N events"))],
 )  # fmt: skip
+_CAPTURE = (
+    value("--project", "FOLDER", kinds.folder,
+          N_("for a capture: the folder with its .proto files and check.toml (default: beside the capture)")),
+    value("--proto", "FILE", None, N_("for a capture: a .proto file that names its fields; may be repeated"),
+          action="append"),
+)  # fmt: skip
 _CHOICE = (
-    _JOURNALS, *_WINDOW,
+    _JOURNALS, *_CAPTURE, *_WINDOW,
     value("--lanes", "LIST", kinds.words, N_("only these programs (for example: s1,s2,broker)")),
     value("--kinds", "LIST", kinds.words,
           N_("only these messages (for example: append,ack) or groups of messages: `election`, `log`, `clients`, "
@@ -406,6 +412,9 @@ _PICTURE = (
     JSON,
 )
 JOURNAL_COMMANDS = (
+    Command("tap", N_("see any ZeroMQ system from its traffic: who is who, and what stands out"), "tap:run_tap", (
+        value("place", "FILE", None, N_("a capture: a file in the format pcap or pcapng")), *_CAPTURE, JSON,
+    )),
     Command("diagram", N_("draw the messages in a journal: who sent what to whom, and when"),
             "pictures:run_pictures", (
         *_CHOICE,
@@ -416,7 +425,7 @@ JOURNAL_COMMANDS = (
         *_PICTURE,
     )),
     Command("plot", N_("plot a journal over time: clocks, latency, commits, log"), "pictures:run_pictures", (
-        _JOURNALS, *_WINDOW, value("--only", "LIST", kinds.words, ", ".join(PANELS)), *_PICTURE,
+        _JOURNALS, *_CAPTURE, *_WINDOW, value("--only", "LIST", kinds.words, ", ".join(PANELS)), *_PICTURE,
     )),
     Command("export", N_("export a journal: as an HTML page that replays it, or in the format of another program"),
             "pictures:run_pictures", (
@@ -425,7 +434,7 @@ JOURNAL_COMMANDS = (
         value("--output", "FILE", None, N_("write to this file (default: standard output)")),
     )),
     Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "pictures:run_open", (
-        _FILE, switch("--no-browser", N_("only print the address")), REPORTS,
+        _FILE, *_CAPTURE, switch("--no-browser", N_("only print the address")), REPORTS,
     )),
 )  # fmt: skip
 

@@ -14,7 +14,7 @@ from coreto.capture.summary import Summary
 from coreto.capture.tap import Tap
 from coreto.cli.journals import header
 from coreto.cli.printing import CountingLine, columns, say, show_data
-from coreto.cli.statuses import DONE, CommandError
+from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.journal.event import Event
 from coreto.journal.file import Header
 from coreto.journal.sink import Ring, Sink
@@ -42,6 +42,8 @@ def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink
     """Read captures with the `.proto` files and the `check.toml` of `--project`, or else with those beside them."""
     beside = paths[0].parent
     project = Path(options.project) if getattr(options, "project", None) else None
+    if project and not project.is_dir():
+        raise CommandError(_("{folder} is not a folder.", folder=project), USAGE)
     places = [Path(place) for place in getattr(options, "proto", None) or ()]
     protos = read_protos(places or ([project] if project else sorted(beside.glob("*.proto"))))
     corrections = read_corrections(project or beside)
@@ -83,7 +85,6 @@ def _lines(summary: Summary) -> Iterator[str]:
     else:
         yield _("Messages: {count}, in {time}.", count=summary.messages, time=write_span(summary.seconds))
     if summary.hosts:
-        yield ""
         yield from render(_hosts(summary), columns(sys.stdout))
     if summary.messages:
         yield ""
