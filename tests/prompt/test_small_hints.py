@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from coreto.client.chat import NO_REFERENCE
+from coreto.client.errors import UnreachableError
 from coreto.journal.events import RoleChanged
 from coreto.prompt.cluster_view import ClusterView
 from coreto.prompt.errors import UsageError
@@ -65,3 +67,17 @@ def test_lesson_says_which_commands_it_types():
     lesson.go_on(cluster)
     step = lesson.go_on(cluster)
     assert (step.commands, step.sentences[0]) == (("/kill s3",), "The lesson now types this for you: /kill s3")
+
+
+def test_prompt_of_a_cluster_does_not_blame_a_flag_for_a_silent_reference(session, chat, monkeypatch):
+    def servers():
+        raise UnreachableError("give its address with --reference", rule=NO_REFERENCE)
+
+    monkeypatch.setattr(chat, "servers", servers)
+    with pytest.raises(UnreachableError, match="/why down reference"):
+        execute(session, "/servers")
+
+
+def test_prompt_of_a_stopped_cluster_does_not_guess_that_a_terminal_was_closed(session, control, monkeypatch):
+    monkeypatch.setattr(control, "is_running", lambda: False)
+    assert session._why_unreachable().startswith("the cluster has stopped in the terminal where it was running")

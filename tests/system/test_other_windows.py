@@ -41,16 +41,18 @@ def test_second_window_shows_the_page_and_restarts_the_cluster_on_the_same_ports
         try:
             wait_until(lambda: first.ready["page"] in "".join(said), "the second window shows the page", END_SECONDS)
             assert first.end() == 0
-            second.stdin.write("/up\n")
+            second.stdin.write("/up\n/login ana\n")
             second.stdin.flush()
             wait_until(lambda: "Clients connect" in "".join(said), "the cluster runs in the second window", END_SECONDS)
             assert f"Clients connect to {first.ready['broker']};" in "".join(said)
-            assert accepts(first.base_port), "".join(said)
-        finally:
+            wait_until(lambda: "logged in as ana" in "".join(said), "the new prompt reads on", END_SECONDS)
+            assert accepts(first.base_port)
             second.terminate()
+            assert second.wait(END_SECONDS) == 0
+        finally:
+            second.kill()
             for reader in readers:
                 reader.join()
-    assert "terminal was closed" not in "".join(said)
 
 
 def test_ports_of_the_cluster_that_a_window_joins_do_not_move_the_window(tmp_path, monkeypatch):

@@ -36,7 +36,7 @@ from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import own_secret
 from coreto.launcher.nats import end_orphans
 from coreto.launcher.processes import ProcessCluster
-from coreto.launcher.signals import ending
+from coreto.launcher.signals import ending, install
 from coreto.machines.settings import Settings
 from coreto.net.memory import limit_arenas
 from coreto.net.reach import LOOPBACK, host_of, is_loopback
@@ -74,7 +74,8 @@ def run_up(options: argparse.Namespace) -> int:
     limit_arenas()
     with journal_to(options.journal, "up") as sink:
         while (status := _run(options, script, sink)) == GO_ON:
-            pass  # the cluster that this prompt had joined has stopped, and the user restarts it here
+            # The cluster that this prompt had joined has stopped, and the user restarts it here.
+            install()  # the program is not ending after all, so a signal must stop it again
         return status
 
 

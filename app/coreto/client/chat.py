@@ -26,6 +26,8 @@ from coreto.texts import _
 from coreto.wire.envelope import names_in, read_reply, write_request
 from coreto.wire.stamps import TimestampKind
 
+NO_REFERENCE = "no_reference"
+"""The `rule` of the error if the reference does not answer."""
 REFERENCE_MS = 5000
 """Maximum wait for a reply from the reference, in milliseconds."""
 LOOK_MS = 1000
@@ -208,7 +210,8 @@ def ask_reference(
                 _(
                     "The reference does not answer at {address}: give its address with --reference.",
                     address=address,
-                )
+                ),
+                rule=NO_REFERENCE,
             )
         return read_reply(socket.recv_multipart()[-1])[1]
     finally:

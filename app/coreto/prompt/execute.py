@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from coreto.client.errors import ClientError, RefusedError
+from coreto.client.chat import NO_REFERENCE
+from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.client.refusals import explained
 from coreto.output.results import Messages, Result
 from coreto.prompt.errors import ChatError
@@ -31,6 +32,12 @@ def execute(session: ChatSession, line: str) -> Result:
         if error.rule != "channel_unknown" or parsed.command.name or not _follow_rename(session):
             raise _explained(error, session, parsed.arguments) from None
         return execute(session, line)
+    except UnreachableError as error:
+        if error.rule != NO_REFERENCE or session.control is None:
+            raise
+        # This prompt got the address from the cluster itself.
+        sentence = _("The reference does not answer: type /why down reference, or try again in a moment.")
+        raise UnreachableError(sentence, error.code, error.rule) from None
     if isinstance(result, Messages):
         session.seen.extend(result.messages)
     return result

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from functools import partial
 from typing import Any, TextIO
+from weakref import WeakSet
 
 from coreto.output.data import as_json, data_of, error_data, message_data
 from coreto.output.render import Days, paint, paint_burst, plain, render_error
@@ -40,6 +41,8 @@ LINES_MAX = 1_000
 """Maximum lines read while the first of them waits for the servers."""
 BURST_MESSAGES_MAX = 20
 """Maximum messages shown in one output."""
+
+_prepared: WeakSet[io.TextIOWrapper] = WeakSet()
 
 
 class LineMode:
@@ -182,8 +185,11 @@ class LineMode:
 
 def _prepare(source: io.TextIOWrapper) -> None:
     """Make a stream accept invalid bytes, and UTF-16 from Windows."""
+    if source in _prepared:
+        return  # a prompt before /up has read from it, and its encoding can no longer be changed
+    _prepared.add(source)
     source.reconfigure(errors="surrogateescape")
     if not source.isatty() and isinstance(source.buffer, io.BufferedReader):
         encoding = encoding_of(source.buffer.peek(4))
         if encoding != "utf-8":
-            source.reconfigure(encoding=encoding)
+            source.reconfigure(encoding=encoding, errors="surrogateescape")
