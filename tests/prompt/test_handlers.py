@@ -404,7 +404,9 @@ def test_renamed_channel_stays_open_for_its_members(run, session, chat):
     run("/login ana")
     run("/join estudo")
     chat.change_channel("ana", "estudo", rename="prova")
+    chat.publish("bia", "prova", "in between")
     run("still here")
+    assert "in between" in [spoken.message for spoken in session.take_received()]
     assert session.place == "prova"
     assert chat.rooms["prova"][-1].message == "still here"
     run("/join estudo")
@@ -419,6 +421,16 @@ def test_window_follows_a_renamed_channel_with_its_unread_messages(run, session,
     assert [spoken.message for spoken in session.take_received()] == ["before", "after"]
     assert (session.known.joined, session.places.unread()[0].count) == (("geral", "prova"), 2)
     assert session.notices.take_news() == ["The channel estudo is now called prova.", "The topic of prova is: sexta"]
+
+
+def test_text_goes_to_the_renamed_channel_although_a_new_one_has_its_name(run, chat):
+    run("/login ana")
+    run("/join estudo")
+    chat.change_channel("ana", "estudo", rename="prova")
+    chat.create_channel("estudo")
+    chat.arrived.append(ChannelChange("estudo", "rename", "prova"))
+    run("oi")
+    assert (len(chat.rooms["prova"]), len(chat.rooms["estudo"])) == (1, 0)
 
 
 def test_window_leaves_a_removed_channel(run, session, chat):

@@ -22,6 +22,7 @@ YES = ("yes", "y", "sim", "s")
 def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
     session.sharing.act()
+    session.follow_changes()
     question, session.question = session.question, ""
     if question and comparable(line) in YES:
         line = question
@@ -61,9 +62,8 @@ def _follow_rename(session: ChatSession) -> bool:
     former, new = session.place, session.chat.renamed_channels().get(session.place)
     if new is None:
         return False
-    session.leave(former)
-    session.enter(new, 1)
-    return True
+    session.follow_rename(former, new)
+    return session.place != former
 
 
 def _understood(session: ChatSession, parsed: Parsed) -> Parsed:

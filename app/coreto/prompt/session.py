@@ -120,6 +120,10 @@ class ChatSession:
         """Received messages that have not been processed yet."""
         self._seen: dict[str, int] = {}
         """The log index of the latest shown message of each conversation."""
+        self._seqs: dict[str, int] = {}
+        """The number of the latest processed message of each channel."""
+        self._to_show: list[Spoken] = []
+        self._receiving = threading.Lock()
         self.own_topic = ("", "")
         """The channel and the topic that the user has set last. This change needs no notice."""
 
@@ -199,6 +203,7 @@ class ChatSession:
     def rejoin(self, place: str, seq: int) -> None:
         """Join a conversation again. If it is a channel, also receive the messages that follow message `seq`."""
         if not place.startswith("@"):
+            self._seqs[place] = seq
             self.chat.subscribe(place, after=seq)
         self.known = msgspec.structs.replace(self.known, joined=_in_front(self.known.joined, [place]))
 
@@ -342,19 +347,38 @@ class ChatSession:
 
     def take_received(self, limit: int | None = None) -> list[Spoken]:
         """Process up to `limit` received messages, and return those that should be shown now."""
-        self._backlog.extend(self.chat.arrivals())
-        count = len(self._backlog) if limit is None else min(limit, len(self._backlog))
+        with self._receiving:
+            self._backlog.extend(self.chat.arrivals())
+            self._process(len(self._backlog) if limit is None else min(limit, len(self._backlog)))
+            shown, self._to_show = self._to_show, []
+        return [*shown, *self.own.overdue()]
+
+    def follow_changes(self) -> None:
+        """Process the changes of channels that have arrived, so that the next command uses the current names."""
+        with self._receiving:
+            self._backlog.extend(self.chat.arrivals())
+            if any(isinstance(item, ChannelChange) for item in self._backlog):
+                self._process(len(self._backlog))
+
+    def follow_rename(self, channel: str, name: str) -> None:
+        """Follow a joined channel to its new name, although the subscription may not have noticed the change yet."""
+        self.follow_changes()
+        with self._receiving:
+            if channel in self.known.joined:
+                self.chat.unsubscribe(channel)
+                self._follow_change(ChannelChange(channel, "rename", name))
+                self.chat.subscribe(name, after=self._seqs.get(name))
+
+    def _process(self, count: int) -> None:
         arrived = [*self._held, *(self._backlog.popleft() for _number in range(count))]
         self._held.clear()
-        shown = []
         for item in arrived:
             if isinstance(item, ChannelChange):
                 self._follow_change(item)
             elif (spoken := self._arrive(item)) is not None:
-                shown.append(spoken)
+                self._to_show.append(spoken)
         if arrived:
             self._note_speakers([item for item in arrived if not isinstance(item, ChannelChange)])
-        return [*shown, *self.own.overdue()]
 
     def _follow_change(self, change: ChannelChange) -> None:
         channel, text = change.channel, change.text
@@ -379,6 +403,7 @@ class ChatSession:
             return tuple(dict.fromkeys(name if each == channel else each for each in names))
 
         self._seen[name] = max(self._seen.get(name, 0) if name in self.known.joined else 0, self._seen.pop(channel, 0))
+        self._seqs[name] = self._seqs.pop(channel, 0)
         self.places.rename(channel, name)
         self.sharing.rename(channel, name)
         known = self.known
@@ -403,6 +428,7 @@ class ChatSession:
             return None
         if not self.follows(message.topic, direct=message.direct) or not self._is_new(message, place):
             return None  # arrived while the user was leaving, or was shown already
+        self._seqs[place] = max(self._seqs.get(place, 0), message.seq or 0)
         if message.user in self.ignored:
             return None
         mine = message.user == self.user and message.confirmed
@@ -446,7 +472,7 @@ class ChatSession:
         kept = self._last_messages(channel, limit)
         rows = kept or ()
         self._seen[channel] = max((row.index for row in rows), default=0)
-        shown = max((row.seq or 0 for row in rows), default=0)
+        self._seqs[channel] = shown = max((row.seq or 0 for row in rows), default=0)
         self.chat.subscribe(channel, after=None if kept is None else shown)
         for row in rows:
             self.people.spoke(row.user, row.time)
@@ -490,7 +516,7 @@ class ChatSession:
 
     def _subscribe_again(self) -> None:
         """Subscribe to the joined conversations again, because the servers now belong to another cluster."""
-        self._seen = {}
+        self._seen, self._seqs = {}, {}
         self.sharing.end()  # the new cluster has other log indexes
         self.places.clear()
         if self.user:
