@@ -76,6 +76,13 @@ def bind(name: str, help_text: str, kind: Callable[[str], object] = kinds.addres
 
 # Flags of several commands.
 
+PAGE_HOST = value(
+    "--page-host",
+    "NAME",
+    kinds.host,
+    N_("another name under which browsers reach the page, such as that of a proxy; may be repeated"),
+    action="append",
+)
 LANG = Flag("--lang", N_("language of messages and help"), {"choices": LANGUAGES})
 """Every command has this flag."""
 JSON = switch("--json", N_("print data as JSON"))
@@ -565,6 +572,7 @@ COMMANDS = (
         CLIENT_RATE,
         switch("--no-page", N_("do not show the cluster in a browser")),
         switch("--open-page", N_("open the cluster in the browser, as a double-click on the program does")),
+        PAGE_HOST,
         switch("--no-repl", N_("run without a prompt, until stopped")),
         switch("--ready-json", N_("print one JSON line when the cluster is ready")),
         switch("--events-json",

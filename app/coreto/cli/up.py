@@ -79,17 +79,17 @@ def run_up(options: argparse.Namespace) -> int:
         return status
 
 
-def _new_page() -> LivePage:
+def _new_page(options: argparse.Namespace) -> LivePage:
     from coreto.page.live import LivePage  # loaded only if a browser may show it
 
-    return LivePage()
+    return LivePage(options.page_host or ())
 
 
 def _run(options: argparse.Namespace, script: TextIO | None, sink: Sink) -> int:
     starting = CountingLine(sys.stderr)
     is_moved = _avoid_busy_ports(options)
     # With inproc, no other process can reach the roles.
-    page = None if options.no_page or options.transport == "inproc" else _new_page()
+    page = None if options.no_page or options.transport == "inproc" else _new_page(options)
     sinks = [sink, event_log(options), *([page.record] if page else [])]
     cluster = _cluster(options, fan_out(*sinks), starting)
     try:

@@ -52,13 +52,14 @@ class Invitation(Part):
         call.body(Share)
         if self._share is None:
             raise StatusError(400)
-        host = own_host(INTERNET)
-        if not self.place and (is_loopback(host) or not is_address(host)):
-            return {"error": "no_network"}
-        try:
-            self._share(host)
-        except OSError as error:
-            return {"error": error.strerror or str(error), "host": host}
+        if not self.place:
+            host = own_host(INTERNET)
+            if is_loopback(host) or not is_address(host):
+                return {"error": "no_network"}
+            try:
+                self._share(host)
+            except OSError as error:
+                return {"error": error.strerror or str(error), "host": host}
         return {"phone": self.phone, "typed": self.typed}
 
     async def _exchange(self, call: Call) -> Answer:

@@ -26,7 +26,6 @@ from coreto.page.keys import Keys, Right
 from coreto.page.link import listen
 from coreto.page.routes import Answer, Call, Language, Part, Route, StatusError, changes, line
 from coreto.page.shown import Shown
-from coreto.page.static import FILES as FILES  # noqa: PLC0414
 from coreto.page.streams import Stream
 from coreto.prompt.sharing import SHARE_SECONDS
 from coreto.texts import _
@@ -97,7 +96,8 @@ class PageServer:
         self._shown = Shown(feed, folder, is_live=people is not None)
         self._invitation = Invitation(keys, None if people is None else self.share)
         self._parts = [self._shown, *parts, self._invitation]
-        self.names = set(names)
+        self._names: set[str] = set()
+        self.allow(names)
         self._places: set[str] = set()
         """The addresses that the server listens on, with the port."""
         self.bots = 0
@@ -123,6 +123,10 @@ class PageServer:
             self._open_for(others, port)
         self._thread.start()
         return int(port)
+
+    def allow(self, names: Iterable[str]) -> None:
+        """Answer browsers that reach the page under these host names too."""
+        self._names.update(name.lower() for name in names)
 
     def share(self, host: str) -> str:
         """Also serve the page to other computers, on this local address; return the address for phones.
@@ -190,7 +194,7 @@ class PageServer:
 
         from coreto.page.gate import Gate, Handler
 
-        self._gate = Gate(self._keys, self._places, self.names, self._report)
+        self._gate = Gate(self._keys, self._places, self._names, self._report)
 
         @web.middleware
         async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
