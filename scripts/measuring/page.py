@@ -25,7 +25,7 @@ from coreto.journal.file import read_journal
 from coreto.net.sockets import make_context
 from coreto.page.frames import recorded
 from coreto.page.recording import write_page
-from coreto.page.static import FILES
+from coreto.page.static import FILES, loaded_by
 from scripts.measuring.audience import crowd
 from scripts.measuring.flood import Flood, prepare, rate
 from scripts.measuring.key_echo import terminal
@@ -36,7 +36,9 @@ from tests.support.plain import Context
 from tests.support.ports import free_base_port
 
 HERE = Path(__file__).parent
-PHONE = ("phone.html", "phone.css", "phone.mjs", "chat.mjs", "link.mjs", "preact-htm.mjs", "icon.svg")
+PHONE = tuple(loaded_by("phone.html"))
+PHONE_KB = 55
+"""Goal for the compressed size of the page for phones: less than half a second at 1 Mbit/s."""
 HOUR_FRAMES = 36_000
 LIVE_SECONDS = 10.0
 FULL_RATE, FULL_SECONDS = 10_000, 5.0
@@ -64,7 +66,7 @@ def _say(what: str, value: float, goal: float, unit: str, *, least: bool = False
 def sizes() -> bool:
     """Measure the compressed size of what a browser loads."""
     names = [file.name for file in FILES.iterdir() if not file.name.endswith(".txt")]
-    return _say("all files, compressed", packed(names), 100, "kB") & _say("phone's page", packed(PHONE), 25, "kB")
+    return _say("all files, compressed", packed(names), 100, "kB") & _say("phone's page", packed(PHONE), PHONE_KB, "kB")
 
 
 def packed(names: list[str] | tuple[str, ...]) -> float:

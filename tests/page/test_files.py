@@ -5,14 +5,14 @@ import re
 import pytest
 
 from coreto.page.static import FILES as FOLDER
-from scripts.measuring.page import PHONE, packed
+from scripts.measuring.page import PHONE, PHONE_KB, packed
 
 FILES = {file.name: file for file in FOLDER.iterdir() if file.is_file()}
 
 
 def test_page_is_small_enough_for_a_slow_network():
     assert packed([name for name in FILES if not name.endswith(".txt")]) <= 100
-    assert packed(PHONE) <= 25
+    assert packed(PHONE) <= PHONE_KB
 
 
 @pytest.mark.parametrize("name", [name for name in FILES if name.endswith((".mjs", ".html"))])
@@ -22,12 +22,8 @@ def test_page_file_refers_only_to_other_page_files(name):
     assert [other for other in named if other not in FILES] == []
 
 
-def test_phone_loads_nothing_but_the_chat():
-    loaded, waiting = set(), ["phone.html", "phone.css", "icon.svg"]
-    while waiting:
-        name = waiting.pop()
-        loaded.add(name)
-        text = FILES[name].read_text("utf-8")
-        found = re.findall(r'(?:from "\./|/files/)([\w-]+\.\w+)"', text)
-        waiting += [other for other in found if other not in loaded]
-    assert loaded == set(PHONE)
+def test_phone_loads_nothing_of_the_frame_and_its_lenses():
+    assert {name.rpartition("/")[0] for name in PHONE} == {"", "base", "cards", "chat", "texts"}
+    assert {name for name in PHONE if name.startswith("texts/")} == {
+        f"texts/{one}.js" for one in ("ballot", "catalogue", "chat")
+    }

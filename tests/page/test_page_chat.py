@@ -1,11 +1,7 @@
-"""The chat of the page, without a browser."""
+"""The prompts behind the route /run, without a browser."""
 
 import asyncio
-import json
-import shutil
-import subprocess
 import threading
-from pathlib import Path
 from typing import cast
 
 import pytest
@@ -16,15 +12,6 @@ from tests.prompt.conftest import FakeChat, FakeControl
 
 TABS = [f"{number:016}" for number in range(20)]
 """More than the threads that Python has for short work on any machine with up to 15 processors."""
-
-
-NO_QUORUM = {"error": "not a majority", "code": "no_quorum"}
-ENTERED = {"user": "bia", "place": "geral", "messages": []}
-MISSED = {
-    "user": "bia",
-    "place": "geral",
-    "messages": [{"user": "ana", "message": "oi", "time": 5.0, "confirmed": True}],
-}
 
 
 @pytest.fixture
@@ -109,28 +96,3 @@ def test_answers_that_contain_messages_are_not_cached(people, chats):
         return [[message["message"] for message in answer["messages"]] for answer in answers]
 
     assert asyncio.run(scene()) == [["oi, ana"], ["oi, ana", "tudo bem?"]]
-
-
-def enter(*answers):
-    """Let a returning browser tab of bia enter the chat, with these answers from Coreto."""
-    node = shutil.which("node")
-    assert node, "node was not found: install Node.js 18 or newer, then run scripts/test"
-    script = Path(__file__).with_name("enter.mjs")
-    done = subprocess.run([node, script, json.dumps(answers)], capture_output=True, timeout=60, check=False)
-    assert done.returncode == 0, done.stderr.decode()
-    return json.loads(done.stdout)
-
-
-def test_tab_that_returns_while_the_servers_cannot_answer_enters_as_soon_as_they_can():
-    """Otherwise it would miss all messages, and take the next one that is typed for a user name."""
-    log_in = '/login "bia"'
-    told = enter({**NO_QUORUM, "user": ""}, NO_QUORUM, {"user": "bia", "place": "geral"}, NO_QUORUM, MISSED)
-    assert told["lines"] == [log_in, log_in, log_in, "/join geral", log_in]
-    assert set(told["users"]) == {"bia"}
-    assert (told["messages"], told["waiting"]) == (["oi"], 0)
-
-
-def test_refused_name_is_not_tried_again():
-    assert enter({"error": "There is already a channel called 'bia'", "code": "refused"}, ENTERED)["lines"] == [
-        '/login "bia"'
-    ]

@@ -47,10 +47,9 @@ COMMANDS: dict[Right, frozenset[str]] = {
             "search",
             "unread",
             "read",
-            "help",
         ]
     ),
-    "watch": frozenset(["servers", "status", "members", "clocks", "election", "log", "why", "trace", "faults"]),
+    "watch": frozenset(["servers", "status", "members", "clocks", "election", "log", "why", "trace", "faults", "help"]),
     "teach": frozenset(
         [
             *(fault.command() for fault in (*ROLE_FAULTS, *LINK_FAULTS, Heal)),

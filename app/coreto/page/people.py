@@ -1,4 +1,4 @@
-"""A prompt in each browser tab: people can chat and run commands without a terminal.
+"""A prompt in each browser tab, behind the route `/run`: for faults, questions about the cluster, and scripts.
 
 A line from a browser is executed like a line at the prompt, in the language of the browser.
 """
@@ -20,6 +20,7 @@ from coreto.launcher.control_client import ControlClient
 from coreto.output.data import data_of, error_data, message_data
 from coreto.output.results import Drawing, Facts, Rows
 from coreto.output.tables import spoken_lines
+from coreto.page.chat.commands import table_of
 from coreto.page.keys import Right, allows
 from coreto.prompt.errors import FAILURES
 from coreto.prompt.execute import execute
@@ -78,7 +79,7 @@ class People:
         `machine`: the address of the browser's computer, or an empty string for the teacher's browser. `number`: a line
         that is sent again with the same number is executed only once.
 
-        A result also contains the user and the open conversation.
+        A result also contains the user and the open conversation, and `confirm` if a yes would execute that line.
         """
         person = self._people.get(tab)
         if person is None:
@@ -106,8 +107,10 @@ class People:
                 if command and not allows(right, command):
                     raise PlaceError(_("You cannot use /{name} on this page.", name=command))
                 result = execute(session, line)
-                sentences = {"sentences": spoken_lines(result)} if isinstance(result, Rows | Facts | Drawing) else {}
-                return {**data_of(result), **sentences, "user": session.user, "place": session.place}
+                answer = {**data_of(result), "user": session.user, "place": session.place}
+                if isinstance(result, Rows | Facts | Drawing):
+                    answer |= {"sentences": spoken_lines(result), "table": table_of(result)}
+                return answer | ({"confirm": session.question} if session.question else {})
             except PlaceError as error:
                 return error_data(error, REFUSED)
             except FAILURES as error:

@@ -24,6 +24,8 @@ from coreto.launcher.spawn import write_line
 from coreto.net.reach import INTERNET, own_host
 from coreto.net.security import OwnerSecret, read_code
 from coreto.net.sockets import Context, connected_socket, end_context, make_context, receive_all
+from coreto.page.chat.desk import ChatDesk
+from coreto.page.classroom import Classroom
 from coreto.page.feed import Feed
 from coreto.page.link import Fetch, Setup, borrow, read_events
 from coreto.page.people import People
@@ -59,13 +61,14 @@ def serve_live(folder: DataFolder, requests: IO[bytes], answers: IO[bytes]) -> N
     inbox.start()
     feed = Feed()
     feed.keep_in(folder.path)
-    people = People(partial(_connect, setup, context, inbox), ControlClient(folder.control))
+    connect, control = partial(_connect, setup, context, inbox), ControlClient(folder.control)
     bots = Bots(context, setup.broker, setup.proxy)
     events = _EventSource(requests, answers, feed)
     server = PageServer(
         feed,
         setup.keys,
-        people,
+        People(connect, control),
+        parts=[ChatDesk(connect, control), Classroom()],
         names=setup.names,
         folder=folder.path,
         refresh=lambda: events.refresh(is_shared=bool(server.phone)),
@@ -73,7 +76,7 @@ def serve_live(folder: DataFolder, requests: IO[bytes], answers: IO[bytes]) -> N
         trouble=events.troubles.append,
     )
     server.start(borrow(setup.listening), setup.others)
-    if setup.is_shared:
+    if setup.is_shared and not setup.others:
         with suppress(OSError):  # the network has changed
             server.share(own_host(INTERNET))
     while server.is_running and not events.ended.wait(CHECK_SECONDS):

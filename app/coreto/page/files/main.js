@@ -3,6 +3,8 @@
 import { Link, takeKey } from "./base/link.js";
 import { applyTheme } from "./base/preferences.js";
 import { html, render } from "./base/view.js";
+import "./cards/register.js";
+import "./chat/register.js";
 import { app, change, page } from "./frame/app.js";
 import { listenToKeys } from "./frame/keyboard.js";
 import { Layout } from "./frame/layout.js";

@@ -1,29 +1,28 @@
 // The connection to Coreto: a stream with all news, and a request for each action in this tab.
 
+import { keepInTab, keptInTab } from "./tab-storage.js";
+
 const AGAIN_MS = [300, 1000, 3000]; // pauses before the next attempt to reach Coreto
 const SEND_MS = 60_000; // how long a request is repeated; Coreto remembers its answer for longer
+const UNREACHABLE = [502, 503, 504]; // from a proxy, or from Coreto with too many connections
 
 /** @typedef {"yes" | "no" | "refused"} Contact */
 
 /** @param {number} tries */
 const pause = (tries) => new Promise((done) => setTimeout(done, AGAIN_MS[Math.min(tries, AGAIN_MS.length - 1)]));
-const randomName = () => [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+export const randomName = () => [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 
-/** Take the key from the part of the address after #, store it for this tab only, and remove it from the address bar. */
+/** Take the key from the part of the address after #, store it for this tab only, and remove it from the address bar.
+ * If the browser forbids storage, the key stays in the address, for a reload. */
 export function takeKey() {
   const given = new URLSearchParams(location.hash.slice(1)).get("k");
-  if (given) {
-    sessionStorage.setItem("key", given);
-    history.replaceState(null, "", location.pathname);
-  }
-  return given ?? sessionStorage.getItem("key") ?? "";
+  const key = given?.replace(/[^\w-].*/s, ""); // a pasted address may end with the punctuation of its sentence
+  if (key && keepInTab("key", key)) history.replaceState(null, "", location.pathname);
+  return key || keptInTab("key");
 }
 
-function nameOfTab() {
-  const name = sessionStorage.getItem("tab") ?? randomName();
-  sessionStorage.setItem("tab", name);
-  return name;
-}
+/** Addresses are relative, because a proxy may serve the page under a path. @param {string} path */
+const relative = (path) => path.replace(/^\//, "");
 
 export class Link {
   /**
@@ -32,12 +31,19 @@ export class Link {
    * @param {(contact: Contact) => void} onContact
    */
   constructor(key, onLine, onContact) {
-    this.headers = { "X-Coreto-Key": key, "X-Coreto-Tab": nameOfTab() };
+    // The name is not stored: a duplicated tab would get a copy of it.
+    this.headers = { "X-Coreto-Key": key, "X-Coreto-Tab": randomName() };
     this.onLine = onLine;
     this.onContact = onContact;
     /** @type {AbortController | null} */
     this.stop = null;
     document.addEventListener("visibilitychange", () => (document.hidden ? this.close() : this.open()));
+    // A browser does not reload for an address that differs only after the #, as the one of a restarted Coreto does.
+    addEventListener("hashchange", () => {
+      this.headers["X-Coreto-Key"] = takeKey() || this.headers["X-Coreto-Key"];
+      this.close();
+      this.open();
+    });
   }
 
   /** Read the stream, and reconnect if it ends, until the tab is hidden: browsers allow only a few connections to one host. */
@@ -46,7 +52,7 @@ export class Link {
     const stop = (this.stop = new AbortController());
     for (let tries = 0; !stop.signal.aborted; tries += 1) {
       try {
-        const answer = await fetch("/live", { headers: this.headers, signal: stop.signal });
+        const answer = await fetch("live", { headers: this.headers, signal: stop.signal });
         if (answer.status === 403) return this.onContact("refused");
         if (answer.ok && answer.body) {
           tries = 0;
@@ -89,7 +95,7 @@ export class Link {
 
   /** Return the text of the answer; "" if the request was refused. @param {string} path @param {Record<string, string>} query */
   async get(path, query) {
-    const answer = await fetch(`${path}?${new URLSearchParams(query)}`, { headers: this.headers });
+    const answer = await fetch(`${relative(path)}?${new URLSearchParams(query)}`, { headers: this.headers });
     return answer.ok ? answer.text() : "";
   }
 
@@ -105,10 +111,13 @@ export class Link {
     const until = Date.now() + SEND_MS;
     for (let tries = 0; ; tries += 1) {
       try {
-        const answer = await fetch(path, { method: "POST", headers, body });
-        return answer.ok ? await answer.json() : { error: `${answer.status} ${answer.statusText}` };
+        const answer = await fetch(relative(path), { method: "POST", headers, body });
+        if (answer.ok) return await answer.json();
+        if (UNREACHABLE.includes(answer.status)) throw new Error(`${answer.status} ${answer.statusText}`);
+        const reason = await answer.text(); // the guard against other sites gives one; a wrong key gets none
+        return { error: reason || `${answer.status} ${answer.statusText}`, code: answer.status === 403 && !reason ? "no_key" : "" };
       } catch (error) {
-        if (Date.now() > until) return { error: String(error) };
+        if (Date.now() > until) return { error: String(error), code: "no_contact" };
         await pause(tries);
       }
     }

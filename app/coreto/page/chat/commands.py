@@ -1,0 +1,58 @@
+"""The commands that are typed in the browser's chat. They are read by the prompt's parser.
+
+The browser carries out a chat command itself, with the same requests as a touch. It sends any other to `/run`.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from coreto.output.results import Drawing, Facts, Result, Rows
+from coreto.output.tables import cell
+from coreto.page.keys import COMMANDS, Right, allows
+from coreto.prompt.command import Command
+from coreto.prompt.commands import COMMANDS as ALL
+from coreto.prompt.errors import ChatError
+from coreto.prompt.parse import parse
+from coreto.texts import _
+
+IN_BROWSER = COMMANDS["chat"] | {"help", "ignore", "show"}
+"""The commands that the browser carries out."""
+
+
+def offered(right: Right) -> list[dict[str, Any]]:
+    """Return the commands of an access level, for completion and /help."""
+    return [_described(command) for command in ALL if command.name in IN_BROWSER or allows(right, command.name)]
+
+
+def _described(command: Command) -> dict[str, Any]:
+    arguments = [
+        {"kind": argument.kind, "choices": [choice.split()[0] for choice in argument.choices if choice[0].islower()]}
+        for argument in command.arguments
+    ]
+    texts = {"usage": command.usage, "help": _(command.help), "example": command.example}
+    return {"name": command.name, "aliases": command.aliases, "group": command.group, "arguments": arguments, **texts}
+
+
+def read(line: str, right: Right) -> dict[str, Any]:
+    """Return the command in a line, with its arguments; raise `ChatError` if it is wrong or not allowed."""
+    parsed = parse(line)
+    name = parsed.command.name
+    if name and name not in IN_BROWSER and not allows(right, name):
+        raise ChatError(_("You cannot use /{name} on this page.", name=name))
+    return {"command": name, "arguments": parsed.arguments}
+
+
+def table_of(result: Result) -> dict[str, Any]:
+    """Return a table, named values or a diagram as texts for the screen; empty for any other result."""
+    match result:
+        case Rows():
+            rows = [list(map(cell, row, result.columns)) for row in result.rows]
+            heading = [column.label for column in result.columns]
+            return {"title": result.title, "heading": heading, "rows": rows, "footer": result.footer}
+        case Facts():
+            return {"title": result.title, "rows": [[fact.label, cell(fact.value)] for fact in result.facts]}
+        case Drawing():
+            return {"title": result.title, "rows": [[line.words] for line in result.lines if line.words]}
+        case _:
+            return {}

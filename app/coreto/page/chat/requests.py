@@ -1,0 +1,165 @@
+"""The requests of the browser's chat. Each function runs in a thread of the tab's seat, and may raise `ClientError`."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Annotated, Any, Literal
+
+import msgspec
+
+from coreto.client.errors import RefusedError
+from coreto.page.chat.lobby import HOME
+from coreto.page.chat.seats import Seat, message_data
+from coreto.page.routes import Language
+from coreto.wire.limits import IGNORED_MAX, REQUEST_ID_CHARACTERS
+from coreto.wire.publication import read_history_row
+
+PAGE_MESSAGES = 60
+"""Messages in one page of history."""
+USERS_MAX = 2_000
+"""Maximum users that the browser lists. Others can be reached by name."""
+FOUND_MAX = 50
+Index = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
+Name = Annotated[str, msgspec.Meta(min_length=1)]
+Data = dict[str, Any]
+
+
+class Request(msgspec.Struct, kw_only=True):
+    """The fields of every request. There are no passwords, here as at the prompt."""
+
+    lang: Language
+    user: str = ""
+
+
+class Enter(Request):
+    """Log in. A user who is in no channel joins `HOME`."""
+
+
+def enter(seat: Seat, asked: Enter) -> Data:
+    chat = seat.chat
+    told = chat.login(asked.user)
+    user = str(told["user"])
+    if not any(place.joined and not place.place.startswith("@") for place in chat.places(user).places):
+        with suppress(RefusedError):  # it exists
+            chat.create_channel(HOME)
+        with suppress(RefusedError):  # a user has this name, or the class is closed
+            chat.mark_place(user, HOME, read=told["index"], joined=True)
+    return {"user": user}
+
+
+class Places(Request):
+    """List the user's conversations, and receive their new messages from now on. Without a user, receive nothing."""
+
+    ignored: Annotated[list[str], msgspec.Meta(max_length=IGNORED_MAX)] = []
+
+
+def places(seat: Seat, asked: Places) -> Data:
+    if not asked.user:
+        seat.follow("", {})
+        return {}
+    client = seat.chat.aside
+    # This is read first, so that a direct message is counted in the list, or received, or both.
+    direct = [] if seat.user == asked.user else client.history(user=asked.user, limit=1)
+    state = client.places(asked.user, ignored=asked.ignored)
+    channels = {place.place: place.seq for place in state.places if place.joined and not place.place.startswith("@")}
+    seat.follow(asked.user, {**channels, asked.user: direct[-1].seq if direct else 0})
+    listed = [place for place in state.places if place.joined or place.unread]
+    return {"index": state.index, "places": listed, "active": [active.user for active in state.active]}
+
+
+class History(Request):
+    """Read a page of a conversation; the latest one by default.
+
+    `before` and `after` are numbers of messages (`seq`) in a channel, and log indexes in a direct chat.
+    """
+
+    place: Name
+    before: Index | None = None
+    after: Index | None = None
+
+
+def history(seat: Seat, asked: History) -> Data:
+    is_direct = asked.place.startswith("@")
+    where = {"user": asked.user, "peer": asked.place[1:]} if is_direct else {"channel": asked.place}
+    # `Client.history` does not say whether there is more, and a page of long messages is short.
+    page = seat.chat.aside.ask("history", **where, before=asked.before, after=asked.after, limit=PAGE_MESSAGES)
+    rows = [read_history_row(row.get("dst", asked.place), row, direct=is_direct) for row in page["messages"]]
+    return {"messages": [message_data(row, asked.user) for row in rows], "more": page["more"]}
+
+
+class Send(Request):
+    """Send a message. The same `id` with the same text is stored once."""
+
+    place: Name
+    text: str
+    id: Annotated[str, msgspec.Meta(min_length=1, max_length=REQUEST_ID_CHARACTERS)]
+
+
+def send(seat: Seat, asked: Send) -> Data:
+    if asked.place.startswith("@"):
+        told = seat.chat.ask("message", src=asked.user, dst=asked.place[1:], message=asked.text, id=asked.id)
+    else:
+        told = seat.chat.ask("publish", user=asked.user, channel=asked.place, message=asked.text, id=asked.id)
+    return {"index": told["index"]}
+
+
+class Mark(Request):
+    """Store how far the user has read a conversation, or that they joined or left it. No `place` means all."""
+
+    place: str = ""
+    read: Index = 0
+    joined: bool | None = None
+
+
+def mark(seat: Seat, asked: Mark) -> Data:
+    return {"index": seat.chat.mark_place(asked.user, asked.place, read=asked.read, joined=asked.joined)["index"]}
+
+
+class Change(Request):
+    """Create or change a channel. `text` is the topic, or the new name."""
+
+    channel: Name
+    change: Literal["create", "topic", "rename", "remove"]
+    text: str = ""
+
+
+def change(seat: Seat, asked: Change) -> Data:
+    if asked.change == "create":
+        told = seat.chat.create_channel(asked.channel, "" if asked.channel == HOME else asked.user)
+    else:
+        how = {asked.change: True if asked.change == "remove" else asked.text}
+        told = seat.chat.ask("change_channel", user=asked.user, channel=asked.channel, **how)
+    return {"channel": told["channel"]}
+
+
+class Names(Request):
+    """List the users, and the new names of renamed channels."""
+
+
+def names(seat: Seat, _asked: Names) -> Data:
+    client = seat.chat.aside
+    return {"users": client.ask("users", limit=USERS_MAX)["users"], "renamed": client.renamed_channels()}
+
+
+class Search(Request):
+    """Find messages in some conversations; by default in all."""
+
+    text: Name
+    places: list[str] = []
+
+
+def search(seat: Seat, asked: Search) -> Data:
+    found = seat.chat.aside.search(asked.user, asked.text, places=asked.places, limit=FOUND_MAX)
+    return {"messages": [message_data(row, asked.user) for row in found]}
+
+
+class Moderate(Request):
+    """A decision of the teacher (see `wire.services.Moderate`), about the user `whom` or with a number."""
+
+    action: str
+    whom: str = ""
+    amount: Index = 0
+
+
+def moderate(seat: Seat, asked: Moderate) -> Data:
+    return {"machine": seat.chat.moderate(asked.action, user=asked.whom, number=asked.amount).get("machine", "")}

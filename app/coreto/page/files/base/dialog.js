@@ -1,0 +1,21 @@
+// A dialog over the page. The browser keeps the focus inside it; Escape or a touch beside it closes it.
+
+import { html, useLayoutEffect, useRef } from "./view.js";
+
+/** @param {{ title: string, closeLabel: string, onClose: () => void, children: unknown, look?: string }} props */
+export function Dialog({ title, closeLabel, onClose, children, look = "" }) {
+  const ref = useRef(/** @type {HTMLDialogElement | null} */ (null));
+  useLayoutEffect(() => {
+    const [dialog, focused] = [ref.current, /** @type {HTMLElement | null} */ (document.activeElement)];
+    dialog?.showModal();
+    return () => void setTimeout(() => document.activeElement === document.body && focused?.focus());
+  }, []);
+  useLayoutEffect(() => void (ref.current?.contains(document.activeElement) || ref.current?.querySelector("button")?.focus()), [title]);
+  // The keys of the page, such as the one that kills a server, must not work from here.
+  const keepKey = (/** @type {Event} */ event) => event.stopPropagation();
+  return html`<dialog class="dialog ${look}" ref=${ref} aria-label=${title} onClose=${onClose} onKeyDown=${keepKey}
+    onMouseDown=${(/** @type {Event} */ event) => event.target === ref.current && onClose()}>
+    <div class="dialog-head row"><h2><bdi>${title}</bdi></h2><button class="end" aria-label=${closeLabel} onClick=${onClose}>✕</button></div>
+    <div class="dialog-body">${children}</div>
+  </dialog>`;
+}

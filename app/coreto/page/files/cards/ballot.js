@@ -1,0 +1,44 @@
+// The vote on a phone. It needs neither a name nor a majority.
+
+import { Icon } from "../base/icons.js";
+import { randomName } from "../base/link.js";
+import { recall, remember } from "../base/preferences.js";
+import { html, useState } from "../base/view.js";
+import { ballotTexts, letterOf } from "../texts/ballot.js";
+import { language } from "../texts/catalogue.js";
+
+/** The name under which this browser votes, from all its tabs. */
+function voter() {
+  if (!recall("voter")) remember("voter", randomName());
+  return recall("voter");
+}
+
+/** @param {{ poll: import("./types.js").Poll, post: (path: string, data: object) => Promise<any> }} props */
+export function Ballot({ poll: { round, texts, answer }, post }) {
+  const words = ballotTexts();
+  const { question, choices } = texts[language()];
+  const [kept, choice] = recall("vote").split(" ");
+  const [mine, setMine] = useState(kept === round ? Number(choice) : -1);
+  const [state, setState] = useState(/** @type {"" | "sending" | "failed"} */ (""));
+  const [isFolded, setFolded] = useState(false);
+  /** @param {number} wanted */
+  const vote = async (wanted) => {
+    setState("sending");
+    const told = await post("vote", { round, voter: voter(), choice: wanted });
+    setState(told.error ? "failed" : "");
+    if (told.error) return;
+    remember("vote", `${round} ${told.choice}`);
+    setMine(told.choice);
+  };
+  if (answer !== null) {
+    const look = mine < 0 ? "" : mine === answer ? "right" : "wrong";
+    return html`<p class="poll-result ${look}" role="status"><b>${words.answer(letterOf(answer))}</b> ${choices[answer]}. ${mine >= 0 && (mine === answer ? words.right : words.voted(letterOf(mine)))}</p>`;
+  }
+  if (isFolded) return html`<button class="primary poll-return" onClick=${() => setFolded(false)}>${words.toVote}</button>`;
+  return html`<section class="poll" aria-label=${words.vote}><h1>${question}</h1>
+    ${choices.map((text, number) => html`<button class="poll-choice" aria-pressed=${number === mine} onClick=${() => vote(number)}><span class="num">${letterOf(number)}</span>${text}</button>`)}
+    <p class="poll-state" role="status">${state ? html`<b class=${state === "failed" ? "bad" : "soft"}>${words[state]}</b>`
+      : mine >= 0 && html`<b class="ok"><${Icon} name="ok" /> ${words.voted(letterOf(mine))}</b><br /><span class="soft">${words.change}</span>`}</p>
+    <button onClick=${() => setFolded(true)}>${words.toChat}</button>
+  </section>`;
+}

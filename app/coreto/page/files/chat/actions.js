@@ -1,0 +1,95 @@
+// What a touch or a command does, besides writing and opening.
+
+import { remember } from "../base/preferences.js";
+import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { cursorOf, isDirect } from "./stretch.js";
+import { EVERYTHING, HOME } from "./talk.js";
+
+/** @typedef {import("./talk.js").Talk} Talk */
+
+const IGNORED_MAX = 100; // as the servers count
+const SAVED_MAX = 200_000; // messages in a saved file
+
+/** Open a conversation; a channel that does not exist is created. @param {Talk} talk @param {string} typed */
+export async function join(talk, typed) {
+  const place = typed.trim().replace(/^#/, "");
+  if (isDirect(place) || talk.lobby.channels.includes(place)) return talk.open(place);
+  const { error, rule, channel = place } = await talk.attempt("channel", { channel: place, change: "create" });
+  if (rule === "name_is_user") return talk.open(`@${place}`);
+  return (!error || rule === "channel_exists") && talk.open(channel);
+}
+
+/** @param {Talk} talk @param {string} place */
+export async function leave(talk, place) {
+  talk.conversations.unstored.delete(place);
+  const { error, rule } = await talk.attempt("mark", { place, joined: false, read: EVERYTHING });
+  if (error && rule !== "channel_unknown") return;
+  talk.conversations.all.delete(place);
+  if (place === talk.place) await talk.open([...talk.conversations.all.keys()].find((other) => !isDirect(other)) ?? HOME);
+  await talk.sync();
+}
+
+/** Mark one conversation as read, or all. @param {Talk} talk */
+export async function markRead(talk, place = "") {
+  if (!(await talk.attempt("mark", { place, read: EVERYTHING })).error) talk.change({ sheet: null });
+  await talk.sync();
+}
+
+/** @param {Talk} talk @param {string} channel @param {"topic" | "rename" | "remove"} change */
+export async function changeChannel(talk, channel, change, text = "") {
+  if (isDirect(channel)) return talk.change({ notice: chatTexts().notChannel });
+  if ((await talk.attempt("channel", { channel, change, text })).error) return;
+  talk.change({ sheet: null });
+  if (change === "remove") await leave(talk, channel);
+}
+
+/** Ask before a channel is removed. @param {Talk} talk @param {string} channel */
+export const confirmRemoval = (talk, channel) =>
+  talk.change({ sheet: { kind: "confirm", question: chatTexts().reallyRemove(channel), act: () => changeChannel(talk, channel, "remove") } });
+
+/** Hide somebody's messages in this browser, or show them again. @param {Talk} talk @param {string} user */
+export function toggleIgnored(talk, user) {
+  const others = talk.ignored.filter((name) => name !== user);
+  const isNew = others.length === talk.ignored.length && user !== talk.user;
+  remember(`ignored ${talk.user}`, (isNew ? [...others, user] : others).slice(-IGNORED_MAX).join("\n"));
+  talk.change({ notice: isNew ? chatTexts().nowIgnored(user) : "", sheet: isNew ? null : talk.sheet });
+  talk.sync();
+}
+
+/** @param {Talk} talk @param {string} action @param {{ whom?: string, amount?: number }} about */
+export async function moderate(talk, action, about = {}) {
+  const { error, machine } = await talk.attempt("moderate", { action, ...about });
+  if (error) return false;
+  talk.change({ sheet: talk.sheet?.kind === "class" ? talk.sheet : null, notice: action === "mute" ? chatTexts().nowMuted(about.whom ?? "", machine) : "" });
+  return true;
+}
+
+/** Download the open conversation as a text file. @param {Talk} talk */
+export async function save(talk) {
+  const { place } = talk;
+  /** @type {string[][]} */
+  const pages = [];
+  let [before, more, count] = [/** @type {number | null} */ (null), true, 0];
+  while (more && count < SAVED_MAX) {
+    /** @type {import("./types.js").Page & import("./types.js").Failure} */
+    const page = await talk.ask("history", { place, before });
+    if (page.error) return talk.change({ notice: sentenceOf(page) });
+    pages.unshift(page.messages.map(({ time, user, text }) => `${new Date(time * 1000).toJSON()} ${user}: ${text.replaceAll("\n", "\n    ")}\n`));
+    [before, more, count] = [page.more ? cursorOf(page.messages[0]) : null, page.more, count + page.messages.length];
+    talk.change({ notice: chatTexts().saved(count, more) });
+  }
+  const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(new Blob(pages.flat())), download: `${place}.txt` });
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}
+
+/** A short tone, if the user has asked for one. @param {Talk} talk */
+export function ring(talk) {
+  if (!talk.options.bell) return;
+  const sound = new AudioContext();
+  const tone = new OscillatorNode(sound, { frequency: 660 });
+  tone.connect(new GainNode(sound, { gain: 0.1 })).connect(sound.destination);
+  tone.onended = () => sound.close();
+  tone.start();
+  tone.stop(sound.currentTime + 0.15);
+}

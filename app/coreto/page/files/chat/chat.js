@@ -1,0 +1,106 @@
+// The chat: the conversations, and the open one. On a narrow screen, one of the two is shown at a time.
+
+import { personClass } from "../base/colours.js";
+import { Icon } from "../base/icons.js";
+import { html, useMemo, useState } from "../base/view.js";
+import { language } from "../texts/catalogue.js";
+import { chatTexts, titleOf } from "../texts/chat.js";
+import { Composer } from "./composer.js";
+import { AS_TYPED, Order, topicOf } from "./menus.js";
+import { Messages, Name } from "./messages.js";
+import { Sheet } from "./sheet.js";
+import { isDirect } from "./stretch.js";
+
+/** @typedef {import("./talk.js").Talk} Talk */
+
+const COUNTED_MAX = 99; // the servers stop counting above this
+
+/** @param {number} count */
+const badge = (count) => (count > COUNTED_MAX ? `${COUNTED_MAX}+` : count);
+
+/** @param {{ talk: Talk }} props */
+const Notice = ({ talk }) => talk.notice && !talk.sheet && html`<p class="notice chat-notice row" role="alert"><span>${talk.notice}</span>
+  <button class="chat-plain end" aria-label=${chatTexts().close} onClick=${() => talk.change({ notice: "" })}>✕</button></p>`;
+
+/** @param {{ talk: Talk, tools: unknown }} props */
+function Entrance({ talk, tools }) {
+  const words = chatTexts();
+  const [isWaiting, setWaiting] = useState(false);
+  /** @param {SubmitEvent} event */
+  const submit = async (event) => {
+    event.preventDefault();
+    const name = String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("user")).trim().replace(/^@/, "");
+    if (!name || isWaiting) return;
+    setWaiting(true);
+    await talk.enter(name);
+    setWaiting(false);
+  };
+  return html`<div class="chat-entrance"><h1>${words.welcome}</h1><p>${words.welcomeHelp}</p>
+    <form class="chat-ask row" onSubmit=${submit}><label>${words.name}<input name="user" enterkeyhint="go" ...${AS_TYPED} /></label>
+      <button class="primary">${isWaiting ? words.loading : words.enter}</button></form>
+    <${Notice} talk=${talk} /><p class="soft">${words.noPassword}</p>${tools}</div>`;
+}
+
+/** @param {Talk} talk @param {string} place */
+function entry(talk, place) {
+  const words = chatTexts();
+  const { unread = 0, mentions = 0 } = talk.conversations.all.get(place) ?? {};
+  const hasFailed = talk.unsent.some((one) => one.place === place && one.state === "failed");
+  const colour = isDirect(place) ? `tinted ${personClass(place.slice(1))}` : "";
+  return html`<li key=${place}><button class="chat-place ${unread ? "strong" : ""}" data-place=${place} aria-current=${place === talk.place} onClick=${() => talk.open(place)}>
+    <bdi class="chat-cut ${colour}">${titleOf(place)}</bdi><span class="end row">
+    ${hasFailed && html`<span class="bad"><${Icon} name="bad" /><span class="unseen">${words.notSent}</span></span>`}
+    ${mentions > 0 && !isDirect(place) && html`<span class="num chat-mentions">@${badge(mentions)}</span>`}
+    ${unread > 0 && html`<span class="num chat-unread">${badge(unread)}</span><span class="unseen">${words.unreadWord}</span>`}</span></button></li>`;
+}
+
+/** @param {{ talk: Talk, tools: unknown }} props */
+function Places({ talk, tools }) {
+  const words = chatTexts();
+  const all = [...new Set([...talk.conversations.all.keys(), ...talk.unsent.map((one) => one.place), talk.place])].filter(Boolean).sort((one, other) => one.localeCompare(other));
+  /** @param {string} title @param {string} label @param {"channels" | "people"} kind @param {string[]} places */
+  const group = (title, label, kind, places) => html`<div class="row chat-group"><h2 class="soft">${title}</h2>
+    <button class="chat-plain end" aria-label=${label} title=${label} onClick=${() => talk.change({ sheet: { kind }, notice: "" })}>+</button></div>
+    <ul>${places.map((place) => entry(talk, place))}</ul>`;
+  return html`<nav class="chat-places" aria-label=${words.conversations}>
+    ${group(words.titles.channels, words.joinOrCreate, "channels", all.filter((place) => !isDirect(place)))}
+    ${group(words.direct, words.startDirect, "people", all.filter(isDirect))}
+    ${talk.right !== "chat" && html`<p class="soft chat-aside">${words.projected}</p>`}
+    <div class="chat-me">${tools}<p class="row chat-wrap"><span>${words.youAre} <${Name} user=${talk.user} /></span>
+      <button class="chat-link end" onClick=${() => talk.leave()}>${words.logOut}</button></p></div>
+  </nav>`;
+}
+
+/** @param {{ talk: Talk, status: unknown }} props */
+function Heading({ talk, status }) {
+  const words = chatTexts();
+  const { place, lobby } = talk;
+  const elsewhere = talk.conversations.unread(place);
+  const about = isDirect(place) ? words.onlyYouTwo : topicOf(lobby, place);
+  /** @param {"people" | "menu"} kind */
+  const show = (kind) => () => talk.change({ sheet: { kind }, notice: "" });
+  return html`<div class="chat-heading">
+    <div class="row">
+      <button class="chat-plain chat-back" aria-label=${words.conversations} onClick=${() => talk.change({ showsList: true })}><${Icon} name="back" />${elsewhere > 0 && html`<span class="num">${badge(elsewhere)}</span>`}</button>
+      <h1 class="chat-cut"><bdi>${place ? titleOf(place) : words.loading}</bdi></h1>
+      <span class="end row"><${Order} talk=${talk} /><button class="chat-plain chat-here" onClick=${show("people")}>${words.here(lobby.here.length)}</button>${status}
+        <button class="chat-plain chat-menu" aria-label=${words.menu} disabled=${!place} onClick=${show("menu")}>☰</button></span>
+    </div>
+    ${about && html`<p class="soft chat-cut" title=${about}><bdi>${about}</bdi></p>`}
+    ${talk.options.byClock && html`<p class="warn">${words.byClockHelp}</p>`}
+  </div>`;
+}
+
+/**
+ * `status` goes into the heading, and `tools` below the conversations.
+ * @param {{ talk: Talk, status?: unknown, tools?: unknown }} props
+ */
+export function Chat({ talk, status, tools }) {
+  // The frame draws ten times a second; the chat only when it has changed.
+  const draw = () => html`<div class="chat ${talk.showsList ? "shows-list" : ""}">
+    ${talk.user ? html`<${Places} talk=${talk} tools=${tools} />
+      <div class="chat-open"><${Heading} talk=${talk} status=${status} /><${Messages} talk=${talk} /><${Notice} talk=${talk} /><${Composer} talk=${talk} /></div>
+      <${Sheet} talk=${talk} />` : html`<${Entrance} talk=${talk} tools=${tools} />`}
+  </div>`;
+  return useMemo(draw, [talk.version, language(), status, tools]);
+}

@@ -1,0 +1,143 @@
+// Typed commands. Coreto reads the line; a chat command then does what the same touch does, and any other runs at the prompt.
+
+import { language } from "../texts/catalogue.js";
+import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { changeChannel, confirmRemoval, join, leave, markRead, moderate, toggleIgnored } from "./actions.js";
+import { folded } from "./rows.js";
+
+/** @typedef {import("./talk.js").Talk} Talk */
+/** @typedef {import("./types.js").Command} Command */
+
+const SUGGESTIONS_MAX = 6;
+
+/** As at the prompt, `//` and `/home/ana` are messages. @param {string} line */
+export const isCommand = (line) => /^\/[^/\s]*(\s|$)/.test(line);
+
+/** The commands of this page, by language. @type {Map<string, Promise<Command[]>>} */
+const offered = new Map();
+
+/** @param {Talk} talk @returns {Promise<Command[]>} */
+export function commandsOf(talk) {
+  const key = `${language()} ${talk.right}`;
+  const asked =
+    offered.get(key) ??
+    talk.ask("commands").then(({ commands }) => {
+      if (!commands) offered.delete(key);
+      return commands ?? [];
+    });
+  offered.set(key, asked);
+  return asked;
+}
+
+/** @param {Talk} talk @param {import("./types.js").Sheet} sheet */
+const show = (talk, sheet) => talk.change({ sheet, notice: "" });
+
+/** @param {Talk} talk */
+export async function showHelp(talk, typed = "") {
+  const wanted = folded(typed).replace(/^\//, "");
+  const all = await commandsOf(talk);
+  const found = all.filter((one) => [one.name, one.group, ...one.aliases].includes(wanted));
+  const rows = found.length ? found.map((one) => [one.usage, one.help, one.example]) : all.map((one) => [one.usage, one.help]);
+  show(talk, { kind: "table", table: { title: chatTexts().commands, rows, footer: chatTexts().slashHelp } });
+}
+
+/** @type {Record<string, (talk: Talk, given: Record<string, string>, place: string) => unknown>} */
+const IN_BROWSER = {
+  "": (talk, { text }, place) => void talk.write(place, text),
+  me: (talk, { text }, place) => void talk.write(place, `* ${talk.user} ${text}`),
+  publish: (talk, { channel, text }) => writeElsewhere(talk, channel, text),
+  message: (talk, { user, text }) => writeElsewhere(talk, `@${user}`, text),
+  login: (talk, { user }) => talk.enter(user),
+  logout: (talk) => talk.leave(),
+  users: (talk) => show(talk, { kind: "people" }),
+  who: (talk) => show(talk, { kind: "people" }),
+  channels: (talk) => show(talk, { kind: "channels" }),
+  channel: (talk, { channel }) => join(talk, channel),
+  join: (talk, { place }) => (place ? join(talk, place) : show(talk, { kind: "channels" })),
+  history: (talk, { place }, open) => talk.open(place ?? open),
+  leave: (talk, { place }, open) => leave(talk, place ?? open),
+  read: (talk, { place }) => markRead(talk, place),
+  topic: (talk, { text }, place) => (text ? changeChannel(talk, place, "topic", text) : show(talk, { kind: "menu" })),
+  rename: (talk, { name }, place) => changeChannel(talk, place, "rename", name),
+  delete: (talk, { channel }) => confirmRemoval(talk, channel),
+  search: (talk, { text }) => show(talk, { kind: "search", text }),
+  ignore: (talk, { user }) => (user ? toggleIgnored(talk, user) : show(talk, { kind: "people" })),
+  help: (talk, { command }) => showHelp(talk, command),
+  show: (talk, { what, state }) =>
+    what in talk.options ? talk.change({ options: { ...talk.options, [what]: state !== "off" } }) : show(talk, { kind: "menu" }),
+  unread: (talk) => {
+    const rows = [...talk.conversations.all.values()].filter((one) => one.unread).map((one) => [one.place, `${one.unread}`, `${one.mentions}`]);
+    show(talk, { kind: "table", table: { ...chatTexts().unreadTable, rows } });
+  },
+};
+
+/** @param {Talk} talk @param {string} place @param {string} text */
+async function writeElsewhere(talk, place, text) {
+  const answer = await talk.write(place, text);
+  if (place !== talk.place) talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
+}
+
+/**
+ * Carry out a line that was typed under the heading `place`; return false if it was not understood.
+ * @param {Talk} talk @param {string} place @param {string} line
+ */
+export async function runLine(talk, place, line) {
+  const { error, command, arguments: given } = await talk.attempt("read", { line });
+  if (error) return false;
+  if (Object.hasOwn(IN_BROWSER, command)) IN_BROWSER[command](talk, given, place);
+  else if (!isAboutShown(talk, command, given)) runAtPrompt(talk, line);
+  return true;
+}
+
+/** Carry out a command that names a message on this screen, if it is one. @param {Talk} talk @param {string} command @param {Record<string, string>} given */
+function isAboutShown(talk, command, { topic = "", decision = "" }) {
+  const isLast = command === "why" && ["last", "ultima"].includes(folded(topic));
+  const words = (command === "why" ? /^["“„](.*?)["”]?$/.exec(topic) : /^(?:hide|esconder) +(?!@)["“„]?(.*?)["”]?$/i.exec(decision))?.[1];
+  if (!isLast && !words) return false;
+  const message = talk.stretch.messages.findLast((one) => (words ? folded(one.text).includes(folded(words)) : one.user === talk.user));
+  if (!message) talk.change({ notice: chatTexts().notShown });
+  else if (command === "why") show(talk, { kind: "journey", message });
+  else moderate(talk, "hide", { amount: message.index });
+  return true;
+}
+
+/** @param {Talk} talk @param {string} line */
+async function runAtPrompt(talk, line) {
+  const answer = await talk.post("run", { line, lang: language() });
+  if (answer.confirm) show(talk, { kind: "confirm", question: answer.done, act: () => runAtPrompt(talk, answer.confirm) });
+  else if (answer.table) show(talk, { kind: "table", table: answer.table });
+  else talk.change({ sheet: null, notice: answer.error ? sentenceOf(answer) : answer.done });
+}
+
+/**
+ * What the last word of a line may become.
+ * @param {string} line
+ * @param {Command[]} commands
+ * @param {{ channels: string[], users: string[], servers: string[] }} known
+ * @returns {{ line: string, label: string, note?: string }[]}
+ */
+export function suggestions(line, commands, { channels, users, servers }) {
+  const words = line.split(" ");
+  const typed = words.at(-1) ?? "";
+  const start = line.slice(0, line.length - typed.length);
+  /** @param {string} name @param {string} wanted */
+  const fits = (name, wanted = typed) => folded(name).startsWith(folded(wanted));
+  if (isCommand(line) && words.length === 1) {
+    const named = commands.filter((one) => fits(`/${one.name}`));
+    const found = named.length ? named : commands.filter((one) => one.aliases.some((alias) => fits(`/${alias}`)));
+    return found.slice(0, SUGGESTIONS_MAX).map((one) => ({ line: `/${one.name} `, label: one.usage, note: one.help }));
+  }
+  const people = users.map((user) => `@${user}`);
+  const command = commands.find((one) => isCommand(line) && [one.name, ...one.aliases].includes(folded(words[0].slice(1))));
+  const { kind = "text", choices = [] } = command?.arguments[words.length - 2] ?? {};
+  /** @type {Record<string, string[]>} */
+  const names = {
+    text: typed.startsWith("@") ? people : typed.startsWith("#") ? channels.map((name) => `#${name}`) : [],
+    user: users, channel: channels, place: [...channels, ...people], server: servers, role: servers, roles: servers,
+    command: commands.map((one) => one.name),
+  };
+  /** @param {string} name */
+  const quoted = (name) => (kind !== "text" && name.includes(" ") ? name.replace(/^(@?)(.*)$/, '$1"$2"') : name);
+  const found = [...new Set(names[kind] ?? choices)].filter((name) => fits(name) && name !== typed);
+  return found.slice(0, SUGGESTIONS_MAX).map((name) => ({ line: `${start}${quoted(name)} `, label: name }));
+}

@@ -1,0 +1,77 @@
+// Where a message or a command is typed. Each conversation has its own draft.
+
+import { html, useEffect, useLayoutEffect, useRef, useState } from "../base/view.js";
+import { language } from "../texts/catalogue.js";
+import { chatTexts, titleOf } from "../texts/chat.js";
+import { commandsOf, isCommand, runLine, suggestions } from "./commands.js";
+
+const TEXT_BYTES = 4096; // as the servers count
+
+/** Why this user cannot write now, or must wait. @param {import("./talk.js").Talk} talk */
+function restriction({ lobby: { rules }, user, right }) {
+  const words = chatTexts();
+  if (rules.closed) return right === "teach" ? words.closedByYou : words.closed;
+  if (right !== "teach" && rules.muted?.includes(user)) return words.muted;
+  return rules.slow ? words.slow(rules.slow) : "";
+}
+
+/** @param {{ talk: import("./talk.js").Talk }} props */
+export function Composer({ talk }) {
+  const { place, drafts, lobby } = talk;
+  const words = chatTexts();
+  const field = useRef(/** @type {HTMLTextAreaElement | null} */ (null));
+  const [commands, setCommands] = useState(/** @type {import("./types.js").Command[]} */ ([]));
+  const [chosen, choose] = useState(-1);
+  const [, redraw] = useState(0);
+  const draft = drafts.get(place) ?? "";
+  /** @param {string} text */
+  const setDraft = (text) => {
+    drafts.set(place, text);
+    choose(-1);
+    redraw((count) => count + 1);
+  };
+  useEffect(() => void (draft.startsWith("/") && commandsOf(talk).then(setCommands)), [draft.startsWith("/"), language()]);
+  useLayoutEffect(() => {
+    const { style } = /** @type {HTMLElement} */ (field.current);
+    style.height = "";
+    if (draft) style.height = `${(field.current?.scrollHeight ?? 0) + 3}px`;
+  }, [draft]);
+  const users = [...lobby.here, ...talk.active, ...talk.stretch.messages.map((one) => one.user)].filter((user) => user !== talk.user);
+  const offered = suggestions(draft, commands, { channels: lobby.channels, users, servers: lobby.voters });
+  /** @param {string} line */
+  const complete = (line) => {
+    setDraft(line);
+    field.current?.focus();
+  };
+  /** @param {Event} event */
+  const submit = async (event) => {
+    event.preventDefault();
+    const text = (drafts.get(place) ?? "").trim();
+    if (!text) return;
+    if (new TextEncoder().encode(text).length > TEXT_BYTES) return talk.change({ notice: words.tooLong });
+    if (talk.outbox.isFull) return talk.change({ notice: words.outboxFull });
+    setDraft("");
+    if (!isCommand(text)) talk.write(place, text.replace(/^\/\//, "/"));
+    else if (!(await runLine(talk, place, text))) setDraft([text, drafts.get(place)].filter(Boolean).join("\n"));
+  };
+  /** @param {KeyboardEvent} event */
+  const onKeyDown = (event) => {
+    const { key } = event;
+    if (event.isComposing || event.shiftKey) return;
+    if (offered.length && (key === "ArrowDown" || key === "ArrowUp")) choose(key === "ArrowDown" ? (chosen + 1) % offered.length : (chosen < 1 ? offered.length : chosen) - 1);
+    else if ((key === "Tab" && offered.length) || (key === "Enter" && offered[chosen])) complete(offered[Math.max(chosen, 0)].line);
+    else if (key === "Enter") submit(event);
+    else return;
+    event.preventDefault();
+  };
+  const label = words.writeTo(titleOf(place));
+  const keepFocus = (/** @type {Event} */ event) => event.preventDefault(); // so that a phone keeps its keyboard open
+  return html`<form class="chat-composer" onSubmit=${submit}>
+    ${offered.length > 0 && html`<ul class="chat-suggestions card" aria-label=${words.suggestions}>${offered.map((one, number) => html`<li>
+      <button type="button" tabindex="-1" aria-current=${number === chosen} onMouseDown=${keepFocus} onClick=${() => complete(one.line)}><b>${one.label}</b><span class="soft">${one.note}</span></button></li>`)}</ul>`}
+    ${restriction(talk) && html`<p class="chat-rules warn">${restriction(talk)}</p>`}
+    <div class="row"><textarea ref=${field} rows="1" value=${draft} aria-label=${label} placeholder=${label} enterkeyhint="send" disabled=${!place}
+      onInput=${() => setDraft(field.current?.value ?? "")} onKeyDown=${onKeyDown} />
+      <button class="primary" onMouseDown=${keepFocus}>${words.send}</button></div>
+  </form>`;
+}

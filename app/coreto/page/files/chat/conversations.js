@@ -1,0 +1,66 @@
+// The user's conversations with their unread messages: what the servers counted, and what has arrived since.
+
+import { isDirect } from "./stretch.js";
+
+/** @typedef {import("./types.js").Conversation} Conversation */
+/** @typedef {import("./types.js").Message} Message */
+
+export class Conversations {
+  /** The most recently joined first. @type {Map<string, Conversation>} */
+  all = new Map();
+  /** Read positions that the servers do not have yet. @type {Map<string, number>} */
+  unstored = new Map();
+  /** The log index up to which the servers have counted. */
+  #counted = 0;
+
+  /** @param {number} index @param {Conversation[]} listed by the servers @param {Message[]} recent from others, perhaps newer than the list */
+  take(index, listed, recent) {
+    const before = this.all;
+    this.all = new Map(listed.map((one) => [one.place, one]));
+    this.#counted = index;
+    for (const one of listed) {
+      const read = before.get(one.place)?.read ?? 0;
+      if (read <= one.read) continue;
+      // The servers counted from an older position, so their count is only right if nothing was read since.
+      const unread = recent.filter((message) => message.place === one.place && message.index > read && message.index <= index);
+      Object.assign(one, { read, unread: unread.length, mentions: unread.filter(isForReader).length });
+    }
+    recent.forEach((message) => this.count(message));
+  }
+
+  /** Count a message from somebody else. @param {Message} message */
+  count(message) {
+    const { place, index } = message;
+    if (index <= this.#counted) return;
+    if (isDirect(place) && !this.all.has(place)) this.all.set(place, { place, joined: false, read: 0, unread: 0, mentions: 0 });
+    const one = this.all.get(place);
+    if (!one || index <= one.read) return;
+    one.unread += 1;
+    one.mentions += Number(isForReader(message));
+  }
+
+  /** Mark a conversation as read up to a log index; return whether that changed anything. @param {string} place @param {number} index */
+  read(place, index) {
+    const one = this.all.get(place);
+    if (!one || (index <= one.read && !one.unread)) return false;
+    if (index > one.read) this.unstored.set(place, index);
+    Object.assign(one, { read: Math.max(index, one.read), unread: 0, mentions: 0 });
+    return true;
+  }
+
+  /** @param {string} former @param {string} place */
+  rename(former, place) {
+    this.all = new Map([...this.all].map(([name, one]) => (name === former ? [place, { ...one, place }] : [name, one])));
+    const read = this.unstored.get(former);
+    if (read) this.unstored.set(place, read);
+    this.unstored.delete(former);
+  }
+
+  /** The unread messages in all conversations but one. @param {string} but */
+  unread(but = "") {
+    return [...this.all.values()].reduce((sum, one) => sum + (one.place === but ? 0 : one.unread), 0);
+  }
+}
+
+/** @param {Message} message */
+export const isForReader = (message) => message.mention || isDirect(message.place);

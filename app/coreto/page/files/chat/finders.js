@@ -1,0 +1,77 @@
+// Finding a channel, a person or a message.
+
+import { html, useEffect, useState } from "../base/view.js";
+import { chatTexts, titleOf } from "../texts/chat.js";
+import { join, toggleIgnored } from "./actions.js";
+import { AS_TYPED, Ask, topicOf } from "./menus.js";
+import { Name, dayName, minuteOf } from "./messages.js";
+import { folded } from "./rows.js";
+import { isDirect } from "./stretch.js";
+
+/** @typedef {import("./talk.js").Talk} Talk */
+
+const LISTED_MAX = 100;
+
+/** A field that narrows a list; Enter takes the name as it is. @param {string} label @param {(typed: string) => unknown} act */
+function useFilter(label, act) {
+  const [text, setText] = useState("");
+  const typed = text.trim().replace(/^[#@]/, "");
+  /** @param {Event} event */
+  const submit = (event) => {
+    event.preventDefault();
+    if (typed) act(typed);
+  };
+  const field = html`<form class="chat-ask" onSubmit=${submit}><label>${label}
+    <input ...${AS_TYPED} onInput=${(/** @type {{ target: HTMLInputElement }} */ { target }) => setText(target.value)} /></label></form>`;
+  /** @param {string[]} names */
+  const narrow = (names) => names.filter((name) => folded(name).includes(folded(typed))).slice(0, LISTED_MAX);
+  return { field, typed, narrow };
+}
+
+/** @param {{ talk: Talk }} props */
+export function Channels({ talk }) {
+  const words = chatTexts();
+  const { channels } = talk.lobby;
+  const { field, typed, narrow } = useFilter(words.findChannel, (name) => join(talk, name));
+  return html`${field}
+    ${typed && !channels.includes(typed) && html`<button class="primary" onClick=${() => join(talk, typed)}>${words.create(typed)}</button>`}
+    ${narrow(channels).map((name) => html`<button key=${name} class="chat-item" onClick=${() => talk.open(name)}><bdi>${titleOf(name)}</bdi>
+      <bdi class="soft chat-cut">${topicOf(talk.lobby, name)}</bdi>${talk.conversations.all.has(name) && html`<span class="end soft">${words.joined}</span>`}</button>`)}`;
+}
+
+/** @param {{ talk: Talk }} props */
+export function People({ talk }) {
+  const words = chatTexts();
+  const [users, setUsers] = useState(/** @type {string[]} */ ([]));
+  useEffect(() => void talk.attempt("names").then((answer) => setUsers(answer.users ?? [])), []);
+  const { here } = talk.lobby;
+  const { field, narrow } = useFilter(words.findPerson, (name) => talk.open(`@${name}`));
+  const all = narrow([...new Set([...here, ...talk.active, ...users])].filter((user) => user !== talk.user));
+  /** @param {string} user */
+  const presence = (user) => (here.includes(user) ? html`<span class="end ok">● ${words.isHere}</span>` : talk.active.includes(user) && html`<span class="end soft">${words.wasHere}</span>`);
+  return html`${field}${!all.length && html`<p class="soft">${words.nobody}</p>`}
+    ${all.map((user) => html`<div key=${user} class="row"><button class="chat-item" onClick=${() => talk.open(`@${user}`)}><${Name} user=${user} />${presence(user)}</button>
+      ${talk.ignored.includes(user) && html`<button onClick=${() => toggleIgnored(talk, user)}>${words.unignore}</button>`}</div>`)}`;
+}
+
+/** @param {{ talk: Talk, text?: string }} props */
+export function Search({ talk, text = "" }) {
+  const words = chatTexts();
+  const [found, setFound] = useState(/** @type {import("./types.js").Message[] | "searching" | null} */ (null));
+  /** @param {string} wanted */
+  const search = async (wanted) => {
+    if (!wanted) return;
+    setFound("searching");
+    // This page may be on a projector: there, only a direct chat that is open is searched.
+    const places = talk.right === "chat" ? [] : [...talk.lobby.channels, ...(isDirect(talk.place) ? [talk.place] : [])];
+    /** @type {{ messages?: import("./types.js").Message[] }} */
+    const { messages } = await talk.attempt("search", { text: wanted, places });
+    const mayShow = (/** @type {string} */ place) => talk.right === "chat" || !isDirect(place) || place === talk.place;
+    setFound(messages?.filter((one) => mayShow(one.place) && !talk.ignored.includes(one.user)).reverse() ?? null);
+  };
+  useEffect(() => void search(text), [text]);
+  return html`<${Ask} label=${words.searchFor} button=${words.search} first=${text} act=${search} />
+    <p class="soft" role="status">${found === "searching" ? words.loading : found && words.found(found.length)}</p>
+    ${Array.isArray(found) && found.map((one) => html`<button key=${one.index} class="chat-item chat-found" onClick=${() => talk.openAt(one)}>
+      <span><${Name} user=${one.user} /> <bdi class="soft">${titleOf(one.place)} · ${dayName(one.time)} ${minuteOf(one.time)}</bdi></span><bdi>${one.text}</bdi></button>`)}`;
+}

@@ -1,0 +1,103 @@
+// The menus of a conversation, of a message, and of the teacher.
+
+import { html } from "../base/view.js";
+import { chatTexts } from "../texts/chat.js";
+import { changeChannel, confirmRemoval, leave, markRead, moderate, save, toggleIgnored } from "./actions.js";
+import { showHelp } from "./commands.js";
+import { Name } from "./messages.js";
+import { isDirect } from "./stretch.js";
+import { HOME } from "./talk.js";
+
+/** @typedef {import("./talk.js").Talk} Talk */
+
+const SLOW_SECONDS = [0, 5, 10, 30, 60];
+
+/** What a phone must not do to a name. */
+export const AS_TYPED = { autocapitalize: "none", autocorrect: "off", autocomplete: "off", spellcheck: false };
+
+/** @param {string} label @param {() => unknown} act */
+const item = (label, act, look = "") => html`<button class="chat-item ${look}" onClick=${act}>${label}</button>`;
+
+/** A field with its button. @param {{ label: string, button: string, first?: string, act: (text: string) => unknown }} props */
+export function Ask({ label, button, first = "", act }) {
+  /** @param {SubmitEvent} event */
+  const submit = (event) => {
+    event.preventDefault();
+    act(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("text")).trim());
+  };
+  return html`<form class="chat-ask row" onSubmit=${submit}><label>${label}<input name="text" defaultValue=${first} ...${AS_TYPED} /></label><button>${button}</button></form>`;
+}
+
+/** @param {{ talk: Talk }} props */
+export function Order({ talk }) {
+  const words = chatTexts();
+  /** @param {boolean} byClock @param {string} label */
+  const choice = (byClock, label) =>
+    html`<button aria-pressed=${talk.options.byClock === byClock} onClick=${() => talk.change({ options: { ...talk.options, byClock } })}>${label}</button>`;
+  return html`<div class="chat-order row" role="group" aria-label=${words.sortBy}><span class="soft">${words.sortBy}</span>
+    <span class="either">${choice(false, words.byLog)}${choice(true, words.byClock)}</span></div>`;
+}
+
+/** Put words in front of the draft. @param {Talk} talk @param {string} start */
+function begin(talk, start) {
+  talk.drafts.set(talk.place, start + (talk.drafts.get(talk.place) ?? ""));
+  talk.change({ sheet: null });
+}
+
+/** @param {{ talk: Talk }} props */
+export function Menu({ talk }) {
+  const words = chatTexts();
+  const { place, options, lobby } = talk;
+  const isChannel = !isDirect(place);
+  const isLastHome = place === HOME && ![...talk.conversations.all.keys()].some((other) => other !== HOME && !isDirect(other));
+  /** @param {"lamport" | "time" | "bell"} name */
+  const option = (name) => html`<label class="chat-item"><input type="checkbox" checked=${options[name]}
+    onChange=${() => talk.change({ options: { ...options, [name]: !options[name] } })} />${words.options[name]}</label>`;
+  return html`
+    ${talk.right === "teach" && item(words.classRules, () => talk.change({ sheet: { kind: "class" } }))}
+    ${item(words.search, () => talk.change({ sheet: { kind: "search" } }))}
+    ${item(words.people, () => talk.change({ sheet: { kind: "people" } }))}
+    ${item(words.readAll, () => markRead(talk))}
+    ${item(words.action, () => begin(talk, "/me "))}
+    ${item(words.save, () => save(talk))}
+    ${item(words.commands, () => showHelp(talk))}
+    ${!isLastHome && item(isChannel ? words.leave : words.closeChat, () => leave(talk, place))}
+    <h3>${words.shown}</h3><${Order} talk=${talk} />${option("lamport")}${option("time")}${option("bell")}
+    ${isChannel && html`<h3>${place === HOME || talk.right === "teach" ? words.thisChannel : words.forCreator}</h3>
+      <${Ask} label=${words.topic} button=${words.set} first=${topicOf(lobby, place)} act=${(/** @type {string} */ text) => changeChannel(talk, place, "topic", text)} />`}
+    ${isChannel && place !== HOME && html`<${Ask} label=${words.newName} button=${words.rename} first=${place} act=${(/** @type {string} */ text) => changeChannel(talk, place, "rename", text)} />
+      ${item(words.remove, () => confirmRemoval(talk, place), "bad")}`}`;
+}
+
+/** @param {import("./types.js").Lobby} lobby @param {string} place */
+export const topicOf = ({ topics }, place) => (Object.hasOwn(topics, place) ? topics[place] : "");
+
+/** @param {{ talk: Talk, message: import("./types.js").Message }} props */
+export function MessageMenu({ talk, message }) {
+  const words = chatTexts();
+  const { user, index } = message;
+  const [isOther, isTeacher] = [user !== talk.user, talk.right === "teach"];
+  const isMuted = talk.lobby.rules.muted?.includes(user);
+  const hideAll = async () => (await moderate(talk, "mute", { whom: user })) && moderate(talk, "hide", { whom: user });
+  /** @param {string} question @param {() => unknown} act */
+  const confirm = (question, act) => () => talk.change({ sheet: { kind: "confirm", question, act } });
+  return html`<p class="chat-quote"><${Name} user=${user} /> <bdi>${message.text}</bdi></p>
+    ${item(words.journey.show, () => talk.change({ sheet: { kind: "journey", message } }))}
+    ${isOther && item(words.reply(user), () => begin(talk, `@${user} `))}
+    ${isOther && !isDirect(talk.place) && item(words.writeDirectly(user), () => talk.open(`@${user}`))}
+    ${isOther && item(words.ignore(user), () => toggleIgnored(talk, user))}
+    ${isTeacher && html`<h3>${words.teacher}</h3>${item(words.hide, () => moderate(talk, "hide", { amount: index }), "bad")}`}
+    ${isTeacher && isOther && item(isMuted ? words.unmute(user) : words.mute(user), () => moderate(talk, isMuted ? "unmute" : "mute", { whom: user }), "bad")}
+    ${isTeacher && isOther && item(words.hideAll(user), confirm(words.reallyHideAll(user), hideAll), "bad")}`;
+}
+
+/** @param {{ talk: Talk }} props */
+export function ClassMenu({ talk }) {
+  const words = chatTexts();
+  const { closed, slow = 0, muted = [] } = talk.lobby.rules;
+  return html`${item(closed ? words.openClass : words.closeClass, () => moderate(talk, closed ? "open" : "close"))}
+    <h3>${words.slowMode}</h3>
+    <div class="either" role="group" aria-label=${words.slowMode}>${SLOW_SECONDS.map((amount) =>
+      html`<button aria-pressed=${slow === amount} onClick=${() => moderate(talk, "slow", { amount })}>${amount ? `${amount} s` : words.off}</button>`)}</div>
+    ${muted.map((whom) => item(words.unmute(whom), () => moderate(talk, "unmute", { whom })))}`;
+}

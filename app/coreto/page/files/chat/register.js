@@ -1,0 +1,67 @@
+// Puts the chat and the code for phones into the frame of the page.
+
+import { Dialog } from "../base/dialog.js";
+import { html, useEffect } from "../base/view.js";
+import { app, page, rememberMessage } from "../frame/app.js";
+import { addKey, addListener, addPanel, addTab } from "../frame/registry.js";
+import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { lessonTexts } from "../texts/lessons.js";
+import { ring } from "./actions.js";
+import { Chat } from "./chat.js";
+import { Invitation } from "./invitation.js";
+import { isDirect } from "./stretch.js";
+import { HOME, Talk } from "./talk.js";
+
+export const talk = new Talk((path, data) => app.link.post(path, data), () => app.draw());
+talk.onCalled = () => ring(talk);
+
+/** When the chat is shown again, perhaps on a projector, it does not show a direct chat. */
+function leaveDirectChat() {
+  talk.sheet = null;
+  if (isDirect(talk.place)) talk.open([...talk.conversations.all.keys()].find((place) => !isDirect(place)) ?? HOME);
+}
+
+function View() {
+  useEffect(() => leaveDirectChat, []);
+  return html`<${Chat} talk=${talk} />`;
+}
+
+addTab({ name: "chat", order: 70, key: "h", label: () => chatTexts().tab, isOffered: () => page.isLive && !page.isScript, View, badge: () => talk.conversations.unread(page.tab === "chat" ? talk.place : "") });
+
+addListener((line) => {
+  if (!page.isLive) return;
+  talk.hear(line);
+  for (const text of line.texts ?? []) rememberMessage(text);
+  for (const { message } of line.chat ?? []) if (message && !isDirect(message.place)) rememberMessage({ ...message, message: message.text });
+});
+
+globalThis.document?.addEventListener("visibilitychange", () => document.hidden && talk.storeRead());
+
+app.chat = {
+  user: () => talk.user,
+  enter: (name) => talk.enter(name),
+  async publish(text) {
+    const answer = await talk.write(HOME, text);
+    return answer.error ? { error: sentenceOf(answer) } : {};
+  },
+};
+
+let isInviting = false;
+const mayInvite = () => page.isLive && page.right === "teach";
+
+function toggleInvitation() {
+  isInviting = !isInviting;
+  app.draw();
+}
+
+addKey((key) => {
+  if (key === "q" && mayInvite()) toggleInvitation();
+  return key === "q";
+});
+addPanel({ name: "invite", place: "tools", isShown: mayInvite, View: () => html`<button class="invite" onClick=${toggleInvitation}><kbd>Q</kbd>${lessonTexts().invitation.show}</button>` });
+addPanel({
+  name: "invitation",
+  place: "over",
+  isShown: () => isInviting,
+  View: () => html`<${Dialog} look="wide" title=${lessonTexts().invitation.title} closeLabel=${chatTexts().close} onClose=${toggleInvitation}><${Invitation} /><//>`,
+});

@@ -1,0 +1,71 @@
+// Lays out a conversation as rows, and a text as words and links.
+
+/** @typedef {import("./types.js").Row} Row */
+
+/** @param {number} time Unix seconds */
+export const dayOf = (time) => new Date(time * 1000).toDateString();
+
+/**
+ * A message that was not sent stays where it was written. One that is on its way is last, as it will be in the log.
+ * @param {Pick<import("./stretch.js").Stretch, "messages" | "hasOlder" | "hasNewer">} stretch
+ * @param {import("./types.js").Unsent[]} unsent
+ * @param {{ user: string, ignored: string[], readUntil: number, byClock: boolean }} reader `readUntil` is where the unread line goes
+ * @returns {Row[]}
+ */
+export function rowsOf({ messages, hasOlder, hasNewer }, unsent, { user, ignored, readUntil, byClock }) {
+  const shown = messages.filter((one) => !ignored.includes(one.user));
+  /** @type {{ order: number, time: number, row: Row }[]} */
+  const items = shown.map((message) => ({
+    order: byClock ? message.time : message.index,
+    time: message.time,
+    row: { kind: "message", key: `${message.index}`, message },
+  }));
+  for (const one of unsent) {
+    const after = one.state === "failed" ? one.after + 0.5 : Infinity;
+    if (hasNewer && after > (messages.at(-1)?.index ?? 0) + 1) continue;
+    // One from before this stretch is shown at its start, so that it is never out of reach.
+    const order = byClock ? one.time : hasOlder ? Math.max(after, messages[0].index - 0.5) : after;
+    items.push({ order, time: one.time, row: { kind: "unsent", key: one.id, unsent: one } });
+  }
+  items.sort((one, other) => one.order - other.order || 0);
+  const unread = byClock ? [] : shown.filter((one) => one.index > readUntil && one.user !== user);
+  return items.flatMap(({ time, row }, place) => {
+    /** @type {Row[]} */
+    const lines = place && dayOf(items[place - 1].time) === dayOf(time) ? [] : [{ kind: "day", key: `day ${row.key}`, time }];
+    if (row.key === `${unread[0]?.index}`) lines.push({ kind: "unread", key: "unread", count: unread.length });
+    return [...lines, row];
+  });
+}
+
+const LINK = /(\bhttps?:\/\/[^\s<>"\p{Cf}]+|#[^\s#]+)/iu;
+
+/**
+ * Only http and https addresses, and channels that exist, become links.
+ * @param {string} text
+ * @param {string[]} channels
+ * @returns {{ text: string, address?: string, channel?: string }[]}
+ */
+export function partsOf(text, channels) {
+  return text.split(LINK).flatMap((part, place) => {
+    if (place % 2 === 0) return part ? [{ text: part }] : [];
+    const word = withoutPunctuation(part);
+    const rest = word === part ? [] : [{ text: part.slice(word.length) }];
+    if (word.startsWith("#")) return channels.includes(word.slice(1)) ? [{ text: word, channel: word.slice(1) }, ...rest] : [{ text: part }];
+    try {
+      return [{ text: word, address: new URL(word).href }, ...rest];
+    } catch {
+      return [{ text: part }];
+    }
+  });
+}
+
+/** Remove the punctuation of the sentence from the end of a link. @param {string} word */
+function withoutPunctuation(word) {
+  const signs = word.includes("(") ? ".,;:!?'" : ".,;:!?')";
+  let end = word.length;
+  while (signs.includes(word[end - 1])) end -= 1;
+  return word.slice(0, end);
+}
+
+/** A text without case and accents, for comparing. @param {string} text */
+export const folded = (text) => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();

@@ -1,0 +1,377 @@
+// The state of the chat in one tab, and its requests. Every request names its user and its conversation.
+
+import { recall, remember } from "../base/preferences.js";
+import { keepInTab, keptInTab } from "../base/tab-storage.js";
+import { language } from "../texts/catalogue.js";
+import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { Conversations, isForReader } from "./conversations.js";
+import { Outbox } from "./outbox.js";
+import { Stretch, cursorOf, isDirect } from "./stretch.js";
+
+/** @typedef {import("./types.js").Message} Message */
+/** @typedef {import("./types.js").Failure} Failure */
+
+export const HOME = "geral";
+export const EVERYTHING = Number.MAX_SAFE_INTEGER; // as a read position; the servers lower it to the end of the log
+const SYNC_MS = 30_000; // between two comparisons with the servers; each may add a read position to the log
+const AGAIN_MS = 2000; // until the next comparison, if the servers could not answer
+const RECENT_MAX = 500; // messages that are kept for a page or a list that is on its way
+const PASSING = ["no_quorum", "no_coordinator", "overloaded", "unknown", "silence", "no_contact"]; // codes of errors that pass
+
+export class Talk {
+  user = keptInTab("user") || recall("user");
+  right = "chat";
+  /** The open conversation. */
+  place = "";
+  stretch = new Stretch();
+  /** The log index after which the unread line is drawn. */
+  readUntil = Infinity;
+  conversations = new Conversations();
+  /** @type {import("./types.js").Lobby} */
+  lobby = { health: "unknown", voters: [], rules: {}, channels: [], topics: {}, here: [] };
+  /** Who did something in the last ten minutes. @type {string[]} */
+  active = [];
+  /** What was typed and not sent, by conversation. @type {Map<string, string>} */
+  drafts = new Map();
+  /** @type {import("./types.js").Sheet | null} */
+  sheet = null;
+  notice = "";
+  /** On a narrow screen: whether the conversations are shown instead of the open one. */
+  showsList = false;
+  options = { byClock: false, lamport: false, time: true, bell: false };
+  /** Grows with each change, so that a view knows when to draw again. */
+  version = 0;
+  /** Called with each new message from somebody else that is meant for the user. @type {() => void} */
+  onCalled = () => {};
+
+  /** @type {Message[]} */
+  #recent = [];
+  #hasEntered = false;
+  #show = 0;
+  #timer = 0;
+  #isLoading = false;
+
+  /** @param {(path: string, data: object) => Promise<any>} post @param {() => void} draw */
+  constructor(post, draw) {
+    this.post = post;
+    this.draw = draw;
+    this.outbox = new Outbox((unsent) => this.#deliver(unsent), () => this.change());
+    /** Compare the conversations and the open one with the servers. */
+    this.sync = oneAtATime(() => this.#sync());
+    /** Read the end of the open conversation. */
+    this.loadLatest = oneAtATime(() => this.#loadLatest());
+  }
+
+  /** @param {Partial<Talk>} changes */
+  change(changes = {}) {
+    Object.assign(this, changes);
+    this.version += 1;
+    this.draw();
+  }
+
+  /** @param {string} name @param {object} data @returns {Promise<any>} */
+  ask(name, data = {}) {
+    return this.post(`chat/${name}`, { lang: language(), user: this.user, ...data });
+  }
+
+  /** Like `ask`, and show an error as the notice. @param {string} name @param {object} data */
+  async attempt(name, data = {}) {
+    const answer = await this.ask(name, data);
+    this.change({ notice: answer.error ? sentenceOf(answer) : "" });
+    return answer;
+  }
+
+  /** The people whose messages this user does not want to see. @returns {string[]} */
+  get ignored() {
+    return recall(`ignored ${this.user}`).split("\n").filter(Boolean);
+  }
+
+  get unsent() {
+    return this.outbox.all.filter((one) => one.user === this.user);
+  }
+
+  // What Coreto sends.
+
+  /** @param {any} line of the stream */
+  hear(line) {
+    if (line.hello) this.#greet(line.hello);
+    if (line.lobby) this.change({ lobby: line.lobby });
+    for (const news of line.chat ?? []) {
+      if (news.message) this.#arrive(news.message);
+      else if (news.channel) this.#follow(news);
+      else if (news.hidden) this.#readAgain();
+      else this.sync(); // another tab of this user has written, read, joined or left
+    }
+    if (line.chat) this.change();
+  }
+
+  /** @param {{ right: string, show: number }} hello */
+  #greet({ right, show }) {
+    this.right = right;
+    this.stretch.isStale = true;
+    if (show !== this.#show) this.#forget(); // Coreto may have restarted, with another log
+    this.#show = show;
+    this.sync();
+  }
+
+  #forget() {
+    this.#hasEntered = false;
+    this.#recent = [];
+    this.change({ stretch: new Stretch(), conversations: new Conversations(), readUntil: Infinity });
+  }
+
+  /** @param {Message} message */
+  #arrive(message) {
+    if (this.#recent.some((one) => one.index === message.index)) return;
+    this.#recent = [...this.#recent.slice(1 - RECENT_MAX), message];
+    if (message.place === this.place && !this.stretch.arrive(message)) this.loadLatest();
+    this.outbox.recognise([message]);
+    if (!this.#isNews(message)) return;
+    this.conversations.count(message);
+    if (isForReader(message)) this.onCalled();
+  }
+
+  /** @param {Message} message */
+  #isNews(message) {
+    return message.user !== this.user && !this.ignored.includes(message.user);
+  }
+
+  /** @param {{ channel: string, change: string, text: string }} news */
+  #follow({ channel, change, text }) {
+    if (change === "rename") this.renamed(channel, text);
+    if (change !== "remove") return;
+    this.conversations.all.delete(channel);
+    // The heading stays, so that nothing that is being typed goes to another conversation.
+    if (channel === this.place) this.change({ notice: chatTexts().removed(channel) });
+    this.sync();
+  }
+
+  /** @param {string} former @param {string} place */
+  renamed(former, place) {
+    this.conversations.rename(former, place);
+    for (const one of [...this.#recent, ...this.outbox.all]) if (one.place === former) one.place = place;
+    if (this.drafts.has(former)) this.drafts.set(place, this.drafts.get(former) ?? "");
+    this.drafts.delete(former);
+    if (this.place === former) this.change({ place, notice: chatTexts().renamed(former, place) });
+    this.sync();
+  }
+
+  // Comparing with the servers.
+
+  async #sync() {
+    clearTimeout(this.#timer);
+    const { user } = this;
+    if (!user) return;
+    const hasMajority = this.lobby.health !== "no_majority";
+    if (hasMajority) await this.storeRead();
+    let listed = await this.ask("places", { ignored: this.ignored });
+    if (user === this.user && !listed.error) await this.#takePlaces(listed);
+    if (!this.#hasEntered && hasMajority && !listed.error) {
+      listed = await this.#enter(user);
+      if (!listed.error) this.sync();
+      else if (!PASSING.includes(listed.code)) this.leave(sentenceOf(listed));
+    }
+    const isDone = !listed.error && this.#hasEntered && !this.stretch.isStale;
+    this.#timer = setTimeout(() => globalThis.document?.hidden || this.sync(), isDone ? SYNC_MS : AGAIN_MS);
+  }
+
+  /** @param {{ index: number, places: import("./types.js").Conversation[], active: string[] }} listed */
+  async #takePlaces({ index, places, active }) {
+    this.conversations.take(index, places, this.#recent.filter((one) => this.#isNews(one)));
+    this.change({ active });
+    const { all } = this.conversations;
+    // A user who has conversations is known to the servers: another login would only add to the log.
+    const channel = places.find((one) => !isDirect(one.place))?.place;
+    this.#hasEntered ||= Boolean(channel);
+    const kept = keptInTab("place");
+    const mayReturn = all.has(kept) && (this.right === "chat" || !isDirect(kept)); // a projector opens no direct chat by itself
+    if (!this.place && channel) this.#moveTo(mayReturn ? kept : channel);
+    await this.loadLatest();
+  }
+
+  async #loadLatest() {
+    const { place, stretch } = this;
+    if (!place) return;
+    const page = await this.ask("history", { place });
+    if (page.rule === "channel_unknown") {
+      const renamed = new Map(Object.entries((await this.ask("names")).renamed ?? {})).get(place);
+      if (renamed) return this.renamed(place, renamed);
+      Object.assign(stretch, { isStale: false, isLoaded: true });
+      return this.change(place === this.place ? { notice: chatTexts().removed(place) } : {});
+    }
+    if (page.error) return;
+    stretch.takeLatest(page);
+    this.#addRecent(place, stretch, page.messages);
+  }
+
+  /** Add what arrived while a page was on its way. @param {string} place @param {Stretch} stretch @param {Message[]} page */
+  #addRecent(place, stretch, page) {
+    for (const message of this.#recent) if (message.place === place) stretch.arrive(message);
+    this.outbox.recognise(page);
+    this.change();
+  }
+
+  /** Read the page before or after the stretch. @param {"older" | "newer"} side */
+  async loadMore(side) {
+    const { place, stretch } = this;
+    const edge = () => stretch.messages.at(side === "older" ? 0 : -1);
+    const from = edge();
+    if (this.#isLoading || !from) return;
+    this.#isLoading = true;
+    const page = await this.ask("history", { place, [side === "older" ? "before" : "after"]: cursorOf(from) });
+    this.#isLoading = false;
+    if (page.error) return void setTimeout(() => this.change(), AGAIN_MS); // the view asks again
+    if (edge()?.index === from.index) stretch[side === "older" ? "takeOlder" : "takeNewer"](page);
+    this.#addRecent(place, stretch, page.messages);
+  }
+
+  async #readAgain() {
+    const { place, stretch } = this;
+    let after = stretch.messages.length ? cursorOf(stretch.messages[0]) - 1 : Infinity;
+    while (stretch.last && after < cursorOf(stretch.last)) {
+      const { messages = [] } = await this.ask("history", { place, after });
+      stretch.update(messages);
+      after = messages.length ? cursorOf(messages.at(-1)) : Infinity;
+    }
+    this.change();
+  }
+
+  /** Send the read positions to the servers, so that the user's other windows know them. */
+  async storeRead() {
+    const { unstored } = this.conversations;
+    for (const [place, read] of [...unstored]) {
+      // A direct chat that was read stays in the list.
+      const { code } = await this.ask("mark", { place, read, joined: isDirect(place) && !this.conversations.all.get(place)?.joined ? true : null });
+      if (PASSING.includes(code)) return;
+      if (unstored.get(place) === read) unstored.delete(place);
+    }
+  }
+
+  // What the user does.
+
+  /** @param {string} name @returns {Promise<Failure>} */
+  async enter(name) {
+    const answer = await this.#enter(name);
+    if (answer.error) {
+      this.change({ notice: sentenceOf(answer) });
+      return { ...answer, error: this.notice };
+    }
+    if (answer.user !== this.user) this.#become(answer.user);
+    this.#hasEntered = true;
+    await this.sync();
+    return {};
+  }
+
+  /** @param {string} user */
+  async #enter(user) {
+    const answer = await this.ask("enter", { user });
+    this.#hasEntered ||= answer.user === this.user;
+    return answer;
+  }
+
+  /** Log out. */
+  leave(notice = "") {
+    this.storeRead();
+    this.#become("");
+    this.ask("places");
+    this.change({ notice });
+  }
+
+  /** @param {string} user */
+  #become(user) {
+    keepInTab("user", user);
+    remember("user", user);
+    Object.assign(this, { user, place: "", sheet: null, notice: "", drafts: new Map() });
+    this.#forget();
+  }
+
+  /** Show a conversation, and join it if necessary. @param {string} place */
+  async open(place) {
+    this.storeRead();
+    if (!this.unsent.some((one) => one.place === place) && !this.conversations.all.has(place)) {
+      const { error } = await this.attempt("mark", { place, joined: true, read: isDirect(place) ? 0 : EVERYTHING });
+      if (error) return false;
+      this.#moveTo(place);
+      await this.sync();
+      return true;
+    }
+    this.#moveTo(place);
+    await this.loadLatest();
+    if (this.stretch.isStale) this.sync();
+    return true;
+  }
+
+  /** Show a conversation around one of its messages. @param {Message} message */
+  async openAt(message) {
+    const { place } = message;
+    if (!(await this.open(place))) return;
+    const page = await this.attempt("history", { place, after: cursorOf(message) - 1 });
+    if (page.error || place !== this.place) return;
+    const stretch = new Stretch();
+    stretch.takeNewer(page);
+    Object.assign(stretch, { hasOlder: true, isStale: false, isLoaded: true, follows: false, found: message.index });
+    this.change({ stretch, readUntil: Infinity });
+  }
+
+  /** @param {string} place */
+  #moveTo(place) {
+    const known = this.conversations.all.get(place);
+    keepInTab("place", place);
+    this.outbox.drop((one) => one.state === "stored");
+    this.change({ place, stretch: new Stretch(), readUntil: known?.unread ? known.read : Infinity, showsList: false, sheet: null, notice: "" });
+  }
+
+  /** Record that the reader sees the end of the open conversation. */
+  seeEnd() {
+    const last = this.stretch.messages.findLast((one) => one.user !== this.user);
+    if (!this.stretch.hasNewer && !this.stretch.isStale && this.conversations.read(this.place, last?.index ?? 0)) this.change();
+  }
+
+  goToEnd() {
+    this.stretch.follows = true;
+    this.change();
+    if (this.stretch.hasNewer) this.loadLatest();
+  }
+
+  /** @param {string} place @param {string} text @returns {Promise<Failure>} */
+  write(place, text) {
+    const isOpen = place === this.place;
+    const known = [...this.#recent.filter((one) => one.place === place), ...(isOpen ? this.stretch.messages : [])];
+    const after = Math.max(0, ...known.map((one) => one.index));
+    if (isOpen) this.goToEnd();
+    this.change({ notice: "", readUntil: isOpen ? Infinity : this.readUntil });
+    return this.outbox.add({ user: this.user, place, text, after });
+  }
+
+  /** @param {import("./types.js").Unsent} unsent @returns {Promise<Failure>} */
+  async #deliver(unsent) {
+    const send = () => this.ask("send", { user: unsent.user, place: unsent.place, text: unsent.text, id: unsent.id });
+    const { place } = unsent;
+    let answer = await send();
+    if (answer.rule === "sender_unknown" && !(await this.#enter(unsent.user)).error) answer = await send();
+    if (answer.rule === "channel_unknown" && place === this.place) await this.loadLatest(); // it finds a new name
+    if (answer.rule === "channel_unknown" && unsent.place !== place) answer = await send();
+    if (!answer.error && unsent.place !== this.place) this.outbox.drop((one) => one === unsent);
+    return answer;
+  }
+}
+
+/**
+ * Return a function that runs `work`, but never twice at once: calls during a run lead to one more run.
+ * @param {() => Promise<unknown>} work
+ * @returns {() => Promise<unknown>}
+ */
+function oneAtATime(work) {
+  /** @type {Promise<unknown>} */
+  let last = Promise.resolve();
+  let isWaiting = false;
+  const run = () => {
+    isWaiting = false;
+    return work();
+  };
+  return () => {
+    if (!isWaiting) last = last.then(run, run);
+    isWaiting = true;
+    return last;
+  };
+}

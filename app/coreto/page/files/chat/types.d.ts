@@ -1,0 +1,95 @@
+// The data of the chat. Coreto sends it from page/chat.
+
+/** A stored message. `place` is a channel, or the other person of a direct chat with @ in front. */
+export interface Message {
+  place: string;
+  index: number;
+  seq: number;
+  id: string;
+  user: string;
+  text: string;
+  time: number;
+  clock: number;
+  mention: boolean;
+}
+
+export interface Page {
+  messages: Message[];
+  more: boolean;
+}
+
+export interface Failure {
+  error?: string;
+  code?: string;
+  rule?: string;
+}
+
+/** A message of this tab that the conversation does not show yet. */
+export interface Unsent {
+  id: string;
+  user: string;
+  place: string;
+  text: string;
+  time: number;
+  /** The log index of the last message when it was written. */
+  after: number;
+  state: "waiting" | "stored" | "failed";
+  failure?: Failure;
+}
+
+export interface Conversation {
+  place: string;
+  joined: boolean;
+  /** The log index of the last message that was read. */
+  read: number;
+  unread: number;
+  mentions: number;
+}
+
+/** What is the same for everybody. */
+export interface Lobby {
+  health: "unknown" | "healthy" | "electing" | "no_majority" | "silent";
+  voters: string[];
+  rules: { closed?: boolean; slow?: number; muted?: string[] };
+  channels: string[];
+  topics: Record<string, string>;
+  here: string[];
+}
+
+export interface Command {
+  name: string;
+  aliases: string[];
+  group: string;
+  usage: string;
+  help: string;
+  example: string;
+  arguments: { kind: string; choices: string[] }[];
+}
+
+export interface Table {
+  title: string;
+  heading?: string[];
+  rows: string[][];
+  footer?: string;
+}
+
+export interface JourneyStep {
+  kind: "taken" | "disk" | "stream" | "confirmed";
+  server: string;
+  seconds: number;
+  clock: number;
+}
+
+/** What is shown over the conversation. */
+export type Sheet =
+  | { kind: "channels" | "people" | "menu" | "class" }
+  | { kind: "search"; text?: string }
+  | { kind: "message" | "journey"; message: Message }
+  | { kind: "table"; table: Table }
+  | { kind: "confirm"; question: string; act: () => unknown };
+
+export type Row =
+  | { kind: "day"; key: string; time: number }
+  | { kind: "unread"; key: string; count: number }
+  | { kind: "message"; key: string; message: Message }
+  | { kind: "unsent"; key: string; unsent: Unsent };

@@ -1,0 +1,25 @@
+// The texts of the vote on a phone.
+
+import { section } from "./catalogue.js";
+
+/** @typedef {(letter: string) => string} Lettered */
+
+const en = {
+  vote: "Vote", toVote: "Back to the vote", toChat: "To the chat", sending: "Sending …", failed: "Your vote was not counted.",
+  change: "Tap another to change.", right: "You were right.",
+  /** @type {Lettered} */ voted: (letter) => `You voted ${letter}.`,
+  /** @type {Lettered} */ answer: (letter) => `Answer ${letter}:`,
+};
+
+/** @type {typeof en} */
+const pt = {
+  vote: "Votação", toVote: "Voltar à votação", toChat: "Ir para o chat", sending: "Enviando …", failed: "O seu voto não foi contado.",
+  change: "Toque em outra para mudar.", right: "Você acertou.",
+  voted: (letter) => `Você votou em ${letter}.`,
+  answer: (letter) => `Resposta ${letter}:`,
+};
+
+export const ballotTexts = section({ en, pt });
+
+/** @param {number} choice */
+export const letterOf = (choice) => "ABCDE"[choice];

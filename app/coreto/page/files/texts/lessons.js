@@ -1,0 +1,50 @@
+// The texts around the lessons, and of the invitation for phones. The lessons themselves come from their plans.
+
+import { section } from "./catalogue.js";
+
+/** @typedef {(count: number, all: number) => string} Share */
+
+const en = {
+  title: "Five lessons for a class",
+  help: "Each takes 50 minutes. The class predicts by phone, and then the real cluster answers.",
+  start: "Start", plan: "Plan", end: "End the lesson", back: "Back", next: "Next card", toSheet: "The sheet", toCard: "Show the card",
+  space: "Space", doIt: "Do it", letAnswer: "Let the cluster answer", showAnswer: "Show the answer", working: "The cluster is answering …",
+  /** @type {Share} */ card: (number, all) => `card ${number} of ${all}`,
+  /** @type {Share} */ voted: (count, all) => `${count} of ${all} voted`,
+  /** @type {Share} */ wereRight: (count, all) => `${count} of ${all} predicted this.`,
+  sheet: "The sheet", byPhone: "Vote by phone", really: "This really happens:", stored: "stored",
+  needsThree: "These lessons need the usual cluster, with the servers s1, s2 and s3.",
+  notReady: "The lesson begins with a healthy cluster whose coordinator is s3. That can take half a minute.",
+  teacher: "prof",
+  invitation: {
+    show: "Phones", title: "Join with your phone", code: "QR code",
+    help: "Scan the code, or type the address.",
+    none: "No phone has arrived. Many school networks keep devices apart: try the hotspot of this computer.",
+    noNetwork: "This computer is not connected to a network, so no phone can reach it.",
+    connected: (/** @type {number} */ count) => (count === 1 ? "1 phone is connected." : `${count} phones are connected.`),
+  },
+};
+
+/** @type {typeof en} */
+const pt = {
+  title: "Cinco aulas para uma turma",
+  help: "Cada uma dura 50 minutos. A turma dá o palpite pelo celular, e o cluster de verdade responde.",
+  start: "Começar", plan: "Plano", end: "Encerrar a aula", back: "Voltar", next: "Próximo cartão", toSheet: "A folha", toCard: "Mostrar o cartão",
+  space: "Espaço", doIt: "Fazer", letAnswer: "Deixar o cluster responder", showAnswer: "Mostrar a resposta", working: "O cluster está respondendo …",
+  card: (number, all) => `cartão ${number} de ${all}`,
+  voted: (count, all) => `Votos: ${count} de ${all}`,
+  wereRight: (count, all) => `Acertos: ${count} de ${all}.`,
+  sheet: "A folha", byPhone: "Vote pelo celular", really: "Isto acontece de verdade:", stored: "guardada",
+  needsThree: "Estas aulas precisam do cluster de sempre, com os servidores s1, s2 e s3.",
+  notReady: "A aula começa com o cluster saudável e o s3 como coordenador. Isso pode levar meio minuto.",
+  teacher: "prof",
+  invitation: {
+    show: "Celulares", title: "Entre pelo celular", code: "Código QR",
+    help: "Leia o código, ou digite o endereço.",
+    none: "Nenhum celular chegou. Muitas redes de escola isolam os aparelhos: tente o ponto de acesso deste computador.",
+    noNetwork: "Este computador não está em uma rede, então nenhum celular chega até ele.",
+    connected: (count) => (count === 1 ? "1 celular está conectado." : `${count} celulares estão conectados.`),
+  },
+};
+
+export const lessonTexts = section({ en, pt });

@@ -1,0 +1,279 @@
+"""The chat in a real browser: two phones and the teacher's desktop, on a real cluster."""
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from coreto import Client
+from tests.support.browser import serious_accessibility_problems
+from tests.support.classroom import LOW, PROJECTOR, Window, taught_cluster, windows
+
+pytestmark = pytest.mark.timeout(600)
+HOSTILE = "<img src=x onerror=alert(1)> javascript:alert(2) data:text/html,x (https://example.org/a?b=1). #geral #none"
+OLD = 400
+"""More messages than a window keeps."""
+NO_STORAGE = """for (const name of ["localStorage", "sessionStorage"])
+    Object.defineProperty(window, name, { get() { throw new DOMException("denied", "SecurityError"); } })"""
+
+
+@pytest.fixture(scope="module")
+def room():
+    with taught_cluster() as made:
+        yield made
+
+
+@pytest.fixture
+def window(browser, room):
+    with windows(browser) as open_window:
+        yield open_window
+
+
+def test_class_chats_through_faults_and_every_window_ends_with_the_log(browser):
+    with taught_cluster() as (cluster, _phones), windows(browser) as window:
+        prof = window(cluster.address, PROJECTOR)
+        prof.page.click("[data-tab=chat]")
+        prof.enter("prof").page.click("button.invite")
+        invitation = prof.page.locator(".invitation a")
+        ana = window(invitation.get_attribute("href")).enter("ana")
+        bia = window("http://" + invitation.text_content().upper()).enter("bia")
+        expect(prof.page.locator(".invitation-help")).to_have_text("2 phones are connected.")
+        prof.picture("invitation")
+        prof.tap("Close")
+        _talk_in_a_new_channel(ana, bia)
+        _talk_directly(ana, prof)
+        _moderate(prof, ana, bia)
+        _survive_faults(cluster, prof, ana, bia)
+        with Client(cluster.broker) as client:
+            stored = [row.message for row in client.history(channel="geral", limit=500)]
+        assert len(stored) == len(set(stored))
+        for one in (prof, ana, bia):
+            one.sees(stored[-1])
+            assert one.texts() == stored
+            expect(one.page.locator(".chat-unsent")).to_have_count(0)
+            assert serious_accessibility_problems(one.page) == []
+
+
+def _talk_in_a_new_channel(ana, bia):
+    ana.say("bom dia, turma!")
+    bia.sees("bom dia, turma!")
+    ana.show_places()
+    ana.tap("Join or create a channel")
+    ana.page.fill("dialog input", "lab")
+    ana.tap("Create # lab")
+    ana.is_in("# lab")
+    bia.show_places()
+    bia.tap("Join or create a channel")
+    bia.tap("# lab")
+    bia.is_in("# lab")
+    bia.open("geral")
+    ana.say("o roteiro está aqui")
+    ana.say("@bia você vem?")
+    expect(bia.page.locator(".chat-back .num")).to_have_text("2")
+    bia.show_places()
+    expect(bia.page.locator("[data-place=lab] .num")).to_have_text(["@1", "2"])
+    bia.picture("chat-places")
+    bia.open("lab")
+    expect(bia.page.locator(".chat-rule.unread")).to_have_text("2 unread")
+    expect(bia.page.locator(".mention .chat-text")).to_have_text(["@bia você vem?"])
+    expect(bia.page.locator("[data-place=lab] .num")).to_have_count(0)
+    bia.page.fill(".chat-composer textarea", "vou sim")
+    ana.tap("Menu")
+    ana.picture("chat-menu")
+    assert serious_accessibility_problems(ana.page) == []
+    ana.page.get_by_label("Name of the channel").fill("provas")
+    ana.tap("Rename")
+    for one in (ana, bia):
+        one.is_in("# provas")
+    bia.tap("Send")
+    ana.sees("vou sim")
+    for one in (ana, bia):
+        one.open("geral")
+
+
+def _talk_directly(ana, prof):
+    ana.show_places()
+    ana.tap("Start a direct chat")
+    ana.page.locator("dialog .chat-item", has_text="prof").click()
+    ana.is_in("@ prof")
+    ana.say("posso entregar amanhã?")
+    expect(prof.page.locator('[data-place="@ana"] .num')).to_have_text("1")
+    assert "amanhã" not in prof.page.content(), "a direct message is on the projector unasked"
+    prof.open("@ana")
+    prof.sees("posso entregar amanhã?")
+    prof.say("pode")
+    ana.sees("pode")
+    for tab in ("log", "chat"):
+        prof.page.click(f"[data-tab={tab}]")
+    prof.is_in("# geral")
+    ana.open("geral")
+
+
+def _moderate(prof, ana, bia):
+    bia.say("palavrão")
+    prof.message("palavrão").locator(".chat-more").click()
+    prof.tap("Hide this message from everybody")
+    for one in (prof, ana, bia):
+        expect(one.message("palavrão")).to_have_count(0)
+    prof.page.locator(".chat-said", has_text="bia").locator(".chat-more").click()
+    prof.tap("Mute bia")
+    expect(bia.page.locator(".chat-rules")).to_contain_text("muted you")
+    bia.type("desculpa")
+    expect(bia.page.locator(".failed")).to_contain_text("Not sent. The teacher has muted you")
+    prof.tap("Menu")
+    prof.tap("Who may write")
+    prof.tap("Let bia write again")
+    expect(bia.page.locator(".chat-rules")).to_have_count(0)
+    prof.tap("Close")
+    prof.say("podem voltar")
+    bia.sees("podem voltar")
+    assert bia.page.locator(".chat-text").all_text_contents()[-2:] == ["desculpa", "podem voltar"], "it left its place"
+    bia.tap("Send again")
+    ana.sees("desculpa")
+
+
+def _survive_faults(cluster, prof, ana, bia):
+    prof.type("/kill s3")
+    expect(prof.page.locator(".chat-notice")).to_contain_text("s3")
+    ana.say("dois de três já bastam")
+    ana.message("dois de três já bastam").locator(".chat-stored").click()
+    steps = ana.page.locator(".chat-journey tbody td:nth-child(2)")
+    expect(steps).to_have_count(5)
+    told = " | ".join(steps.all_text_contents())
+    disks = r"on the disk of s[12]: 1 of 3 \| on the disk of s[12]: 2 of 3, a majority"
+    assert re.fullmatch(
+        rf"(s[12]) makes it entry \d+, in epoch \d+ \| {disks} \| ✓ \1 confirms it \| not yet.* s3", told
+    )
+    ana.picture("chat-journey")
+    ana.tap("Close")
+
+    cluster.run("/kill s2")
+    expect(ana.page.locator(".pill")).to_have_text("No majority")
+    ana.type("tem alguém aí?")
+    expect(ana.page.locator(".failed")).to_contain_text(re.compile("not sent", re.IGNORECASE))
+    ana.page.reload()
+    expect(ana.page.locator(".failed")).to_contain_text("tem alguém aí?")
+    ana.picture("chat-refused")
+    for name in ("s2", "s3"):
+        cluster.run(f"/restart {name}")
+    expect(ana.page.locator(".pill")).to_have_text("Healthy")
+    ana.tap("Send again")
+    bia.sees("tem alguém aí?")
+
+    assert "done" in cluster.run("/skew s1,s2,s3 -1h")
+    bia.say("que horas são?")
+    prof.sees("que horas são?")
+    assert prof.texts()[-1] == "que horas são?"
+    prof.picture("chat")
+    prof.tap("wall clock")
+    expect(prof.page.locator(".chat-text").first).to_have_text("que horas são?")
+    prof.tap("log")
+
+    bia.hide(is_hidden=True)
+    with Client(cluster.broker) as client:
+        for number in range(25):
+            client.publish("ana", "geral", f"sonho {number}")
+    ana.sees("sonho 24")
+    assert "sonho 24" not in bia.texts()
+    bia.hide(is_hidden=False)
+
+
+def test_scrolling_back_reaches_the_first_message_and_keeps_only_a_stretch(room, window):
+    cluster, phones = room
+    with Client(cluster.broker) as client:
+        client.login("davi")
+        client.create_channel("antigo")
+        for number in range(OLD):
+            client.publish("davi", "antigo", f"n{number}")
+    caio = window(phones).enter("caio")
+    caio.type("/join antigo")
+    caio.sees(f"n{OLD - 1}")
+    seen = set()
+    while "n0" not in seen:
+        first = caio.texts()[0]
+        caio.page.evaluate("document.querySelector('.chat-messages').scrollTop = 0")
+        expect(caio.page.locator(".chat-text").first).not_to_have_text(first)
+        expect(caio.message(first)).to_be_in_viewport()
+        numbers = [int(text[1:]) for text in caio.texts()]
+        assert numbers == list(range(numbers[0], numbers[0] + len(numbers)))
+        seen |= set(caio.texts())
+    assert len(seen) == OLD > 240 >= len(caio.texts())
+    caio.tap("↓ Latest")
+    expect(caio.message(f"n{OLD - 1}")).to_be_in_viewport()
+    caio.tap("Menu")
+    with caio.page.expect_download() as download:
+        caio.tap("Save as a file")
+    assert [line.split()[-1] for line in download.value.path().read_text().splitlines()] == [
+        f"n{n}" for n in range(OLD)
+    ]
+    caio.tap("Search")
+    caio.page.fill("dialog input", "N123")
+    caio.page.keyboard.press("Enter")
+    caio.page.click(".chat-found")
+    expect(caio.message("n123")).to_be_in_viewport()
+
+
+def test_text_in_a_duplicated_tab_goes_where_its_own_heading_says(room, window):
+    cluster, phones = room
+    cluster.run("/login prof")
+    one = window(phones).enter("eva")
+    with one.page.expect_popup() as popup:
+        one.page.evaluate("void open(location.href)")  # it gets a copy of the tab's storage, as a duplicate does
+    two = Window(popup.value)
+    two.is_in("# geral")
+    one.type("/join @prof")
+    one.is_in("@ prof")
+    two.type("/join geral")
+    two.say("em público")
+    one.say("segredo")
+    with Client(cluster.broker) as client:
+        assert [row.message for row in client.history(channel="geral") if row.user == "eva"] == ["em público"]
+        assert [row.message for row in client.history(user="prof", peer="eva")] == ["segredo"]
+
+
+def test_hostile_text_stays_text_and_commands_answer_outside_the_conversation(room, window):
+    phone = window(room[1], before=NO_STORAGE).enter("<b>__proto__")
+    phone.say(HOSTILE)
+    said = phone.message(HOSTILE)
+    assert [link.get_attribute("href") for link in said.locator("a").all()] == ["https://example.org/a?b=1"]
+    assert said.locator(".chat-link").all_text_contents() == ["#geral"]
+    assert said.locator("img, b").count() == 0
+    before = phone.texts()
+    phone.page.fill(".chat-composer textarea", "/he")
+    phone.page.locator(".chat-suggestions button", has_text="/help").click()
+    phone.tap("Send")
+    expect(phone.page.locator(".chat-table")).to_contain_text("/join")
+    assert "/kill" not in phone.page.text_content(".chat-table")
+    phone.picture("chat-help")
+    phone.tap("Close")
+    phone.type("/kill s3")
+    expect(phone.page.locator(".chat-notice")).to_contain_text("You cannot use /kill")
+    expect(phone.page.locator(".chat-composer textarea")).to_have_value("/kill s3")
+    assert phone.texts() == before
+    phone.page.reload()
+    expect(phone.page.locator(".chat-entrance")).to_be_visible()  # the key stayed in the address
+
+
+def test_teacher_in_a_low_window_reaches_the_input_and_gets_tables(room, window):
+    prof = window(room[0].address, LOW, before=NO_STORAGE)
+    prof.page.click("[data-tab=chat]")
+    prof.enter("prof").say("a janela é baixa")
+    field = prof.page.locator(".chat-composer textarea")
+    expect(field).to_be_in_viewport(ratio=1)
+    assert field.evaluate(
+        "one => (box => document.elementFromPoint(box.x + 9, box.y + 9))(one.getBoundingClientRect()) === one"
+    )
+    prof.picture("chat-low")
+    prof.type("/servers")
+    expect(prof.page.locator(".chat-table tbody td:first-child")).to_have_text(["s1", "s2", "s3"])
+
+
+def test_tab_with_an_old_key_works_again_when_the_new_address_is_pasted(room, window):
+    _cluster, phones = room
+    phone = window(phones.partition("#")[0] + "#k=old")
+    expect(phone.page.get_by_role("alert")).to_contain_text("This address is old")
+    assert all("403" in error for error in phone.errors)
+    phone.errors.clear()
+    phone.page.evaluate("address => { location.href = address; }", phones + ").")
+    phone.enter("gil")
+    assert "#" not in phone.page.url

@@ -1,0 +1,136 @@
+"""A cluster with its page, a projector and phones, all on loopback; and what people do in the browser's chat."""
+
+import os
+import secrets
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from msgspec.structs import replace
+from playwright.sync_api import expect
+
+from coreto.launcher.addresses import Addresses
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.requests import ShowPage
+from coreto.net.security import OwnerSecret
+from coreto.page.live import LivePage
+from tests.support.browser import WAIT_MS
+from tests.support.pages import ShownCluster
+from tests.support.running import plan, running
+
+PHONE, LOW, PROJECTOR = (390, 780), (911, 433), (1280, 720)
+PICTURES = "CORETO_PAGE_PICTURES"
+"""The environment variable with a folder for screenshots."""
+
+
+class OpenToPhones(Addresses, frozen=True):
+    """Lets the page invite phones at the loopback address, so that no test listens on a network."""
+
+    @property
+    def is_open(self):
+        return True
+
+    @property
+    def far_host(self):
+        return self.host
+
+
+@contextmanager
+def taught_cluster(**wanted):
+    """Yield a running cluster with its page, and the page's address for phones."""
+    page, owner, troubles = LivePage(), OwnerSecret(secrets.token_bytes(32)), list[str]()
+    planned = replace(plan(**wanted), sink=page.record, owner=owner, detailed=True)
+    with running(planned) as cluster:
+        try:
+            addresses = OpenToPhones("both", planned.addresses.host, planned.addresses.base_port)
+            address = page.open(cluster, addresses, owner, troubles.append)
+            phones = ControlClient(cluster.folder.control).ask(ShowPage(share=True))["phones"]
+            yield ShownCluster(address, cluster.broker, cluster.folder.path, os.getpid()), phones
+        finally:
+            page.close()
+    assert troubles == []
+
+
+class Window:
+    """One browser with a profile of its own."""
+
+    def __init__(self, page):
+        self.page = page
+        self.errors = []
+        page.set_default_timeout(WAIT_MS)
+        page.on("pageerror", lambda error: self.errors.append(error.message))
+        page.on("console", lambda message: message.type == "error" and self.errors.append(message.text))
+
+    def enter(self, name):
+        self.page.fill(".chat-entrance input", name)
+        self.page.keyboard.press("Enter")
+        self.is_in("# geral")
+        return self
+
+    def is_in(self, heading):
+        expect(self.page.locator(".chat-heading h1")).to_have_text(heading)
+
+    def type(self, line):
+        self.page.fill(".chat-composer textarea", line)
+        self.page.click(".chat-composer button.primary")
+
+    def say(self, text):
+        """Write a message, and wait for its ✓."""
+        self.type(text)
+        expect(self.message(text).locator(".chat-stored")).to_be_visible()
+
+    def message(self, text):
+        return self.page.locator("[data-index].chat-said").filter(has=self.page.get_by_text(text, exact=True))
+
+    def sees(self, text):
+        expect(self.message(text)).to_have_count(1)
+
+    def tap(self, name):
+        """Press a button of the open dialog or, without one, of the page."""
+        dialog = self.page.locator("dialog")
+        (dialog if dialog.count() else self.page).get_by_role("button", name=name, exact=True).click()
+
+    def show_places(self):
+        if self.page.locator(".chat-back").is_visible():
+            self.page.click(".chat-back")
+
+    def open(self, place):
+        self.show_places()
+        self.page.click(f'[data-place="{place}"]')
+        self.is_in(f"@ {place[1:]}" if place.startswith("@") else f"# {place}")
+
+    def texts(self):
+        return self.page.locator("[data-index] .chat-text").all_text_contents()
+
+    def hide(self, *, is_hidden):
+        """Do what a phone does when its screen goes off or on."""
+        self.page.evaluate(
+            """value => {
+                Object.defineProperty(document, "hidden", { value, configurable: true });
+                document.dispatchEvent(new Event("visibilitychange"));
+            }""",
+            is_hidden,
+        )
+
+    def picture(self, name):
+        if folder := os.environ.get(PICTURES):
+            self.page.screenshot(path=Path(folder) / f"{name}.png")
+
+
+@contextmanager
+def windows(browser):
+    """Yield a function that opens an address in a new window. No window may have an error in its console."""
+    opened = []
+    with ExitStack() as stack:
+
+        def open_window(address, size=PHONE, before="", **options):
+            touch = {"has_touch": True, "is_mobile": True} if size == PHONE else {}
+            viewport = {"width": size[0], "height": size[1]}
+            context = browser.new_context(**{"viewport": viewport, "locale": "en", **touch, **options})
+            stack.callback(context.close)
+            context.add_init_script(before)
+            opened.append(Window(context.new_page()))
+            opened[-1].page.goto(address)
+            return opened[-1]
+
+        yield open_window
+    assert [error for window in opened for error in window.errors] == []
