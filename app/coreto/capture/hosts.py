@@ -126,12 +126,13 @@ class Hosts:
         for host in self.all:
             host.role, host.reason = roles[host]
         for host in self.all:
-            names = (host.name, host.address, _REPLICA.sub("", host.name))
-            told = next((self._corrections.roles[name] for name in names if name in self._corrections.roles), None)
-            if told is not None:
-                host.role, host.reason = told, "corrected"
-        for host in self.all:
-            host.alias = _alias(host, self.all) if host.role in ("server", "client") else ""
+            host.alias = _alias(host, self.all)
+        told = self._corrections.roles
+        for host in self.all if told else ():
+            if (name := next((name for name in _names_of(host) if name in told), None)) is not None:
+                host.role, host.reason = told[name], "corrected"
+        for host in self.all if told else ():
+            host.alias = host.alias or _alias(host, self.all)
 
     def find(self, name: str, sender: Host) -> Host | None:
         """Return the host that a message of `sender` calls `name`."""
@@ -146,19 +147,24 @@ class Hosts:
         for host in self.all:
             is_only = host.role in ("broker", "proxy", "reference") and roles[host.role] == 1
             name = host.role if is_only else host.alias if is_word(host.alias) else ""
-            if name and not host.is_named and name not in self._by_name and host.reason != "corrected":
+            if name and not host.is_named and name not in self._by_name:
                 self._rename(host, name)
             host.sent = host.received = host.passed = host.replies = host.connections = 0
             host.first_time = host.last_time = 0.0
         self.is_stale = True
 
     def unused_corrections(self) -> list[str]:
-        known = {name for host in self.all for name in (host.name, host.address, _REPLICA.sub("", host.name))}
+        known = {name for host in self.all for name in _names_of(host)}
         return [name for name in self._corrections.roles if name not in known]
 
     def _rename(self, host: Host, name: str) -> None:
         del self._by_name[host.name]
         host.name, self._by_name[name] = name, host
+
+
+def _names_of(host: Host) -> list[str]:
+    """Return the names by which a correction may mean a host, the most specific first."""
+    return [name for name in (host.name, host.address, host.alias, _REPLICA.sub("", host.name)) if name]
 
 
 def _words(message: WireMessage) -> Iterator[tuple[str, str]]:
@@ -169,7 +175,7 @@ def _words(message: WireMessage) -> Iterator[tuple[str, str]]:
 
 def _alias(host: Host, hosts: list[Host]) -> str:
     """Return the name in a host's first request: of a server to the reference, of a client to anybody."""
-    for receiver, words in host.first_words.items():
+    for receiver, words in host.first_words.items() if host.role in ("server", "client") else ():
         if host.role == "server" and receiver.role != "reference":
             continue
         others = [other.first_words[receiver] for other in hosts if receiver in other.first_words and other is not host]
