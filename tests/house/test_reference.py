@@ -1,0 +1,24 @@
+"""The reference is made from today's code."""
+
+import pytest
+
+from coreto.cli import statuses
+from coreto.cli.parser import build, flag_actions
+from tests.support.reference_page import PAGES, STATUSES, page
+
+
+@pytest.mark.parametrize("language", PAGES)
+def test_reference_matches_the_code(language):
+    assert PAGES[language].read_text("utf-8") == page(language), "run scripts/commands"
+
+
+def test_reference_has_every_flag_that_the_help_lists():
+    text = PAGES["en"].read_text("utf-8")
+    listed = {
+        name for action in flag_actions(build()[0]) if action.help != "==SUPPRESS==" for name in action.option_strings
+    }
+    assert {name for name in listed if f"`{name}" not in text} == {"-h", "--version"}
+
+
+def test_reference_has_every_exit_status():
+    assert {value for name, value in vars(statuses).items() if type(value) is int} <= set(STATUSES)
