@@ -30,6 +30,7 @@ PORT_MAX = 65535
 COUNT_MAX = 1000
 JOBS_MAX = 64
 SERVERS_MAX = 9
+MEMORY_MIB_MIN, MEMORY_MIB_MAX = 16, 1 << 20
 MESSAGES_MAX = 10**9
 SIZE_MIN = 8
 """Minimum size of a message in bytes."""
@@ -68,6 +69,7 @@ def _address(text: str, *, any_port: bool) -> str:
 servers = partial(_number, low=1, high=SERVERS_MAX)
 natural = partial(_number, low=0, high=COUNT_MAX)
 positive = partial(_number, low=1, high=COUNT_MAX)
+memory = partial(_number, low=MEMORY_MIB_MIN, high=MEMORY_MIB_MAX)
 jobs = partial(_number, low=1, high=JOBS_MAX)
 messages = partial(_number, low=1, high=MESSAGES_MAX)
 base_port = partial(_number, low=BASE_PORT_MIN, high=BASE_PORT_MAX)

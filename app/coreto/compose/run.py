@@ -120,9 +120,6 @@ class Run:
             with suppress(OSError):  # it is a file, or Docker will say what is wrong
                 path.mkdir(parents=True)
         self._networks.create()
-        with self.lock:
-            for address in self._networks.visitor_addresses.values():
-                self.observer.name(address, VISITOR)
         self._started = Watch(self._engine, self._plan, self.observer, self.lock, self._end)
         self._started.begin(self._space.name, self._networks.bridges)
         timer = threading.Timer(self._limits.run_seconds, self._time_is_up)
@@ -170,6 +167,10 @@ class Run:
     def forward(self, name: str, port: int, local_port: int = 0) -> str:
         """Return an address on loopback that leads to a port of a container, from inside the project's network."""
         self.state(name)
+        assert self.observer is not None
+        with self.lock:  # only now, or the visitor would be a host of every project
+            for address in self._networks.visitor_addresses.values():
+                self.observer.name(address, VISITOR)
         return f"tcp://{LOOPBACK}:{self._networks.forward(name, port, local_port)}"
 
     def changed_files(self, name: str) -> list[str]:

@@ -19,6 +19,7 @@ from coreto.page.keys import Keys
 from coreto.page.link import listen
 from coreto.page.server import PageServer
 from coreto.page.static import IMPORT, loaded_by, resolve, text_of
+from coreto.page.tapped import Details
 
 _OUTSIDE = "coreto/"
 """Prefix of module names in the single file; its import map contains them."""
@@ -28,7 +29,7 @@ MAIN = "main.js"
 def serve_recording(events: Sequence[Event], host: str, port: int, title: str = "") -> tuple[PageServer, str]:
     """Serve a journal; return the server and the address to open; raise `OSError` if the port is in use."""
     keys = Keys()
-    server = PageServer(RecordedFeed(events, title), keys, None)
+    server = PageServer(RecordedFeed(events, title), keys, None, parts=[Details(events)])
     return server, f"http://{host}:{server.start(listen(host, port))}/#k={keys.key('watch')}"
 
 
@@ -41,6 +42,7 @@ def write_page(events: Sequence[Event], title: str = "") -> str:
     about = describe(events, title, len(frames))
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
     lines = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}, *frames]
+    lines += Details(events).lines()
     # In a script element only `<` can end the data or start a comment.
     data = msgspec.json.encode(lines).decode().replace("<", "\\u003c")
     imports = json.dumps({"imports": {_OUTSIDE + name: _as_address(name) for name in loaded_by(MAIN)}})

@@ -1,0 +1,30 @@
+// Adds the tap's tab and panels to the page. They appear only for a tapped system.
+
+import { html } from "../base/view.js";
+import { page } from "../frame/app.js";
+import { addListener, addPanel, addTab } from "../frame/registry.js";
+import { tapTexts } from "../texts/tap.js";
+import { Logs } from "./logs.js";
+import { ContainerCard, download, FindingsCard, MessageCard } from "./panels.js";
+import { tap } from "./shown.js";
+import { Store } from "./store.js";
+
+const WITH_PANELS = ["overview", "network", "logs"];
+
+addListener((line) => {
+  if (line.hello) tap.store = new Store(); // a new stream begins from the start
+  if (line.tapped) tap.store.take(line.tapped);
+});
+addTab({ name: "logs", order: 15, label: () => tapTexts().logs, isOffered: () => page.state.isTapped, View: Logs });
+addPanel({
+  name: "tap",
+  place: "side",
+  isShown: () => page.state.isTapped && WITH_PANELS.includes(page.tab),
+  View: () => html`<${page.selected ? ContainerCard : MessageCard} /><${FindingsCard} />`,
+});
+addPanel({
+  name: "tap-save",
+  place: "tools",
+  isShown: () => page.state.isTapped && page.isLive && page.right === "teach",
+  View: () => html`<button onClick=${download}>${tapTexts().save}</button>`,
+});

@@ -1,0 +1,73 @@
+"""Keeps every event of a run on disk, so that the user can decide later to save it."""
+
+from __future__ import annotations
+
+import tempfile
+import threading
+from collections import deque
+from collections.abc import Iterator
+from contextlib import suppress
+from operator import attrgetter
+from typing import IO
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.journal.events import AnyEvent, JournalFull
+from coreto.journal.file import FILE_BYTES_MAX
+from coreto.journal.traffic import Traffic
+
+BLOCK_BYTES = 1 << 20
+TRAFFIC_MAX = 200_000
+"""Maximum events about messages and lines that `latest` returns; a browser can hold no more."""
+
+
+class Spool:
+    """A journal without a name, of which nothing is left after a crash. May be used from any thread."""
+
+    def __init__(self, most: int = FILE_BYTES_MAX) -> None:
+        self._file: IO[bytes] = tempfile.TemporaryFile(prefix="coreto-")  # noqa: SIM115 -- closed in `close`
+        self._most = most
+        self._size = 0
+        self._lock = threading.Lock()
+        self._end = b""
+        """The last line, once the spool or the disk is full."""
+
+    def record(self, event: Event) -> None:
+        line = msgspec.json.encode(event) + b"\n"
+        with self._lock:
+            if self._end or self._file.closed:
+                return
+            with suppress(OSError):
+                if self._size + len(line) <= self._most:
+                    self._size += self._file.write(line)
+                    return
+            self._end = msgspec.json.encode(JournalFull(role="cluster", time=event.time, bytes=self._size)) + b"\n"
+
+    def lines(self) -> Iterator[bytes]:
+        """Yield the events so far, as the lines of a journal. Raise `OSError` if the disk is full."""
+        with self._lock:
+            place, size, end = 0, self._size, self._end
+        while place < size:
+            with self._lock:
+                self._file.seek(place)
+                block = self._file.readlines(min(BLOCK_BYTES, size - place))
+                self._file.seek(self._size)
+            if not block:
+                break
+            place += sum(map(len, block))
+            yield from block
+        if end:
+            yield end
+
+    def latest(self) -> list[Event]:
+        """Return all state events and the latest other events, ordered by time."""
+        state_events: list[Event] = []
+        traffic: deque[Event] = deque(maxlen=TRAFFIC_MAX)
+        for event in map(msgspec.json.Decoder(AnyEvent).decode, self.lines()):
+            (traffic if isinstance(event, Traffic) else state_events).append(event)
+        return sorted([*state_events, *traffic], key=attrgetter("time"))
+
+    def close(self) -> None:
+        with self._lock, suppress(OSError):
+            self._file.close()
