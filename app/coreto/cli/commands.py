@@ -420,7 +420,18 @@ _PICTURE = (
 )
 JOURNAL_COMMANDS = (
     Command("tap", N_("see any ZeroMQ system from its traffic: who is who, and what stands out"), "tap:run_tap", (
-        value("place", "FILE", None, N_("a capture: a file in the format pcap or pcapng")), *_CAPTURE, JSON,
+        value("place", "FOLDER|FILE", None, N_("a project with a compose file, or a capture (pcap or pcapng)")),
+        *_CAPTURE, JSON,
+        value("--file", "FILE", None, N_("for a project: its compose file, if it has several")),
+        value("--profile", "NAME", None, N_("for a project: also start the services of this profile"), action="append"),
+        switch("--publish", N_("for a project: open its ports on 127.0.0.1")),
+        value("--seconds", "S", kinds.seconds, N_("for a project: run this long without a prompt, and summarise")),
+        value("--time-limit", "S", kinds.seconds, N_("for a project: stop it after this many seconds (default: 7200)"),
+              default=7200.0),
+        value("--memory", "MIB", kinds.memory, N_("for a project: memory of each container (default: 1024)"),
+              default=1024),
+        switch("--no-page", N_("for a project: offer no page in the browser")),
+        JOURNAL, PLAIN,
     )),
     Command("diagram", N_("draw the messages in a journal: who sent what to whom, and when"),
             "pictures:run_pictures", (

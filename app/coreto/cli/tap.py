@@ -28,12 +28,17 @@ from coreto.texts import _
 
 EVENTS_MAX, EVENTS_BYTES_MAX = 200_000, 64 << 20
 """How much of a capture a picture or a page gets; each message is two events."""
+COMPOSE_ENDINGS = (".yml", ".yaml")
 ANNOUNCEMENTS_SHOWN = 10
 FORMAT_NAMES = {"msgpack": "MessagePack", "json": "JSON", "protobuf": "Protobuf"}
 INFERRED = "≈"
 
 
 def run_tap(options: argparse.Namespace) -> int:
+    if Path(options.place).is_dir() or Path(options.place).suffix in COMPOSE_ENDINGS:
+        from coreto.cli import tap_project  # it loads the page and the prompt
+
+        return tap_project.run(options)
     print_summary(read_captures([Path(options.place)], options).summary(), options.json)
     return DONE
 

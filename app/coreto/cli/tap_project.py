@@ -32,7 +32,6 @@ from coreto.prompt.project_prompt import run_project_prompt, telling_news
 from coreto.recording.spool import Spool
 from coreto.texts import _
 
-COMPOSE_ENDINGS = (".yml", ".yaml")
 PAGE_ENDINGS = (".html", ".htm")
 SPARE_SECONDS = 60.0
 """The run's own time limit is this much beyond `--seconds`."""
