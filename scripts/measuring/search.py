@@ -23,6 +23,7 @@ from coreto.machines.chat.search import Indexer
 from coreto.machines.chat.tables import Tables
 from coreto.machines.consensus.log import MachineLog
 from coreto.machines.effects import Persist
+from coreto.machines.ports import Value
 from coreto.machines.settings import DEFAULTS
 from coreto.store.server import ServerStore, opened
 from coreto.wire.log import BrokerKey, Command, Entry, Epoch
@@ -99,7 +100,12 @@ def _fill(folder: DataFolder, count: int) -> None:
 
 def _store(store: ServerStore, log: MachineLog, chat: Chat) -> None:
     last = chat.applied
-    meta = {"promised": log.last.epoch, "checkpoint": (last, chat.digest), "commit": (last,), "published": (last,)}
+    meta: dict[str, Value] = {
+        "promised": log.last.epoch,
+        "checkpoint": (last, chat.digest),
+        "commit": (last,),
+        "published": (last,),
+    }
     tables = chat.tables.take_writes(last, last, chat.digest)
     store.persist(Persist(last, log.take_writes(last), tuple(meta.items()), tables))
     log.persisted(last)

@@ -22,7 +22,7 @@ YES = ("yes", "y", "sim", "s")
 def execute(session: ChatSession, line: str) -> Result:
     """Execute a line and return the result; raise one of `FAILURES` if it fails."""
     session.sharing.act()
-    session.follow_changes()
+    session.arrivals.follow_changes()
     question, session.question = session.question, ""
     if question and comparable(line) in YES:
         line = question
@@ -62,7 +62,7 @@ def _follow_rename(session: ChatSession) -> bool:
     former, new = session.place, session.chat.renamed_channels().get(session.place)
     if new is None:
         return False
-    session.follow_rename(former, new)
+    session.arrivals.follow_rename(former, new)
     return session.place != former
 
 

@@ -6,27 +6,26 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
-from coreto.client.inbox import ChannelChange
 from coreto.client.survey import Look
 from coreto.faults.in_force import FaultsInForce
 from coreto.launcher.control_client import ControlClient, FarJournal, JournalClient
 from coreto.output.render import View
 from coreto.output.results import Spoken
+from coreto.prompt.arrivals import Arrivals
 from coreto.prompt.cluster_view import ClusterView, cut_off_in, view_of
 from coreto.prompt.errors import ChatError, NobodyError
 from coreto.prompt.notices import Notices
 from coreto.prompt.own import OwnMessages
 from coreto.prompt.people import People
 from coreto.prompt.places import Places
-from coreto.prompt.ports import Chat, HistoryRow, Memory, Received, Remembered
+from coreto.prompt.ports import Chat, HistoryRow, Memory, Remembered
 from coreto.prompt.sharing import Sharing
 from coreto.texts import _
-from coreto.wire.names import mentions
 
 if TYPE_CHECKING:
     from coreto.prompt.lesson import Lesson
@@ -113,19 +112,7 @@ class ChatSession:
         """The latest messages that were shown."""
         self.ignored: tuple[str, ...] = ()
         """Users whose messages are neither shown nor counted."""
-        self._entering = ""
-        self._held: deque[Received | ChannelChange] = deque()
-        """Received messages of the conversation that is being entered."""
-        self._backlog: deque[Received | ChannelChange] = deque()
-        """Received messages that have not been processed yet."""
-        self._seen: dict[str, int] = {}
-        """The log index of the latest shown message of each conversation."""
-        self._seqs: dict[str, int] = {}
-        """The number of the latest processed message of each channel."""
-        self._to_show: list[Spoken] = []
-        self._receiving = threading.Lock()
-        self.own_topic = ("", "")
-        """The channel and the topic that the user has set last. This change needs no notice."""
+        self.arrivals = Arrivals(self)
 
     @property
     def journal(self) -> JournalClient | None:
@@ -191,19 +178,19 @@ class ChatSession:
 
     def enter(self, place: str, limit: int) -> Sequence[HistoryRow]:
         """Subscribe to a channel or direct chat, open it, and return its latest messages."""
-        self._entering = place
+        self.arrivals.entering = place
         try:
             rows = self._enter(place, limit)
             self._move_to(place)
             self.places.seen(place, max((row.index for row in rows), default=0))
             return rows
         finally:
-            self._entering = ""
+            self.arrivals.entering = ""
 
     def rejoin(self, place: str, seq: int) -> None:
         """Join a conversation again. If it is a channel, also receive the messages that follow message `seq`."""
         if not place.startswith("@"):
-            self._seqs[place] = seq
+            self.arrivals.begin(place, seq=seq)
             self.chat.subscribe(place, after=seq)
         self.known = msgspec.structs.replace(self.known, joined=_in_front(self.known.joined, [place]))
 
@@ -244,9 +231,10 @@ class ChatSession:
             raise ChatError(_("You are not in {channel}.", channel=place))
         if not place.startswith("@"):
             self.chat.unsubscribe(place)
-        self._forget(place)
+        self.forget(place)
 
-    def _forget(self, place: str) -> None:
+    def forget(self, place: str) -> None:
+        """Like `leave`, but keep the subscription."""
         self.places.forget(place)
         joined = tuple(name for name in self.known.joined if name != place)
         self.known = msgspec.structs.replace(self.known, joined=joined)
@@ -347,123 +335,14 @@ class ChatSession:
 
     def take_received(self, limit: int | None = None) -> list[Spoken]:
         """Process up to `limit` received messages, and return those that should be shown now."""
-        with self._receiving:
-            self._backlog.extend(self.chat.arrivals())
-            self._process(len(self._backlog) if limit is None else min(limit, len(self._backlog)))
-            shown, self._to_show = self._to_show, []
-        return [*shown, *self.own.overdue()]
-
-    def follow_changes(self) -> None:
-        """Process the changes of channels that have arrived, so that the next command uses the current names."""
-        with self._receiving:
-            self._backlog.extend(self.chat.arrivals())
-            if any(isinstance(item, ChannelChange) for item in self._backlog):
-                self._process(len(self._backlog))
-
-    def follow_rename(self, channel: str, name: str) -> None:
-        """Follow a joined channel to its new name, although the subscription may not have noticed the change yet."""
-        self.follow_changes()
-        with self._receiving:
-            if channel in self.known.joined:
-                self.chat.unsubscribe(channel)
-                self._follow_change(ChannelChange(channel, "rename", name))
-                self.chat.subscribe(name, after=self._seqs.get(name))
-
-    def _process(self, count: int) -> None:
-        arrived = [*self._held, *(self._backlog.popleft() for _number in range(count))]
-        self._held.clear()
-        for item in arrived:
-            if isinstance(item, ChannelChange):
-                self._follow_change(item)
-            elif (spoken := self._arrive(item)) is not None:
-                self._to_show.append(spoken)
-        if arrived:
-            self._note_speakers([item for item in arrived if not isinstance(item, ChannelChange)])
-
-    def _follow_change(self, change: ChannelChange) -> None:
-        channel, text = change.channel, change.text
-        if channel == self._entering:
-            self._held.append(change)
-        elif channel not in self.known.joined:
-            if change.change == "rename" and text not in (*self.known.joined, self._entering):
-                self.chat.unsubscribe(text)  # the user left while the subscription was moving
-        elif change.change == "rename":
-            self._rename(channel, text)
-            self.notices.add(_("The channel {channel} is now called {name}.", channel=channel, name=text))
-        elif change.change == "remove":
-            self.drop(channel)
-            self.notices.add(_("The channel {channel} was removed.", channel=channel))
-        elif not text:
-            self.notices.add(_("{channel} no longer has a topic.", channel=channel))
-        elif self.own_topic != (channel, text):
-            self.notices.add(_("The topic of {channel} is: {topic}", channel=channel, topic=text))
-
-    def _rename(self, channel: str, name: str) -> None:
-        def renamed(names: tuple[str, ...]) -> tuple[str, ...]:
-            return tuple(dict.fromkeys(name if each == channel else each for each in names))
-
-        self._seen[name] = max(self._seen.get(name, 0) if name in self.known.joined else 0, self._seen.pop(channel, 0))
-        self._seqs[name] = self._seqs.pop(channel, 0)
-        self.places.rename(channel, name)
-        self.sharing.rename(channel, name)
-        known = self.known
-        self.known = msgspec.structs.replace(known, joined=renamed(known.joined), channels=renamed(known.channels))
-        if self.place == channel:
-            self.place = name
-
-    def drop(self, channel: str) -> None:
-        """Forget a channel that no longer has this name. Unlike `leave`, tell neither the servers nor the inbox: the
-        name may belong to another channel by now."""
-        self.sharing.rename(channel, "")
-        self._seen.pop(channel, None)
-        self.known = msgspec.structs.replace(self.known, channels=tuple(c for c in self.known.channels if c != channel))
-        self._forget(channel)
-
-    def _arrive(self, message: Received) -> Spoken | None:
-        """Convert a received message for display, and update the number of unread messages. Return None if the message
-        should not be shown now."""
-        place = f"@{message.user}" if message.direct else message.topic
-        if self._entering in (place, message.topic):
-            self._held.append(message)
-            return None
-        if not self.follows(message.topic, direct=message.direct) or not self._is_new(message, place):
-            return None  # arrived while the user was leaving, or was shown already
-        self._seqs[place] = max(self._seqs.get(place, 0), message.seq or 0)
-        if message.user in self.ignored:
-            return None
-        mine = message.user == self.user and message.confirmed
-        own = self.own.recognise(message.topic, message.seq or 0, message.message) if mine else False
-        if own and self.last_sent is not None:
-            self.last_sent = msgspec.structs.replace(self.last_sent, clock=message.clock)
-        mention = not mine and not message.direct and mentions(message.message, self.user)
-        self.places.arrived(place, message.index, counts=not mine, mention=mention or message.direct)
-        if own is None or not (self.view.all or own or mention or message.direct or place == self.place):
-            return None
-        spoken = _spoken(message, own=bool(own), mention=mention)
-        self.seen.append(spoken)
-        return spoken
-
-    def _is_new(self, message: Received, place: str) -> bool:
-        """Return whether a message arrives for the first time, and record that it has arrived."""
-        # Numbers begin again in the next channel with the same name, but log indexes always increase.
-        if not message.confirmed or not message.index:
-            return True
-        seen = self._seen.get(place, 0)
-        self._seen[place] = max(seen, message.index)
-        return message.index > seen
-
-    def _note_speakers(self, arrived: list[Received]) -> None:
-        speakers = {message.user: message.time for message in reversed(arrived) if message.confirmed}
-        self.remember(users=speakers)
-        for user, when in speakers.items():
-            self.people.spoke(user, when)
+        return [*self.arrivals.take(limit), *self.own.overdue()]
 
     # Conversations.
 
     def _enter(self, place: str, limit: int) -> Sequence[HistoryRow]:
         if place.startswith("@"):
             rows = self.conversation(place[1:], limit)
-            self._seen[place] = max((row.index for row in rows), default=0)
+            self.arrivals.begin(place, index=max((row.index for row in rows), default=0))
             return rows
         return self._enter_channel(place, limit)
 
@@ -471,8 +350,8 @@ class ChatSession:
         """Read the latest messages of a channel and subscribe to all that follow, so that no message is missed."""
         kept = self._last_messages(channel, limit)
         rows = kept or ()
-        self._seen[channel] = max((row.index for row in rows), default=0)
-        self._seqs[channel] = shown = max((row.seq or 0 for row in rows), default=0)
+        shown = max((row.seq or 0 for row in rows), default=0)
+        self.arrivals.begin(channel, index=max((row.index for row in rows), default=0), seq=shown)
         self.chat.subscribe(channel, after=None if kept is None else shown)
         for row in rows:
             self.people.spoke(row.user, row.time)
@@ -516,7 +395,7 @@ class ChatSession:
 
     def _subscribe_again(self) -> None:
         """Subscribe to the joined conversations again, because the servers now belong to another cluster."""
-        self._seen, self._seqs = {}, {}
+        self.arrivals.clear()
         self.sharing.end()  # the new cluster has other log indexes
         self.places.clear()
         if self.user:
@@ -528,17 +407,3 @@ class ChatSession:
 
 def _in_front(first: Iterable[str], others: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys([*first, *others]))[:NAMES_KEPT]
-
-
-def _spoken(message: Received, **marks: Any) -> Spoken:  # noqa: ANN401 -- the marks of a message
-    return Spoken(
-        message.topic,
-        message.user,
-        message.message,
-        message.time,
-        message.direct,
-        message.confirmed,
-        message.clock,
-        index=message.index,
-        **marks,
-    )

@@ -55,9 +55,9 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
             return Done(_("{channel} has no topic: to set one, type it after /topic.", channel=channel))
         return Done(_("The topic of {channel} is: {topic}", channel=channel, topic=topic))
     user = session.require_user()
-    session.own_topic = channel, text
+    session.arrivals.own_topic = channel, text
     reply = session.chat.change_channel(user, channel, topic=text)
-    action = f"* {user} {_('changed the topic to: {topic}', topic=text)}"
+    action = " ".join(["*", user, _("changed the topic to: {topic}", topic=text)])
     spoken = Spoken(channel, user, action, time.time(), own=True, index=reply.get("index", 0))
     return Sent(_("The topic of {channel} is: {topic}", channel=channel, topic=text), spoken, None, follows=False)
 
@@ -69,7 +69,7 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
         raise ChatError(_("The name {name} is taken: choose another name.", name=name))
     session.chat.change_channel(user, former, rename=name)
     session.chat.unsubscribe(former)
-    session.drop(former)
+    session.arrivals.drop(former)
     return join(session, name)
 
 
@@ -83,7 +83,7 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
 def _delete(session: ChatSession, channel: str) -> Done:
     session.chat.change_channel(session.require_user(), channel, remove=True)
     session.chat.unsubscribe(channel)
-    session.drop(channel)
+    session.arrivals.drop(channel)
     return Done(_("The channel {channel} was removed.", channel=channel))
 
 
