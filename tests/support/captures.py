@@ -201,7 +201,7 @@ ROLES |= dict.fromkeys(SERVERS.values(), "server") | dict.fromkeys(CLIENTS.value
 PROTO = """
 syntax = "proto3";
 package chat;
-message Ask { string op = 1; double at = 2; string who = 3; int32 serial = 4; string text = 5; uint64 tick = 6; }
+message Ask { string op = 1; double at = 2; string name = 3; int32 serial = 4; string text = 5; uint64 tick = 6; }
 message Answer { bool ok = 1; double at = 2; int32 serial = 4; uint64 tick = 5; }
 message News { string op = 1; double at = 2; string text = 5; uint64 tick = 6; string leader = 7; }
 """

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import math
 import sys
 import threading
 from collections.abc import Sequence
@@ -15,9 +16,10 @@ from coreto.cli.printing import columns, fail, say, show
 from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.cli.tap import journal_of
 from coreto.journal.event import Event
-from coreto.journal.file import Header, JournalError, read_journal
+from coreto.journal.file import Header, JournalError, open_journal
 from coreto.journal.merge import merge
 from coreto.journal.new_file import picture_path, write_new
+from coreto.journal.stored import between
 from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Sent
 from coreto.launcher.folder import DataFolder
@@ -69,16 +71,16 @@ def run_pictures(options: argparse.Namespace) -> int:
         raise CommandError(message) from None
 
 
-def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, list[Event]]:
+def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
     captures = [path for path in paths if is_capture(path)]
     read = [_read(path) for path in paths if path not in captures]
     headers, journals = zip(*read, *([journal_of(captures, options)] if captures else []), strict=True)
     return headers[0], merge(journals)
 
 
-def _read(path: Path) -> tuple[Header, list[Event]]:
+def _read(path: Path) -> tuple[Header, Sequence[Event]]:
     try:
-        header, events = read_journal(path)
+        header, events = open_journal(path)
     except JournalError as error:
         if not error.events:
             raise
@@ -108,7 +110,8 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
     only = options.only or PANELS_USUAL
     _known(only, PANELS)
     inside = _window(events, options, whole(events))
-    shown = [event for event in events if inside.holds(event)][-inside.last :]
+    shown = between(events, inside.since, inside.until)
+    shown = shown[-inside.last :] if inside.last else shown
     if options.svg:
         return _write(plot_svg(shown, only, options.title or ""), picture_path(options.svg, say))
     series = series_of(shown, only)
@@ -126,7 +129,7 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.format == "page":
         inside = _window(events, options, whole(events))
-        shown = [event for event in events if event.time <= inside.until]
+        shown = between(events, -math.inf, inside.until)
         return _put(write_page(shown, Path(options.files[0]).stem), options)
     wish = _wish(events, options, whole(events), most=len(events))
     if not wish.kinds and not wish.entry and not wish.channel:
@@ -142,7 +145,10 @@ def _put(text: str, options: argparse.Namespace) -> int:
 
 def _wish(events: Sequence[Event], options: argparse.Namespace, else_shown: Window, most: int = EVENTS_MAX) -> Wish:
     lanes, kinds = options.lanes or (), options.kinds or ()
-    _known(lanes, sorted({event.lane for event in events} | {getattr(event, "peer", "") for event in events} - {""}))
+    if lanes:
+        _known(
+            lanes, sorted({event.lane for event in events} | {getattr(event, "peer", "") for event in events} - {""})
+        )
     if kinds:
         ours = [kind for sort in SORTS.values() for kind in sort]
         theirs = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
@@ -205,7 +211,7 @@ def run_open(options: argparse.Namespace) -> int:
         return DONE
     try:
         path = Path(options.file)
-        _header, events = journal_of([path], options) if is_capture(path) else read_journal(path)
+        _header, events = journal_of([path], options) if is_capture(path) else open_journal(path)
     except JournalError as error:
         if not error.events:
             return fail(str(error))

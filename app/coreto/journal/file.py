@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Sequence
+from functools import cache
+from io import BytesIO
 from pathlib import Path
 
 import msgspec
@@ -16,10 +18,11 @@ from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent, JournalFull
 from coreto.journal.new_file import open_new
 from coreto.journal.sink import Sink
+from coreto.journal.stored import StoredEvents
 from coreto.journal.traffic import Traffic
 from coreto.texts import ExplainedError, _
 from coreto.texts.written import open_as_utf8
-from coreto.wire.codec import MALFORMED, typed_decoder
+from coreto.wire.codec import MALFORMED
 
 VERSION = 2
 """Version of the file format; readers refuse a higher one."""
@@ -29,6 +32,10 @@ LINE_BYTES_MAX = 1_000_000
 """Maximum length of a line, in bytes."""
 READ_BYTES_MAX = FILE_BYTES_MAX + FILE_BYTES_MAX // 16
 """Maximum size of a journal that is read. The margin is for the last lines, and for line endings of Windows."""
+BLOCK_BYTES = 256 * 1024
+"""Lines are decoded together, about this many bytes at a time."""
+IN_MEMORY_BYTES_MAX = 8 * 1024 * 1024
+"""Size of the largest journal of which `open_journal` keeps all events in memory."""
 
 
 class Header(msgspec.Struct, frozen=True, kw_only=True):
@@ -48,7 +55,7 @@ class Header(msgspec.Struct, frozen=True, kw_only=True):
 class JournalError(ExplainedError):
     """Raised if a journal, or a part of it, cannot be read."""
 
-    def __init__(self, sentence: str, events: list[Event]) -> None:
+    def __init__(self, sentence: str, events: Sequence[Event]) -> None:
         super().__init__(sentence)
         self.events = events
         """The events before the bad line."""
@@ -110,20 +117,17 @@ def read_journal(path: Path) -> tuple[Header, list[Event]]:
     """Read a journal; return its header, and its events in the order of the file. Raise `JournalError` if the journal
     cannot be read completely."""
     events: list[Event] = []
+    return _read(path, events, lambda _lines, more: events.extend(more)), events
+
+
+def open_journal(path: Path) -> tuple[Header, Sequence[Event]]:
+    """Like `read_journal`, but the messages of a large journal do not stay in memory (see `stored`)."""
     try:
-        if path.stat().st_size > READ_BYTES_MAX:
-            raise _too_large(path, events)
-        with open_as_utf8(path) as file:
-            lines = _lines(iter(lambda: file.readline(LINE_BYTES_MAX), b""), path, events)
-            header = _read_header(next(lines, b""), path)
-            for number, raw in enumerate(lines, 2):
-                if not raw.isspace():
-                    events.append(_read_event(raw, path, number, events))
-    except (OSError, UnicodeDecodeError) as error:
-        reason = getattr(error, "strerror", None) or error
-        sentence = _("The journal {file} cannot be read: {reason}", file=path, reason=reason)
-        raise JournalError(sentence, events) from None
-    return header, events
+        is_small = path.stat().st_size <= IN_MEMORY_BYTES_MAX
+        events = None if is_small else StoredEvents(_decoder().decode_lines)
+    except OSError:
+        events = None
+    return read_journal(path) if events is None else (_read(path, events, events.add), events)
 
 
 def fan_out(*sinks: Sink) -> Sink:
@@ -136,17 +140,55 @@ def fan_out(*sinks: Sink) -> Sink:
     return record
 
 
-def _lines(raw_lines: Iterator[bytes], path: Path, events: list[Event]) -> Iterator[bytes]:
-    left = READ_BYTES_MAX
-    for number, raw in enumerate(raw_lines, 1):
-        if (left := left - len(raw)) < 0:  # a file that still grows, or a device
+@cache
+def _decoder() -> msgspec.json.Decoder[Event]:
+    return msgspec.json.Decoder(AnyEvent)
+
+
+def _read(path: Path, events: Sequence[Event], add: Callable[[bytes, list[Event]], None]) -> Header:
+    """`add` gets whole lines with their events, and appends them to `events`."""
+    try:
+        if path.stat().st_size > READ_BYTES_MAX:
             raise _too_large(path, events)
-        if len(raw) >= LINE_BYTES_MAX:
-            raise _wrong(path, number, _("the line is too long"), events)
-        yield raw
+        with open_as_utf8(path) as file:
+            first = file.readline(LINE_BYTES_MAX)
+            if len(first) >= LINE_BYTES_MAX:
+                raise _wrong(path, 1, _("the line is too long"), events)
+            header, number, left = _read_header(first, path), 2, READ_BYTES_MAX - len(first)
+            while lines := file.read(BLOCK_BYTES) + file.readline(LINE_BYTES_MAX):
+                if (left := left - len(lines)) < 0:  # a file that still grows, or a device
+                    raise _too_large(path, events)
+                number += _read_lines(lines, path, number, events, add)
+    except (OSError, UnicodeDecodeError) as error:
+        reason = getattr(error, "strerror", None) or error
+        sentence = _("The journal {file} cannot be read: {reason}", file=path, reason=reason)
+        raise JournalError(sentence, events) from None
+    return header
 
 
-def _too_large(path: Path, events: list[Event]) -> JournalError:
+def _read_lines(
+    lines: bytes, path: Path, number: int, events: Sequence[Event], add: Callable[[bytes, list[Event]], None]
+) -> int:
+    """Read lines, the first of which has this number; return their count."""
+    count = lines.count(b"\n")
+    with contextlib.suppress(*MALFORMED):
+        if len(lines) < LINE_BYTES_MAX and len(more := _decoder().decode_lines(lines)) == count:
+            add(lines, more)
+            return count
+    # Empty lines, or an error: read one line after the other, to find it.
+    good: list[tuple[bytes, Event]] = []
+    try:
+        for place, raw in enumerate(BytesIO(lines), number):
+            if len(raw) >= LINE_BYTES_MAX:
+                raise _wrong(path, place, _("the line is too long"), events)
+            if not raw.isspace():
+                good.append((raw, _read_event(raw, path, place, events)))
+    finally:
+        add(b"".join(raw for raw, _event in good), [event for _raw, event in good])
+    return count
+
+
+def _too_large(path: Path, events: Sequence[Event]) -> JournalError:
     sentence = _(
         "The journal {file} has more than {limit} MiB: copy its first line, and the lines that you "
         "need, to another file.",
@@ -174,14 +216,14 @@ def _read_header(raw: bytes, path: Path) -> Header:
     return header
 
 
-def _read_event(raw: bytes, path: Path, number: int, events: list[Event]) -> Event:
+def _read_event(raw: bytes, path: Path, number: int, events: Sequence[Event]) -> Event:
     try:
-        event: Event = typed_decoder(AnyEvent, "json")(raw)
+        event: Event = _decoder().decode(raw)
     except MALFORMED as error:
         cut = _("the line is incomplete: the program that wrote it was stopped, or the disk was full")
         raise _wrong(path, number, str(error) if raw.endswith(b"\n") else cut, events) from None
     return event
 
 
-def _wrong(path: Path, number: int, reason: str, events: list[Event]) -> JournalError:
+def _wrong(path: Path, number: int, reason: str, events: Sequence[Event]) -> JournalError:
     return JournalError(_("Line {number} of {file}: {reason}.", number=number, file=path, reason=reason), events)

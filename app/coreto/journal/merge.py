@@ -23,13 +23,13 @@ _Clocks = dict[tuple[int, int], float]
 """For each pair of journals: how far the second clock is ahead of the first one, in seconds."""
 
 
-def merge(journals: Sequence[Sequence[Event]]) -> list[Event]:
+def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
     """Return the events of all journals, ordered by the clock of the first journal.
 
     If several journals contain the same run of a role, use the one with the most events of that run.
     """
     if len(journals) == 1:
-        return list(journals[0])
+        return journals[0]
     ahead = _ahead_of_first(journals)
     lives = [Counter(map(life_of, events)) for events in journals]
     richest = {life: max(range(len(journals)), key=lambda number: lives[number][life]) for life in set().union(*lives)}

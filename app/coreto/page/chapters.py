@@ -8,6 +8,7 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
+from coreto.journal.stored import state_events, time_span
 from coreto.page.frames import tell
 from coreto.texts import LANGUAGES, _, speaking
 
@@ -39,15 +40,15 @@ class Recording(msgspec.Struct, frozen=True):
 
 def describe(events: Sequence[Event], title: str, frames: int) -> Recording:
     """Describe a journal that has this number of frames."""
-    ordered = sorted(events, key=lambda event: event.time)
+    ordered = sorted(state_events(events), key=lambda event: event.time)
     violation = next((event for event in ordered if isinstance(event, ev.Violated)), None)
     marks = _marks(ordered)[:CHAPTERS_MAX]
     if violation is not None and violation not in marks:
         marks[-1] = violation
     opening = violation or next((event for event in marks if _is_fault(event)), None)
     chapters = [Chapter(event.time, _words(event), _tab_for(event)) for event in marks]
-    if opening is None and ordered:
-        chapters.append(Chapter(ordered[-1].time, _the_end(), "overview"))
+    if opening is None and events:
+        chapters.append(Chapter(time_span(events)[1], _the_end(), "overview"))
     place = marks.index(opening) if opening is not None else len(chapters) - 1
     return Recording(title[:TITLE_MAX], chapters, place, frames)
 

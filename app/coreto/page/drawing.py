@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Literal
 
 from coreto.journal.event import Event
+from coreto.journal.stored import between
 from coreto.page.chapters import Chapter
 from coreto.texts import LANGUAGES, speaking
 
@@ -17,16 +18,17 @@ BEFORE_SECONDS, AFTER_SECONDS = 0.1, 3.0
 """The diagram of a chapter covers this time around the chapter's beginning."""
 
 
-def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: str) -> str:
-    """Draw the events between two times (Unix seconds), and return an SVG document with its texts in `lang`."""
+def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: str, last: int = 0) -> str:
+    """Draw the events between two times (Unix seconds), and return an SVG document with its texts in `lang`. With
+    `last`, a diagram has only that many of the latest events."""
     # Import the code that draws only when it is needed.
     from coreto.views.picture.choice import Window, Wish
     from coreto.views.picture.draw import draw_svg, plot_svg
 
-    window = Window(since, until)
+    window = Window(since, until, last=last)
     with speaking(lang):
         if kind == "plots":
-            return plot_svg([event for event in events if window.holds(event)])
+            return plot_svg(between(events, since, until))
         return draw_svg(events, Wish(window=window))
 
 
@@ -36,7 +38,7 @@ def draw_usual(events: Sequence[Event], kind: Kind, lang: str) -> str:
     from coreto.views.picture.choice import usual, whole
 
     window = whole(events) if kind == "plots" else usual(events)
-    return draw(events, kind, window.since, window.until, lang)
+    return draw(events, kind, window.since, window.until, lang, window.last)
 
 
 def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[Kind, list[dict[str, object]]]:

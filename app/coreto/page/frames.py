@@ -14,7 +14,7 @@ For the lenses, a frame also has the servers' logs and timers (`page.snapshots`)
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
 import msgspec
@@ -22,6 +22,7 @@ import msgspec
 from coreto.faults.in_force import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
+from coreto.journal.stored import in_time_order
 from coreto.journal.traffic import STREAM, Snapshot, Traffic
 from coreto.page.snapshots import Snapshots
 from coreto.page.stories import Stories, Story
@@ -281,10 +282,10 @@ def tell(event: Event) -> Told:
     return Told(fields, words, cure)
 
 
-def recorded(events: Iterable[Event]) -> Iterator[Frame]:
+def recorded(events: Sequence[Event]) -> Iterator[Frame]:
     """Yield the frames of a journal in order; skip empty ones."""
     frames, begun, gathered = Frames(), 0.0, list[Event]()
-    for event in sorted(events, key=lambda event: event.time):
+    for event in in_time_order(events):
         if gathered and event.time >= begun + FRAME_SECONDS:
             yield frames.frame(gathered, begun + FRAME_SECONDS)
             gathered = []

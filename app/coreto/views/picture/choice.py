@@ -11,6 +11,7 @@ from coreto.journal import events as ev
 from coreto.journal.entries import requests_answered, story_of
 from coreto.journal.event import Event
 from coreto.journal.events import Halted, Heard, RoleEnded
+from coreto.journal.stored import StoredEvents, enough_for, state_events, time_span
 from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Applied, Message, Received, Sent, Snapshot, Traffic
 from coreto.texts import N_, ExplainedError, _
@@ -23,6 +24,8 @@ EVENTS_MAX = 100
 """Default maximum of events in a diagram."""
 
 
+LAST_BLOCKS = (2, 32)
+"""The last events of a large journal are first looked for in this many of its last blocks."""
 SHOWN_MIN = 20
 """A diagram with fewer events than this gets additional ones."""
 
@@ -61,6 +64,17 @@ class Chosen(msgspec.Struct, frozen=True):
 
 def choose(events: Sequence[Event], wish: Wish) -> Chosen:
     window = wish.window or usual(events)
+    if wish.by_the_book:  # each value depends on all events before it
+        return _choose(list(events), wish, window)
+    if window.last and isinstance(events, StoredEvents):
+        for since in (events.time_before(window.until, count) for count in LAST_BLOCKS):
+            chosen = _choose(enough_for(events, since, window.until), wish, window)
+            if len(chosen.history.events) >= window.last and chosen.history.events[0].time >= since:
+                return chosen
+    return _choose(enough_for(events, window.since, window.until), wish, window)
+
+
+def _choose(events: Sequence[Event], wish: Wish, window: Window) -> Chosen:
     if window.is_election and not (wish.kinds or wish.lanes or wish.entry or wish.channel):
         wish = msgspec.structs.replace(wish, kinds=("election",), lanes=_servers(events))
     history = make_history(_drawable(events))
@@ -364,8 +378,7 @@ class NothingToShowError(ExplainedError):
 
 def whole(events: Sequence[Event]) -> Window:
     """Return the time span of all events."""
-    times = [event.time for event in events]
-    return Window(min(times, default=0.0), max(times, default=0.0))
+    return Window(*time_span(events))
 
 
 def around(events: Sequence[Event], story: str) -> Window:
@@ -373,6 +386,7 @@ def around(events: Sequence[Event], story: str) -> Window:
 
     Raise `NothingToShowError` if the journal contains no such event.
     """
+    events = state_events(events)
     if story != "coordinator":
         return _around_kill(events)
     return _around_announcement(events) if is_tapped(events) else _around_coordinator(events)

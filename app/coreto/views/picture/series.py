@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import math
+from array import array
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Literal
+from sys import intern
+from typing import Literal, NamedTuple
 
 import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event, life_of
+from coreto.journal.stored import state_events, time_span
 from coreto.journal.tapped import is_tapped
-from coreto.journal.traffic import Applied, Received, Sent
+from coreto.journal.traffic import Applied, Received, Sent, Traffic
 from coreto.texts import N_, _
 from coreto.views.picture.faults import Fault, faults_of
 from coreto.views.picture.panels import PANELS, PANELS_TAPPED, PANELS_USUAL
@@ -86,13 +89,16 @@ _TITLES = {
 
 def series_of(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL) -> Series:
     """Return the plots of a journal, without those that would be empty."""
-    times = [event.time for event in events]
-    begun, ended = min(times, default=0.0), max(times, default=0.0)
-    makers = {"clocks": _clocks, "lamport": _lamport, "latency": _latency, "commits": _commits, "log": _log}
+    begun, ended = time_span(events)
     if is_tapped(events):
-        makers = {"lamport": _lamport, "latency": _reply_times, "messages": _messages}
         only = PANELS_TAPPED if tuple(only) == PANELS_USUAL else only
-    panels = [makers[key](events, begun, ended - begun) for key in PANELS if key in only and key in makers]
+        makers = {"lamport": _lamport, "latency": _reply_times, "messages": _messages}
+        made = {key: make(events, begun, ended - begun) for key, make in makers.items() if key in only}
+    else:
+        made = _cluster_panels(events, begun, ended - begun)
+        made |= {"lamport": _lamport(events, begun, ended - begun)} if "lamport" in only else {}
+    panels = [made[key] for key in PANELS if key in only and key in made]
+    events = state_events(events)
     faults = tuple(
         msgspec.structs.replace(
             fault, begin=fault.begin - begun, end=ended - begun if fault.end is None else fault.end - begun
@@ -115,10 +121,35 @@ def _coordinators(events: Sequence[Event], begun: float) -> Iterator[Mark]:
             yield Mark(event.time - begun, words)
 
 
-def _clocks(events: Sequence[Event], begun: float, _seconds: float) -> Panel:
-    watched = _Clocks(begun)
+class _Step(NamedTuple):
+    """Entries that a server applied; or its end, if `first` is 0."""
+
+    time: float
+    name: str
+    first: int = 0
+    last: int = 0
+
+
+def _cluster_panels(events: Iterable[Event], begun: float, seconds: float) -> dict[str, Panel]:
+    """Go through the events only once: those of a large journal are decoded each time."""
+    clocks, answers, steps = _Clocks(begun), _Answers(), list[_Step]()
     for event in events:
-        watched.take(event)
+        clocks.take(event)
+        if type(event) is Applied:
+            steps.append(_Step(event.time, intern(event.name), event.first, event.first + len(event.entries) - 1))
+        elif type(event) is Sent or type(event) is Received:
+            answers.take(event)
+        elif isinstance(event, ev.RoleEnded):
+            steps.append(_Step(event.time, event.name))
+    return {
+        "clocks": _clocks(clocks),
+        "latency": _percentiles(zip(answers.asked, answers.answered, strict=True), _title("latency"), begun, seconds),
+        "commits": _commits(steps, begun, seconds),
+        "log": _log(steps, begun),
+    }
+
+
+def _clocks(watched: _Clocks) -> Panel:
     values = [value for parts in watched.pieces.values() for part in parts for _time, value in part]
     far = any(abs(value) > FAR_SECONDS * 1000 for value in values)
     scale: Scale = "symmetric" if far else "linear"
@@ -138,6 +169,9 @@ class _Clocks:
 
     def take(self, event: Event) -> None:
         match event:
+            case Traffic():
+                if event.app is not None:
+                    self._read(event, (event.app - event.time) * 1000)
             case ev.FaultChanged(fault="skew", target=name) if name in self._ahead:
                 self._jump(name, event.time, self._ahead[name], self._ahead[name] + event.amount * 1000)
                 self._ahead[name] += event.amount * 1000
@@ -191,10 +225,6 @@ def _lamport(events: Sequence[Event], begun: float, _seconds: float) -> Panel:
     return Panel("lamport", _title("lamport"), "", _curves(pieces))
 
 
-def _latency(events: Sequence[Event], begun: float, seconds: float) -> Panel:
-    return _percentiles(_answers(events), _title("latency"), begun, seconds)
-
-
 def _reply_times(events: Sequence[Event], begun: float, seconds: float) -> Panel:
     """Measure each request of a tapped system where its author sent it."""
     sent = [event for event in events if isinstance(event, Sent)]
@@ -228,41 +258,45 @@ def _percentiles(answers: Iterable[tuple[float, float]], title: str, begun: floa
     return Panel("latency", title, "ms", tuple(curves), scale="logarithmic")
 
 
-def _answers(events: Iterable[Event]) -> Iterator[tuple[float, float]]:
-    """Yield the times of each request and its reply. Replies on one connection are in the order of the requests."""
-    waiting: dict[tuple[str, str], deque[float]] = defaultdict(deque)
-    for event in events:
-        if isinstance(event, Received) and event.kind == "requests":
+class _Answers:
+    """The times of each request and its reply. Replies on one connection are in the order of the requests."""
+
+    def __init__(self) -> None:
+        self.asked, self.answered = array("d"), array("d")
+        self._waiting: dict[tuple[str, str], deque[float]] = defaultdict(deque)
+
+    def take(self, event: Sent | Received) -> None:
+        if event.kind == "requests" and isinstance(event, Received):
             for item in event.items:
-                waiting[item.who, item.service].append(event.time)
-        elif isinstance(event, Sent) and event.kind == "replies":
+                self._waiting[item.who, item.service].append(event.time)
+        elif event.kind == "replies" and isinstance(event, Sent):
             for item in event.items:
-                if waiting[item.who, item.service]:
-                    yield waiting[item.who, item.service].popleft(), event.time
+                if waiting := self._waiting.get((item.who, item.service)):
+                    self.asked.append(waiting.popleft())
+                    self.answered.append(event.time)
 
 
-def _commits(events: Sequence[Event], begun: float, seconds: float) -> Panel:
+def _commits(steps: Sequence[_Step], begun: float, seconds: float) -> Panel:
     wide, reached = _slice(seconds), 0
     slices: dict[int, int] = defaultdict(int)
-    for event in sorted((event for event in events if isinstance(event, Applied)), key=lambda event: event.time):
-        last = event.first + len(event.entries) - 1
-        if last > reached:
+    for step in sorted(steps, key=lambda step: step.time):
+        if step.last > reached:
             # Entries applied before the start of the journal do not count.
-            slices[int((event.time - begun) / wide)] += last - max(reached, event.first - 1)
-            reached = last
+            slices[int((step.time - begun) / wide)] += step.last - max(reached, step.first - 1)
+            reached = step.last
     if not slices:
         return Panel("commits", _title("commits"), "/s", ())
     points = tuple((number * wide, slices.get(number, 0) / wide) for number in range(max(int(seconds / wide), 1)))
     return Panel("commits", _title("commits"), "/s", (Curve("", (points,), steps=True),))
 
 
-def _log(events: Sequence[Event], begun: float, _seconds: float) -> Panel:
+def _log(steps: Sequence[_Step], begun: float) -> Panel:
     pieces: dict[str, list[list[Point]]] = defaultdict(lambda: [[]])
-    for event in events:
-        if isinstance(event, Applied):
-            pieces[event.name][-1].append((event.time - begun, float(event.first + len(event.entries) - 1)))
-        elif isinstance(event, ev.RoleEnded) and event.name in pieces:
-            pieces[event.name].append([])
+    for step in steps:
+        if step.first:
+            pieces[step.name][-1].append((step.time - begun, float(step.last)))
+        elif step.name in pieces:
+            pieces[step.name].append([])
     return Panel("log", _title("log"), "", _curves(pieces, steps=True))
 
 

@@ -1,0 +1,80 @@
+"""A journal whose messages are not kept in memory gives the same answers and pictures as one that is."""
+
+import gc
+import math
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from coreto.cli import main
+from coreto.journal import file
+from coreto.journal.events import Received, Sent
+from coreto.journal.file import JournalError, open_journal, read_journal
+from coreto.journal.stored import StoredEvents, between, enough_for, in_time_order, state_events, time_span
+
+PICTURES = Path(__file__).parents[2] / "docs/pictures"
+JOURNAL = PICTURES / "plot-kill.jsonl"
+
+
+def as_if_large(monkeypatch):
+    monkeypatch.setattr(file, "IN_MEMORY_BYTES_MAX", 0)
+    monkeypatch.setattr(file, "BLOCK_BYTES", 4000)
+
+
+def test_stored_events_answer_like_a_list(monkeypatch):
+    as_if_large(monkeypatch)
+    whole, stored = read_journal(JOURNAL)[1], open_journal(JOURNAL)[1]
+    assert isinstance(stored, StoredEvents)
+    since, until = sorted((whole[300].time, whole[900].time))
+    for one, other in ((whole, stored), (between(whole, since, until), between(stored, since, until))):
+        assert (list(other), len(other), other[-3:], other[5]) == (one, len(one), one[-3:], one[5])
+        assert list(in_time_order(other)) == list(in_time_order(one))
+        assert (state_events(other), time_span(other)) == (state_events(one), time_span(one))
+    assert len(enough_for(stored, since, since)) < len(whole) / 4
+
+
+def test_part_of_the_events_can_be_read_after_the_whole_is_gone(monkeypatch):
+    as_if_large(monkeypatch)
+    part = between(open_journal(JOURNAL)[1], 0, math.inf)
+    gc.collect()
+    assert list(part) == read_journal(JOURNAL)[1]
+
+
+@pytest.mark.parametrize("name", ["plot-kill", "kill-5"])
+@pytest.mark.parametrize(
+    "words",
+    [
+        "diagram", "diagram --around kill", "diagram --last 30", "diagram --last 9 --kinds election",
+        "diagram --by-the-book", "plot --json", "plot --json --last 200", "export page", "export shiviz",
+    ],
+)  # fmt: skip
+def test_commands_print_the_same_for_a_large_journal(name, words, monkeypatch, capsys):
+    def printed():
+        assert main([*words.split(), str(PICTURES / f"{name}.jsonl")]) == 0
+        return capsys.readouterr().out.splitlines()
+
+    expected = printed()
+    as_if_large(monkeypatch)
+    assert printed() == expected
+
+
+def test_message_that_arrives_much_later_is_not_taken_for_lost(monkeypatch, tmp_path):
+    as_if_large(monkeypatch)
+    sent = [Sent(role="server", lane="a", peer="b", kind="x", message=f"m{n}", time=n) for n in range(999)]
+    late, last = (Received(role="server", lane="b", peer="a", kind="x", message=name, time=999) for name in ("m0", ""))
+    path = tmp_path / "late.jsonl"
+    path.write_bytes(
+        JOURNAL.read_bytes().partition(b"\n")[0] + b"\n" + msgspec.json.Encoder().encode_lines([*sent, late, last])
+    )
+    found = enough_for(open_journal(path)[1], 0, 0)
+    assert (found[0], found[-2:], len(found) < 200) == (sent[0], [late, last], True)
+
+
+def test_large_journal_with_a_bad_line_keeps_all_events_before_it(monkeypatch, tmp_path):
+    as_if_large(monkeypatch)
+    lines = JOURNAL.read_bytes().splitlines(keepends=True)
+    (tmp_path / "bad.jsonl").write_bytes(b"".join([*lines[:200], b"\n", *lines[200:700], b"{]\n", *lines[700:]]))
+    with pytest.raises(JournalError, match="Line 702 ") as caught:
+        open_journal(tmp_path / "bad.jsonl")
+    assert list(caught.value.events) == read_journal(JOURNAL)[1][:699]
