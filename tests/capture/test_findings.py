@@ -3,6 +3,7 @@
 import msgpack
 import pytest
 
+from coreto.capture.corrections import Corrections
 from coreto.capture.tap import Tap
 from coreto.journal.events import Found, HostSeen, Logged, RoleEnded, RoleStarted, Sent
 from tests.support.captures import (
@@ -112,6 +113,16 @@ def test_value_in_a_quoted_message_is_not_one_that_was_ignored():
         near.send(b"", msgpack.packb({"clock": number}))
         far.send(b"", msgpack.packb({"stored": {"clock": 100 + number}}))
     assert tapped(wire).summary().findings == []
+
+
+def test_value_that_falls_between_an_envelope_and_a_plain_message():
+    wire = Wire()
+    near, _far = wire.connect(SERVERS["alfa"], "PUSH", PROXY, "PULL")
+    for fields in ({"clock": 1}, {"clock": 2}, {"clock": 4}, {"data": {"clock": 3}}):
+        near.send(msgpack.packb(fields))
+    assert [found.code for found in tapped(wire, corrections=Corrections(lamport="clock")).summary().findings] == [
+        "clock_fell"
+    ]
 
 
 def test_two_running_servers_that_announce_themselves(system):

@@ -80,12 +80,16 @@ class Lamport:
     def is_above(self, earlier: Payload, later: Payload, found: tuple[str, int]) -> bool:
         """Whether the Lamport value of `earlier` is greater than the one `found` in `later`.
 
-        A value that is nested deeper than the other one belongs to a quoted message, and does not count.
+        A value that is nested deeper than the other one belongs to a quoted message, and does not count. The course's
+        envelope `data` is no quotation.
         """
         before = self.read(earlier)
         if before is None or before[1] <= found[1]:
             return False
-        depths = {path_to(one.value, key).count(".") for one, key in ((earlier, before[0]), (later, found[0]))}
+        depths = {
+            path_to(one.value, key).removeprefix("data.").count(".")
+            for one, key in ((earlier, before[0]), (later, found[0]))
+        }
         return len(depths) == 1
 
     def add(self, sender: object, payload: Payload, before: Payload | None) -> None:
