@@ -170,7 +170,9 @@ def _protos_in(folder: Path) -> list[Path]:
     found: list[Path] = []
     for count, (parent, folders, names) in enumerate(os.walk(folder)):
         folders[:] = sorted(name for name in folders if name not in _NOT_THE_PROJECT and not name.startswith("."))
-        paths = (Path(parent, name) for name in sorted(names) if name.endswith(".proto") and not name.startswith("."))
+        paths = (
+            Path(parent, name) for name in sorted(names) if name.lower().endswith(".proto") and not name.startswith(".")
+        )
         found += [path for path in paths if path.is_file() and not path.is_symlink()]
         if count >= FOLDERS_MAX or len(found) >= PROTOS_MAX:
             break
