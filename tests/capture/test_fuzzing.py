@@ -15,7 +15,9 @@ from coreto.views.wording import say
 from tests.capture.test_payloads import PROTO
 from tests.support.captures import SERVERS, System, pcap, pcapng, protobuf, tapped
 
-ROUNDS = pytest.mark.parametrize("rounds", [60, pytest.param(3000, marks=pytest.mark.full)])
+ROUNDS = pytest.mark.parametrize(
+    "rounds", [60, pytest.param(3000, marks=[pytest.mark.full, pytest.mark.timeout(1200)])]
+)
 ODD = (b"\0", b"\xff", b"\x7f\xff\xff\xff", b"\xff" * 8, b"\x80", b"\0\0\0\0", b"\n", b"{", b"}", b";", b"\x91")
 read_events = msgspec.json.Decoder(list[AnyEvent]).decode
 
