@@ -35,7 +35,7 @@ export function Ballot({ poll: { round, texts, answer }, post }) {
     return html`<p class="poll-result ${look}" role="status"><b>${words.answer(letterOf(answer))}</b> ${choices[answer]}. ${mine >= 0 && (mine === answer ? words.right : words.voted(letterOf(mine)))}</p>`;
   }
   if (isFolded) return html`<button class="primary poll-return" onClick=${() => setFolded(false)}>${words.toVote}</button>`;
-  return html`<section class="poll" aria-label=${words.vote}><h1>${question}</h1>
+  return html`<section class="poll" aria-label=${words.vote}><h1>${question.replaceAll("`", "")}</h1>
     ${choices.map((text, number) => html`<button class="poll-choice" aria-pressed=${number === mine} onClick=${() => vote(number)}><span class="num">${letterOf(number)}</span>${text}</button>`)}
     <p class="poll-state" role="status">${state ? html`<b class=${state === "failed" ? "bad" : "soft"}>${words[state]}</b>`
       : mine >= 0 && html`<b class="ok"><${Icon} name="ok" /> ${words.voted(letterOf(mine))}</b><br /><span class="soft">${words.change}</span>`}</p>
