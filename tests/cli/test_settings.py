@@ -303,3 +303,9 @@ def test_flags_are_read_like_settings_if_the_shell_has_not_expanded_them(folder,
         monkeypatch.setenv(name, str(folder / "ana"))
     options = parse(["up", "--data=~/aula", "--lang", "pt-BR"])
     assert (Path(options.data), options.lang) == (folder / "ana/aula", "pt")
+
+
+def test_path_that_the_systems_encoding_lacks_is_refused_with_the_cause(write, capsys, monkeypatch):
+    write('data = "lição"')
+    monkeypatch.setattr(os, "fsencode", lambda path: os.fspath(path).encode("ascii"))
+    assert "data: this system cannot use these letters" in refusal(capsys, "up")

@@ -147,6 +147,8 @@ def _switch(parser: argparse.ArgumentParser, variable: str, text: str) -> bool:
 
 def _as_if_typed(parser: argparse.ArgumentParser, action: argparse.Action, label: str, text: str) -> object:
     text = as_meant(action, without_quotes(text))
+    if action.metavar in PATHS and not _is_encodable(text):
+        parser.error(_("{label}: this system cannot use these letters in a path: set LANG=C.UTF-8", label=label))
     try:
         value = action.type(text) if callable(action.type) else text
     except argparse.ArgumentTypeError as error:
@@ -155,6 +157,14 @@ def _as_if_typed(parser: argparse.ArgumentParser, action: argparse.Action, label
         choices = ", ".join(map(str, action.choices))
         parser.error(_("{variable}: '{text}' is not one of {choices}", variable=label, text=text, choices=choices))
     return value
+
+
+def _is_encodable(path: str) -> bool:
+    try:
+        os.fsencode(path)
+    except UnicodeEncodeError:
+        return False
+    return True
 
 
 # The file.

@@ -28,6 +28,8 @@ OPTIONS: Schema = {
     "level": {"enum": list(get_args(services.Level))},
     "min_index": COUNT,
 }
+SERVICE_KEYS = ("service", "action", "type")
+"""The key that names the service, and its aliases."""
 ALIASES = {
     "user": ("username", "src", "from"),
     "channel": ("name",),
@@ -93,7 +95,8 @@ def _request(kind: type[services.Request], struct: Schema) -> Schema:
     data = _map({**STAMPS, **OPTIONS, **fields})
     if wanted:
         data["allOf"] = [{"anyOf": [{"required": [key]} for key in keys]} for keys in wanted]
-    envelope = _map({"service": {"const": kind.__struct_config__.tag}, "data": data}, "service", "data")
+    service = {key: {"enum": [kind.__struct_config__.tag]} for key in SERVICE_KEYS}
+    envelope = {**_map({**service, "data": data}, "data"), "anyOf": [{"required": [key]} for key in SERVICE_KEYS]}
     return {"description": struct.get("description", ""), **envelope}
 
 

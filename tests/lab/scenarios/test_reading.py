@@ -51,6 +51,8 @@ def test_every_built_in_scenario_can_be_read():
         ("settled = true", "settled = 1", "steps[4].settled", "`true` or `false`"),
         ("settled = true", "deadline = 0", "steps[4].deadline", "between 1 and 300"),
         ('state = "coordinator"', 'stat = "coordinator"', "expect.happen[2].stat", "state"),
+        ('state = "coordinator"', "state = true", "expect.happen[2].state", "text in quotes"),
+        ('around = "coordinator"', 'to = { event = "fault_changed", fault = "Kill" }', "picture.to.fault", "kill?"),
         ("times = 2", "times = 0", "expect.happen[2].times", "1 or more"),
         ('around = "coordinator"', 'around = "coordinatr"', "picture.around", "coordinator"),
         ('around = "coordinator"', 'arround = "kill"', "picture.arround", "around"),

@@ -11,11 +11,12 @@ from typing import Any
 
 import msgspec
 
+from coreto.faults.in_force import BY_CODE
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent
 from coreto.journal.traffic import Traffic
 from coreto.texts import _
-from coreto.texts.toml_shape import Difference, near
+from coreto.texts.toml_shape import Difference, differences, near
 from coreto.texts.toml_text import Key
 
 KIND = "event"
@@ -56,13 +57,23 @@ def mistakes(pattern: Mapping[str, Any], key: Key, *, counted: bool) -> Iterator
     if kind not in KINDS:
         yield (*key, KIND), _("there is no event {kind}: {near}", kind=kind, near=near(kind, list(KINDS)))
         return
-    fields = [field.name for field in msgspec.structs.fields(KINDS[kind])]
+    fields = {field.name: field.type for field in msgspec.structs.fields(KINDS[kind])}
     for name, value in pattern.items():
         if name == TIMES and counted:
             if not isinstance(value, int) or isinstance(value, bool) or value < 1:
                 yield (*key, name), _("write a whole number, 1 or more")
         elif name != KIND and name not in fields:
-            yield (*key, name), _("{kind} has no such field: {near}", kind=kind, near=near(name, fields))
+            yield (*key, name), _("{kind} has no such field: {near}", kind=kind, near=near(name, list(fields)))
+        elif name != KIND:
+            yield from _never_equal(value, fields[name], (*key, name))
+
+
+def _never_equal(value: object, wanted: object, key: Key) -> Iterator[Difference]:
+    """Yield an error for a value that no event can have. Under `never`, it would pass without a word."""
+    if wanted in (str, bool, int, float):
+        yield from differences(value, float if wanted is int else wanted, key)
+    if key[-1] == "fault" and isinstance(value, str) and value not in BY_CODE:
+        yield key, _("there is no {word}: {near}", word=value, near=near(value, list(BY_CODE)))
 
 
 def _fits(wanted: object, value: object) -> bool:
