@@ -6,6 +6,7 @@ from functools import cache
 import msgpack
 import msgspec
 
+from coreto.check.editions import read_edition
 from coreto.check.exchange import Act, Exchange, Message, body_of
 from coreto.check.report import RULES
 from coreto.check.rule import judge
@@ -18,17 +19,26 @@ def good(kind):
     return msgspec.json.decode((RECORDED / f"{kind}.json").read_bytes(), type=Exchange)
 
 
+def judged(kind, exchange, edition="2025", part=None):
+    return judge(RULES[kind], exchange, read_edition(edition, part))
+
+
 def failures(kind, exchange):
     """The rules that are broken, without those that only depend on another rule."""
-    verdicts = judge(RULES[kind], exchange)
+    verdicts = judged(kind, exchange)
     return {verdict.rule: verdict.result for verdict in verdicts if verdict.result not in ("ok", "not reached")}
 
 
 def mapped(exchange, change):
     """The record with another happening, several or none for each one."""
-    found = []
+    found, changed = [], {}
     for happening in exchange.happenings:
         new = change(happening)
+        if isinstance(happening, Message) and isinstance(new, Message):
+            changed[happening.frames] = new.frames
+        if isinstance(new, Act) and new.evidence:  # an act has its own copy of the messages
+            copies = (msgspec.structs.replace(one, frames=changed.get(one.frames, one.frames)) for one in new.evidence)
+            new = msgspec.structs.replace(new, evidence=tuple(copies))
         found += new if isinstance(new, list) else [] if new is None else [new]
     return Exchange(tuple(found))
 

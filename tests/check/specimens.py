@@ -14,9 +14,11 @@ from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
+from coreto.check.enclosure import enclosing_command
 from coreto.check.report import ALL_RULES, Job, Kind, Recipe, Report
 from coreto.check.runner import run_enclosed
 
@@ -28,8 +30,10 @@ WORDS: dict[Kind, tuple[str, ...]] = {
     "reference": ("{port}",),
 }
 KINDS: dict[str, Kind] = {"C": "client", "S": "server", "R": "reference"}
-AT_ONCE = 4
+AT_ONCE = 4 if enclosing_command() else 1
 """Maximum programs that are checked at the same time."""
+PATIENCE = 0.2
+"""Our programs are quick, so it takes less time to see that one never does something."""
 
 LINES = "for line in map(str.strip, sys.stdin):"
 BOT = f"""import random
@@ -58,19 +62,20 @@ EDITS: dict[str, tuple[tuple[str, str], ...]] = {
     "C2": (('"login", user=', '"login", username='),),
     "C3": (('"timestamp": time.time(), ', ""),),
     "C4": (('"clock": self.clock', '"clock": str(self.clock)'),),
-    "C5": (("self.clock += 1", "self.clock += not _"),),
+    "C5": (("self.clock += 1", "self.clock += 0"),),
     "C6": (('max(self.clock, reply["clock"])', "self.clock"),),
     "C7": (("max(self.clock, min(", "max(self.clock, 0 * min("),),
     "C8": (('"publish", user=user', '"publish", user=user + "-2"'),),
     "C9": (("sub.subscribe(", 'topic.kind == "channel" and sub.subscribe('),),
-    "C10": (('["message"]', '["message"].encode("ascii", "replace").decode()'),),
-    "C11": (("        if topic:", "        if not topic:\n            print(frames)\n        else:"),),
+    "C10": ((" {message.get('user') or message['src']}", ""),),
+    "C11": (("  if topic:", "  if not topic:\n            print(msgpack.unpackb(frames[1]))\n        else:"),),
     "C12": (('print("!", reply["description"], flush=True)', "pass"),),
     "C13": (("if not self.socket.poll(ANSWER_MS):", "if False:"),),
     "C14": ((", id=uuid.uuid4().hex", ""),),
     "C15": (("with self.lock, contextlib.suppress(Exception):", "with self.lock:"),),
     "C16": ((LINES, BOT.replace("range(10)", "range(7)")),),
-    "S1": (("except Exception as error:", "except ValueError as error:"),),
+    "C17": (('reply["status"] == "erro"', 'reply["estado"] == "erro"'),),
+    "S1": (("if topic not in known:", "if topic not in known and not sys.exit():"),),
     "S2": (('{"status": "OK"}', '{"status": "ok"}'),),
     "S3": (("max(clock, heard)", "clock"),),
     "S4": (("if topic not in known:", "if not topic:"),),
@@ -80,12 +85,12 @@ EDITS: dict[str, tuple[tuple[str, str], ...]] = {
     "S8": (('ask(others[coordinator], "clock")', "None"),),
     "S9": (("if coordinator == NAME != former:", 'if coordinator == NAME != former == "":'),),
     "S10": (("FILE.touch()", 'FILE.write_text("")'),),
-    "S11": (("        store(found)\n", ""),),
+    "S11": (("        store(found)\n", ""), ('store(data["events"])', "pass")),
     "S12": (("    write(service, topic, **body)", REPLICATE),),
     "S13": (('channels | {"servers"}', "channels"),),
     "R1": (("ranks.setdefault(name, len(ranks) + 1)", "ranks.update({name: len(ranks) + 1}) or ranks[name]"),),
     "R2": (("EXPIRY_SECONDS = 5", "EXPIRY_SECONDS = 5000"),),
-    "R3": (("except Exception as error:", "except KeyError as error:"),),
+    "R3": (("        name = data[", '        service == "rank" or sys.exit()\n        name = data['),),
     "R4": (('max(clock, min(request["data"]["clock"], 2**31))', "clock"),),
 }  # fmt: skip
 """What is replaced in a starter, and by what."""
@@ -117,7 +122,28 @@ def check(kind: Kind, name: str, only: tuple[str, ...] = ()) -> Report:
     with tempfile.TemporaryDirectory(prefix="specimen-") as folder:
         (Path(folder) / "program.py").write_text(source(kind, name), "utf-8")
         words = WORDS[kind][2:] if name == "Menu" else WORDS[kind]
-        return run_enclosed(Job(kind, Recipe((sys.executable, "program.py", *words), folder), only=only))
+        return run_enclosed(
+            Job(kind, Recipe((sys.executable, "program.py", *words), folder), only=only, patience=PATIENCE)
+        )
+
+
+class Case(NamedTuple):
+    """A specimen, and whether only its own rule is checked."""
+
+    kind: Kind
+    name: str
+    is_alone: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.kind}-{self.name}" + ("-alone" if self.is_alone else "")
+
+    def check(self) -> Report:
+        return check(self.kind, self.name, (self.name,) if self.is_alone else ())
+
+
+def cases_of(*kinds: Kind) -> list[Case]:
+    whole = [Case(kind, name) for kind, name in SPECIMENS if kind in kinds]
+    return whole + [case._replace(is_alone=True) for case in whole if case.name in ALL_RULES]
 
 
 def failures(report: Report) -> dict[str, str]:

@@ -1,12 +1,9 @@
 """On a busy machine programs have more time, and a failure counts only if it comes again."""
 
-import msgpack
-
 from coreto.check.course import TRIES, Step, take_steps
-from coreto.check.exchange import Message
 from coreto.check.pace import Patience
 from coreto.check.recorder import Recorder
-from coreto.check.report import RULES
+from coreto.check.report import RULES, Job, Recipe
 from coreto.check.rule import judge
 from coreto.lab.scenarios.stage import StallMeter
 from tests.support.waiting import wait_until
@@ -30,14 +27,13 @@ def failing(times, *, busy):
     def step():
         attempts.append(len(attempts))
         meter.seconds += STALL if busy else 0.0
-        raw = msgpack.packb({"service": "list", "data": {"clock": 1, "timestamp": 1.0}})
-        recorder.note(Message(time=0.0, program="server", hop="server", sent=False, frames=(raw,)))
-        if len(attempts) > times:
-            recorder.note(Message(time=0.0, program="server", hop="server", sent=True, frames=(raw,)))
         recorder.act("disturbed")
+        if len(attempts) <= times:
+            recorder.act("unanswered", service="list", ended="")
 
-    take_steps("reference", [Step(step, {"R3"})], frozenset({"R3"}), recorder)
-    (verdict,) = judge(RULES["reference"], recorder.exchange(), ["R3"])
+    job = Job("reference", Recipe(()), only=("R3",))
+    take_steps(job, [Step(step, {"R3"})], recorder)
+    (verdict,) = judge(RULES["reference"], recorder.exchange(), job.edition, job.only)
     return len(attempts), verdict.result
 
 

@@ -6,9 +6,8 @@ import pytest
 from coreto.check.exchange import Act, Ended, Exchange, Message, Printed, Subscribed, number_at, topic_of
 from coreto.check.exchange import body_of as body
 from coreto.check.program import last_error
-from coreto.check.report import RULES
-from coreto.check.rule import judge
-from tests.check.recordings import act, asked, each, edited, failures, good, mapped
+from coreto.check.taps import LEAD
+from tests.check.recordings import act, asked, each, edited, failures, good, judged, mapped
 
 GOOD = good("client")
 
@@ -31,6 +30,15 @@ def count_anew(exchange, followed):
     return mapped(exchange, change)
 
 
+def without_lead():
+    """The client ignores the clock of the publication that was far ahead, so the replies stay behind too."""
+
+    def behind(fields):
+        fields["data"]["clock"] %= LEAD
+
+    return count_anew(each(GOOD, behind, sent=False), {"broker"})
+
+
 def printed_as(exchange, change, since=0.0):
     """Change what the client printed."""
 
@@ -51,7 +59,7 @@ def with_second_frame():
 
 
 def with_old_clock_again():
-    """The request that was sent again after the missing reply has the clock of the first attempt."""
+    """The request that was sent again after the missing reply has a new time, but the clock of the first attempt."""
     lost = next(message for message in GOOD.messages("broker", sent=True) if message.withheld)
     clock = number_at(body(lost))
     return each(GOOD, lambda fields: fields["data"].update(clock=clock), since=lost.time)
@@ -69,13 +77,13 @@ def with_message_of_others():
 
 
 def without_complaint():
-    begin, end = act(GOOD, "refused").time, act(GOOD, "after refusal").time
+    begin, end = act(GOOD, "refused").evidence[0].time, act(GOOD, "refused").time
     return mapped(GOOD, lambda one: None if isinstance(one, Printed) and begin <= one.time <= end else one)
 
 
 def without_end_of_silence():
-    silence = act(GOOD, "silence")
-    return Exchange(tuple(one for one in GOOD.happenings if one.time <= silence.time))
+    lost = next(message for message in GOOD.messages("broker", sent=True) if message.withheld)
+    return mapped(GOOD, lambda one: None if isinstance(one, Message) and one.time > lost.time else one)
 
 
 def with_double():
@@ -99,13 +107,14 @@ BROKEN = {
     "C4": lambda: each(GOOD, lambda f: f["data"].update(clock=str(f["data"]["clock"]))),
     "C5": with_old_clock_again,
     "C6": lambda: count_anew(GOOD, {"proxy"}),
-    "C7": lambda: count_anew(GOOD, {"broker"}),
+    "C7": without_lead,
     "C8": lambda: each(GOOD, lambda f: f["data"].update(user="zeca"), service="publish"),
     "C9": without_own_name,
-    "C10": lambda: printed_as(GOOD, without_accents),
+    "C10": lambda: printed_as(GOOD, lambda text: text.replace(act(GOOD, "said").words["user"], "")),
     "C12": without_complaint,
 }
 FRAGILE = {
+    "C10": lambda: printed_as(GOOD, without_accents),
     "C11": with_message_of_others,
     "C13": without_end_of_silence,
     "C14": with_double,
@@ -134,26 +143,29 @@ def test_client_that_retries_without_a_request_id_is_reported_as_fragile():
 
 @pytest.mark.parametrize(("length", "expected"), [(10, {}), (7, {"C16": "wrong"})])
 def test_bot_breaks_a_rule_if_it_sends_fewer_than_ten_messages_to_a_channel(length, expected):
-    happenings = [Act(time=0.0, name="bot", words={"channels": "geral,praia"}), asked(0.1, "login", user="ana")]
+    happenings = [
+        Act(time=0.0, name="bot", words={"channels": "geral,praia", "burst": "10"}),
+        asked(0.1, "login", user="ana"),
+    ]
     for number in range(24):
         channel = ("geral", "praia")[number // length % 2]
         happenings.append(asked(0.2 + number / 50, "publish", user="ana", channel=channel, message="oi"))
+    happenings.append(Act(time=9.0, name="bot watched", words={"since": "0", "ended": ""}))
     found = failures("client", Exchange(tuple(happenings)))
     assert {rule: result for rule, result in found.items() if rule == "C16"} == expected
 
 
 def test_program_that_exits_immediately_is_reported_with_its_last_line_of_output():
     exchange = Exchange((Ended(time=1.0, reason="status 1, TypeError: x"),))
-    verdicts = judge(RULES["client"], exchange)
+    verdicts = judged("client", exchange)
     assert verdicts[0].result == "no verdict"
     assert "TypeError: x" in verdicts[0].sentence
 
 
 def test_client_that_has_exited_gets_no_verdict_on_the_refusal_that_it_never_received():
-    happenings = [one for one in GOOD.happenings if one.time <= act(GOOD, "after garbage").time]
+    happenings = [one for one in GOOD.happenings if one.time <= act(GOOD, "lead shown").time]
     happenings += [Ended(time=happenings[-1].time, reason="status 1")]
-    happenings += [one for one in GOOD.happenings if isinstance(one, Act) and one.time > happenings[-1].time]
-    verdicts = {verdict.rule: verdict.result for verdict in judge(RULES["client"], Exchange(tuple(happenings)))}
+    verdicts = {verdict.rule: verdict.result for verdict in judged("client", Exchange(tuple(happenings)))}
     assert verdicts["C12"] == "no verdict"
 
 
@@ -185,3 +197,22 @@ def test_reply_of_a_restarted_program_does_not_belong_to_an_earlier_request():
 
 def test_topic_of_a_publication_is_its_first_frame():
     assert topic_of(GOOD.messages("proxy", sent=False)[0]) in GOOD.topics()
+
+
+def test_wrong_verdict_quotes_the_demand_and_the_part_of_its_edition():
+    demands = [
+        next(v.demand for v in judged("client", BROKEN["C6"](), year) if v.rule == "C6") for year in ("2025", "2026")
+    ]
+    assert [demand.partition(":")[0] for demand in demands] == ["Assignment 2025, part 4", "Assignment 2026, part 3"]
+
+
+def test_rules_of_later_parts_are_not_judged():
+    without_clock = each(GOOD, lambda fields: fields["data"].pop("clock"))
+    assert failures("client", without_clock)["C3"] == "wrong"
+    verdicts = judged("client", without_clock, part=3)
+    assert {verdict.result for verdict in verdicts} == {"ok"}
+    assert not {"C4", "C5", "C6", "C7"} & {verdict.rule for verdict in verdicts}
+
+
+def test_names_of_fields_are_free_in_an_edition_that_does_not_give_them():
+    assert not [verdict for verdict in judged("client", BROKEN["C2"](), "2026") if verdict.result == "wrong"]

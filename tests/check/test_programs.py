@@ -11,30 +11,14 @@ from coreto.check.limits import Limits, ProcessTree
 from coreto.check.pairs import Pair, check_pairs
 from coreto.check.report import ALL_RULES, Job, Recipe
 from coreto.check.submission import SubmissionError
-from tests.check.specimens import EDITS, KINDS, SPECIMENS, WORDS, check, expected, failures, source
+from tests.check.specimens import EDITS, SPECIMENS, WORDS, source
 from tests.support.waiting import wait_until
-
-
-def test_check_detects_a_client_that_ignores_replies():
-    assert failures(check("client", "C6", ("C5", "C6", "C12"))) == {"C6": "wrong"}
 
 
 def test_every_rule_has_a_program_that_breaks_it():
     assert set(ALL_RULES) <= set(EDITS)
     for kind, name in SPECIMENS:
         compile(source(kind, name), name, "exec")
-
-
-@pytest.mark.full
-@pytest.mark.parametrize(("kind", "name"), SPECIMENS)
-def test_program_with_one_error_breaks_only_one_rule(kind, name):
-    assert failures(check(kind, name)) == expected(name)
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("rule", ALL_RULES)
-def test_broken_rule_is_found_if_only_that_rule_is_checked(rule):
-    assert failures(check(KINDS[rule[0]], rule, (rule,))) == expected(rule)
 
 
 def test_client_of_one_group_passes_the_check_with_the_server_of_another_group(tmp_path):

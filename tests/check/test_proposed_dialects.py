@@ -43,7 +43,7 @@ def test_proposed_dialect_contains_the_field_names_of_the_server():
 
 def test_field_names_that_a_client_reads_are_inferred_from_its_output():
     said = Publication("geral", False, "bia", "caju17", 1, 1, "", 1.0, 1)
-    dialect, frames = list(other_publications(said))[-1]
+    dialect, frames = next(one for one in other_publications(said) if one[0]["publications"]["format"] == "json")
     assert b"caju17-texto" in frames[1]
     found = name_keys(dialect, said, "bia-autor: caju17-texto\n")
     understood = Act(time=1.0, name="understood", words={"dialect": json.dumps(found)})

@@ -6,12 +6,11 @@ from xml.etree import ElementTree
 import pytest
 
 from coreto.check.drawing import draw_failure, events_of
-from coreto.check.formats import gradescope, junit, page, report_data
-from coreto.check.report import RULES, Report
-from coreto.check.rule import judge
+from coreto.check.formats import FormatError, gradescope, junit, page, points, read_weights, report_data, table_csv
+from coreto.check.report import Report, exit_status
 from coreto.check.text_report import report_lines
 from coreto.journal.traffic import Sent
-from tests.check.recordings import good
+from tests.check.recordings import good, judged
 from tests.check.test_client_rules import BROKEN
 
 
@@ -20,7 +19,7 @@ def report():
     """The report on a client whose clock does not follow replies."""
     exchange = BROKEN["C6"]()
     command = "coreto check client -- node client.js {user}"
-    verdicts = judge(RULES["client"], exchange)
+    verdicts = judged("client", exchange)
     return Report("client", 7, verdicts, exchange, in_force=("512 MiB",), seconds=11.0, began=1.7e9, command=command)
 
 
@@ -29,9 +28,10 @@ def test_report_of_a_broken_rule_contains_an_explanation_and_the_command_to_retr
     assert lines[0].startswith("✗ C6  Your clock value is not greater than that of the last reply received.")
     assert lines[0].endswith("part 4: clocks, reference and election")
     assert "must be at least" in lines[1]
+    assert lines[2].startswith("      Assignment 2025, part 4: ")
     assert "      Retry: coreto check client --only C6 --seed 7 -- node client.js {user}" in lines
     assert "      See:   coreto open check-7.jsonl" in lines
-    assert lines[-2:] == ["14 ok, 1 wrong (C6). 11 s.", "Limits during the check: 512 MiB."]
+    assert lines[-2:] == ["15 ok, 1 wrong (C6). 11 s.", "Limits during the check: 512 MiB."]
 
 
 def test_characters_of_a_field_are_shown_below_its_bytes(report):
@@ -56,9 +56,39 @@ def test_junit_report_shows_a_broken_rule_as_a_failure(report):
 
 def test_gradescope_report_contains_no_score_if_there_is_no_verdict():
     exchange = good("client")
-    silent = Report("client", 1, judge(RULES["client"], type(exchange)()), command="coreto check client")
-    tests = json.loads(gradescope(silent, {"C1": 2.0}))["tests"]
-    assert [("score" in test, test["max_score"]) for test in tests] == [(False, 2.0)]
+    silent = Report("client", 1, judged("client", type(exchange)()), command="coreto check client")
+    results = json.loads(gradescope(silent, {"C1": 2.0}))
+    assert [("score" in test, test["max_score"]) for test in results["tests"]] == [(False, 2.0)]
+    assert (results["score"], "incomplete" in results["output"]) == (0, True)
+
+
+def test_what_was_not_judged_gets_no_points_and_exit_status_3(report):
+    weights = {"C1": 2.0, "C6": 3.0}
+    assert points({"C1": "ok", "C6": "wrong", "C7": "no verdict"}, weights) == 2
+    assert points({"C1": "ok", "C6": "no verdict"}, weights) is None
+    assert points({}, weights) is None
+    broken, good_one = Report("client", 1, trouble="no build"), Report("client", 1, judged("client", good("client")))
+    cases = ([], [broken], [good_one, broken], [report, broken], [good_one])
+    assert [exit_status(reports) for reports in cases] == [3, 3, 3, 1, 0]
+
+
+def test_junit_is_well_formed_whatever_a_program_printed():
+    reports = [("a\x00<", Report("client", 1, trouble='\x1b[2J "\x01" & \ud83d'))]
+    suite = ElementTree.fromstring(junit(reports))[0]
+    assert (suite.get("errors"), suite[0][0].get("message")) == ("1", '?[2J "?" & ?')
+
+
+def test_cells_of_a_table_stay_text_and_open_in_a_brazilian_spreadsheet():
+    rows = [("=1+1", " @x", "a;\x1b", 1.5, None)]
+    assert table_csv(rows) == "'=1+1,' @x,a;?,1.5,\n"
+    assert table_csv(rows, excel=True) == "\ufeff'=1+1;' @x;\"a;?\";1,5;\r\n"
+
+
+@pytest.mark.parametrize("text", ["", "C6 = nan", "C6 = -1", "C6 = 0", "C99 = 1", "C6 = 1\nc6 = 2", "C6 = true"])
+def test_weights_that_cannot_be_meant_are_refused(tmp_path, text):
+    (tmp_path / "points.toml").write_text(text)
+    with pytest.raises(FormatError, match=r"points\.toml"):
+        read_weights(str(tmp_path / "points.toml"))
 
 
 def test_picture_of_a_failure_shows_the_exchanged_messages(report):

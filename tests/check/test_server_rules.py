@@ -4,31 +4,35 @@ import msgpack
 import msgspec
 import pytest
 
-from coreto.check.exchange import Message, body_of, topic_of
-from coreto.wire.publication import read_announcement
+from coreto.check.exchange import Act, Exchange, Message, body_of, topic_of
 from tests.check.recordings import act, each, edited, failures, good, mapped, with_act
 
 SERVER, REFERENCE = good("server"), good("reference")
+THIRTIETH = act(SERVER, "published").words["tokens"].split(",")[29].encode()
 
 
 def without(exchange, unwanted):
     return mapped(exchange, lambda one: None if isinstance(one, Message) and unwanted(one) else one)
 
 
-def reply_after(exchange, name, change, hop="broker"):
-    """Change the first reply after an act."""
-    moment = act(exchange, name).time
-    reply = next(message for message in exchange.messages(hop, sent=True) if message.time >= moment)
-    return mapped(exchange, lambda one: edited(one, change) if one is reply else one)
+def reply_of(exchange, chosen, change):
+    """Change the reply in the evidence of an act."""
+    frames = chosen.evidence[-1].frames
+    return mapped(
+        exchange, lambda one: edited(one, change) if isinstance(one, Message) and one.frames == frames else one
+    )
+
+
+def with_further_act(exchange, name, evidence=(), /, **words):
+    return Exchange((*exchange.happenings, Act(time=99.0, name=name, words=words, evidence=evidence)))
+
+
+def unanswered(exchange, hop, name, **words):
+    return with_further_act(exchange, name, tuple(exchange.messages(hop, sent=False)[:1]), ended="", **words)
 
 
 def with_status(status):
     return lambda fields: fields["data"].update(status=status)
-
-
-def without_reply_to_unknown_service():
-    asked = next(one for one in SERVER.messages("broker", sent=False) if body_of(one).service == "dancar")
-    return without(SERVER, lambda one: one.hop == "broker" and one.sent and one.time >= asked.time)
 
 
 def on_other_topics():
@@ -40,39 +44,41 @@ def on_other_topics():
     return mapped(SERVER, look)
 
 
-def without_election():
-    killed = act(SERVER, "coordinator killed").time
-    return without(SERVER, lambda one: one.hop == "proxy" and one.time > killed and read_announcement(one.frames))
+def with_announcements(names):
+    def announcement(name):
+        frames = b"servers", msgpack.packb({"service": "election", "data": {"coordinator": name}})
+        return Message(time=1.0, program="server", hop="proxy", sent=True, frames=frames)
+
+    election = act(SERVER, "election")
+    changed = msgspec.structs.replace(election, evidence=tuple(map(announcement, names)))
+    return mapped(SERVER, lambda one: changed if one is election else one)
 
 
 def with_private_text_on(topic):
-    private = act(SERVER, "private")
+    private = SERVER.acts("published")[-1]
     body = msgpack.packb({"entry": private.words["token"]})
     told = Message(time=private.time, program="server", hop="proxy", sent=True, frames=(topic, body))
     return mapped(SERVER, lambda one: [one, told] if one is private else one)
 
 
-def without_users_after_restart():
-    since = float(act(SERVER, "restarted").words["since"])
-    return each(SERVER, lambda fields: fields["data"].update(users=[]), service="users", since=since)
-
-
 BROKEN = {
-    "S1": without_reply_to_unknown_service,
+    "S1": lambda: unanswered(SERVER, "broker", "unanswered", service="login"),
     "S2": lambda: each(SERVER, lambda f: f["data"].update(status=f["data"]["status"].lower()), service="message"),
     "S3": lambda: each(SERVER, lambda f: f["data"].update(clock=1)),
-    "S4": lambda: reply_after(SERVER, "impossible", with_status("OK")),
+    "S4": lambda: reply_of(SERVER, act(SERVER, "impossible"), with_status("OK")),
     "S5": on_other_topics,
-    "S6": lambda: without(SERVER, lambda one: one.hop == "proxy" and b"uva-30" in one.frames[-1]),
+    "S6": lambda: without(SERVER, lambda one: one.hop == "proxy" and THIRTIETH in one.frames[-1]),
     "S7": lambda: without(SERVER, lambda one: body_of(one).service == "heartbeat"),
     "S8": lambda: with_act(SERVER, "clock", after="+5.0"),
-    "S9": without_election,
-    "S10": without_users_after_restart,
-    "S11": lambda: with_act(SERVER, "spread", missing="copy 2"),
+    "S9": lambda: with_announcements(""),
+    "S10": lambda: with_act(SERVER, "restarted", lost="users"),
+    "S11": lambda: with_act(SERVER, "spread", missing="channels"),
 }
 FRAGILE = {
     "S12": lambda: with_private_text_on(b"replica"),
-    "S13": lambda: reply_after(SERVER, "reserved name", with_status("sucesso")),
+    "S13": lambda: with_further_act(SERVER, "reserved name"),
+    "S1": lambda: unanswered(SERVER, "broker", "no reply to nonsense"),
+    "S11": lambda: with_act(SERVER, "missed", missing="channels"),
 }
 
 
@@ -87,21 +93,10 @@ def ranked_anew():
     return each(REFERENCE, change, hop="server", service="rank")
 
 
-def with_silent_server():
-    moment = next(one.time for one in REFERENCE.acts("list") if one.words["gone"])
-    row = {"name": "servidor-a", "rank": 1}
-    return each(REFERENCE, lambda f: f["data"]["list"].insert(0, row), hop="server", service="list", since=moment)
-
-
-def without_last_reply():
-    last = REFERENCE.messages("server", sent=True)[-1]
-    return mapped(REFERENCE, lambda one: None if one is last else one)
-
-
 BROKEN_REFERENCES = {
     "R1": ranked_anew,
-    "R2": with_silent_server,
-    "R3": without_last_reply,
+    "R2": lambda: with_further_act(REFERENCE, "never removed", name="servidor-a", seconds="100"),
+    "R3": lambda: unanswered(REFERENCE, "server", "unanswered", service="rank"),
     "R4": lambda: each(REFERENCE, lambda f: f["data"].update(clock=1), hop="server"),
 }
 
@@ -126,7 +121,16 @@ def test_reference_that_breaks_one_rule_fails_only_that_rule(rule):
 
 
 def test_server_that_returns_success_for_creating_an_existing_channel_breaks_no_rule():
-    last = SERVER.acts("impossible")[-1]
-    reply = next(message for message in SERVER.messages("broker", sent=True) if message.time >= last.time)
-    exchange = mapped(SERVER, lambda one: edited(one, with_status("sucesso")) if one is reply else one)
+    exchange = reply_of(SERVER, SERVER.acts("impossible")[-1], with_status("sucesso"))
     assert failures("server", exchange) == {"S4": "differs"}
+
+
+@pytest.mark.parametrize(("names", "expected"), [("ab", {}), ("abb", {}), ("abababab", {"S9": "wrong"})])
+def test_election_is_wrong_only_if_the_servers_never_agree(names, expected):
+    assert failures("server", with_announcements(names)) == expected
+
+
+def test_missing_data_gets_no_verdict_if_the_server_could_not_reach_an_address():
+    assert failures("server", with_act(SERVER, "spread", missing="users", doubt="nothing listens")) == {
+        "S11": "no verdict"
+    }

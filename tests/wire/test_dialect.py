@@ -173,6 +173,10 @@ def test_dialect_is_none_if_all_formats_are_the_default():
         ("replies = [\n", "1: replies: the bracket is not closed"),
         ("[replies]\n\nsucess = 'ok'\n", "3: replies.sucess: there is no such key: did you mean success"),
         ("[requests.keys]\nnome = 5\n", "2: requests.keys.nome: write text in quotes here, not 5"),
+        ("[requests]\nkeys = { user = 'apelido' }\n", 'swapped: write apelido = "user"'),
+        ("[replies]\nstatus = { ok = 'OK' }\n", 'swapped: write OK = "ok"'),
+        ("[publications]\nkeys = { mesage = 'texto' }\n", "2: .*no 'mesage' here"),
+        ("# nothing yet\n", "empty"),
         (None, "histories"),
     ],
 )

@@ -3,6 +3,7 @@ rules."""
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
@@ -12,20 +13,27 @@ from typing import NamedTuple
 import msgspec
 import zmq
 
-from coreto.check.client_course import ClientCourse, Hand, RealCluster, TypingHand, world_of
+from coreto.check.asker import Asker, Manner
+from coreto.check.caller import Caller
+from coreto.check.client_course import ClientCourse, RealCluster, world_of
 from coreto.check.copies import TooLargeError
 from coreto.check.course import take_steps
 from coreto.check.enclosure import EnclosureError, restrict_process
+from coreto.check.hands import Hand, TypingHand
 from coreto.check.launching import Launcher, built
-from coreto.check.network import Network
+from coreto.check.network import Network, Packet, Role, listening_ports
 from coreto.check.pace import TooSlowError, make_meter
 from coreto.check.program import Program
-from coreto.check.recorder import Asker, Meddling, PortForwarder, PublicationTap, Recorder, RequestTap
+from coreto.check.recorder import Recorder, StuckError
 from coreto.check.reference_course import ReferenceCourse
-from coreto.check.report import RULES, Job, Recipe, Report, needed
+from coreto.check.report import RULES, Job, Recipe, Report
 from coreto.check.rule import judge
-from coreto.check.server_course import Ear, ServerCourse
+from coreto.check.server_copies import START_SECONDS, ServerCopies, Wiring
+from coreto.check.server_course import ServerCourse
+from coreto.check.server_group import Group
 from coreto.check.shell import CommandError
+from coreto.check.surroundings import PortForwarder, StandInBroker, StandInProxy, StandInReference
+from coreto.check.taps import Meddling, PublicationTap, RequestTap
 from coreto.check.typist import Typist
 from coreto.check.words import propose
 from coreto.journal.sink import nowhere
@@ -35,47 +43,55 @@ from coreto.lab.scenarios.stage import Stage
 from coreto.launcher import addresses as ports
 from coreto.launcher.addresses import free_base_port, is_free
 from coreto.net.reach import LOOPBACK
-from coreto.net.sockets import Context, connected_socket, end_context, make_context
+from coreto.net.sockets import Context, end_context, make_context
 from coreto.net.worker import Worker
-from coreto.roles.broker import BrokerRole
-from coreto.roles.proxy import make_proxy
-from coreto.roles.reference import ReferenceRole
-from coreto.roles.role import Shared
-from coreto.texts import Catalogue, _
+from coreto.texts import _
 
 DEFAULT_PORTS = (ports.BROKER, ports.FOREIGN_BACKEND, ports.XSUB, ports.XPUB, ports.REFERENCE_OTHER, ports.REFERENCE)
-REFERENCE_SECONDS = 10.0
-"""Maximum wait until a reference listens."""
+OTHER_PORTS_MAX = 8
+"""Maximum further ports that the checker opens because a program asks for them."""
+ADDRESS_NAMES = ("{broker}", "{proxy}", "{proxy_sub}", "{reference}", "{host}", "{port}")
+"""A server whose command has one of these is meant to run on the checker's host."""
 
-Tell = Callable[[str], None]
+MakeHand = Callable[[Recorder], Hand] | None
 
 
 class Room(NamedTuple):
-    """The resources of one check, such as its folder and its ports."""
+    """The resources of one check, such as its ports."""
 
     job: Job
-    folder: Path
-    """The files of this check; deleted at the end."""
     context: Context
     recorder: Recorder
     exits: ExitStack
     base: int
     """The port of the broker. The ports of the other roles follow it."""
     launcher: Launcher
+    network: Network | None
+
+    @property
+    def host(self) -> str:
+        """Where the checker listens. A network of its own has no other computers."""
+        return "0.0.0.0" if self.network else LOOPBACK
+
+    def binds(self, *offsets: int) -> list[str]:
+        return [f"tcp://{self.host}:{self.base + offset}" for offset in offsets]
+
+    def address(self, offset: int) -> str:
+        return f"tcp://{LOOPBACK}:{self.base + offset}"
 
 
-def run_check(job: Job, folder: Path, make_hand: Callable[[Recorder], Hand] | None = None) -> Report:
-    """Run a check and return the report.
+def run_check(job: Job, folder: Path, make_hand: MakeHand = None) -> Report:
+    """Run a check and return the report. `folder` is for the files of the programs.
 
     `make_hand` creates the object that operates the client under test; by default, a `TypingHand`.
     """
     began, meter = time.monotonic(), make_meter(enclosed=job.enclosed)
     report = Report(job.kind, job.seed, began=time.time())
     meter.start()
-    recorder = Recorder(meter)
+    recorder = Recorder(meter, job.patience, keeps_output=job.kind in ("client", "pair"))
     trouble, in_force = "", list[str]()
     try:
-        in_force = restrict_process() if job.enclosed else [_("the network of this machine")]
+        in_force = restrict_process() if job.enclosed else [_("the network and the files of this machine")]
         server = job.server and built(job.server, job, folder / "built-server", meter)
         job = msgspec.structs.replace(job, program=built(job.program, job, folder / "built", meter), server=server)
         if job.kind != "build":
@@ -84,7 +100,9 @@ def run_check(job: Job, folder: Path, make_hand: Callable[[Recorder], Hand] | No
     except TooSlowError:
         recorder.drop_step()
         recorder.act("stuck", why=_("The machine was too busy."))
-    except (*EXPLAINED, OSError, TooLargeError, CommandError, EnclosureError) as error:
+    except StuckError as error:
+        recorder.act("stuck", why=str(error))
+    except (*EXPLAINED, TooLargeError, CommandError, EnclosureError) as error:
         trouble = str(error)
     finally:
         meter.stop()
@@ -92,7 +110,7 @@ def run_check(job: Job, folder: Path, make_hand: Callable[[Recorder], Hand] | No
     in_force += [f"{limits.memory_mib} MiB", _("{count} processes", count=limits.processes), f"{limits.seconds:g} s"]
     return msgspec.structs.replace(
         report,
-        verdicts=() if trouble else judge(RULES[job.kind], exchange, job.only),
+        verdicts=() if trouble else judge(RULES[job.kind], exchange, job.edition, job.only),
         exchange=exchange,
         dialect=propose(exchange),
         trouble=trouble,
@@ -108,7 +126,9 @@ def _room(job: Job, folder: Path, recorder: Recorder) -> Iterator[Room]:
     context = make_context()
     with ExitStack() as exits:
         exits.callback(end_context, context)
-        yield Room(job, folder, context, recorder, exits, _base_port(), Launcher(job, folder, recorder, exits, network))
+        yield Room(
+            job, context, recorder, exits, _base_port(), Launcher(job, folder, recorder, exits, network), network
+        )
 
 
 def _base_port() -> int:
@@ -127,14 +147,26 @@ def _run(room: Room, worker: Worker) -> None:
 def _placeholders(room: Room, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
     """Return the values for the placeholders in a `check.toml`, such as `{port}`. Each copy of a program gets its own
     values."""
-    addresses = {name: f"tcp://{LOOPBACK}:{room.base + offset}" for name, offset in offsets.items()}
+    addresses = {name: room.address(offset) for name, offset in offsets.items()}
     port = str(room.base + ports.FIRST_SERVER + number)
     own = {"name": f"servidor-{number}", "number": str(number), "port": port, "host": LOOPBACK}
     return {**world_of(room.job.seed).words(), **addresses, **own}
 
 
-def _start(room: Room, recipe: Recipe, name: str, number: int, offsets: Mapping[str, int]) -> Program:
-    return room.launcher.start(recipe, name, f"server-{number}{name[0]}", _placeholders(room, number, offsets))
+def _answer_any_port(room: Room, role: Role, target: Callable[[str], int]) -> None:
+    """Forward each port at which a program looks for a role by name. The program's socket tries again by itself."""
+    network, opened = room.network, set[int]()
+    if network is None:
+        return
+
+    def see(packet: Packet) -> None:
+        is_wanted = packet.is_opening and packet.target == network.address(role)
+        if is_wanted and packet.port not in opened and len(opened) < OTHER_PORTS_MAX + len(DEFAULT_PORTS):
+            opened.add(packet.port)
+            with contextlib.suppress(OSError):  # one of the usual ports
+                PortForwarder(packet.target, packet.port, target)
+
+    network.watchers.append(see)
 
 
 # Clients.
@@ -142,30 +174,29 @@ def _start(room: Room, recipe: Recipe, name: str, number: int, offsets: Mapping[
 _FOR_CLIENTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
 
 
-def _check_client(room: Room, make_hand: Callable[[Recorder], Hand] | None) -> None:
+def _check_client(room: Room, make_hand: MakeHand) -> None:
     stage = room.exits.enter_context(Stage(ClusterPart(servers=1), room.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
-    _lead_client(room, RealCluster(str(info["broker"]), xsub), xpub, make_hand)
+    meddling = Meddling(room.job.dialect)
+    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), xpub, room.recorder, meddling))
+    _answer_any_port(room, "broker", lambda _source: room.base + ports.BROKER)
+    _lead_client(room, RealCluster(str(info["broker"]), xsub), meddling, make_hand)
 
 
-def _lead_client(room: Room, cluster: RealCluster, xpub: str, make_hand: Callable[[Recorder], Hand] | None) -> None:
-    job, recorder, meddling = room.job, room.recorder, Meddling()
-    front = f"tcp://{LOOPBACK}:{room.base + ports.BROKER}"
-    _run(room, RequestTap(room.context, "broker", [front], cluster.broker, recorder, meddling))
-    sub = f"tcp://{LOOPBACK}:{room.base + ports.XPUB}"
-    _run(room, PublicationTap(room.context, [sub], xpub, recorder, meddling))
-    if make_hand is None:
-        program = _start(room, job.program, "client", 1, _FOR_CLIENTS)
-        words = _placeholders(room, 1, _FOR_CLIENTS)
-        hand: Hand = TypingHand(program, Typist(job.program.type, words), recorder)
-    else:
-        hand = make_hand(recorder)
-    course = ClientCourse(room.context, cluster, recorder, meddling, hand, job.seed)
+def _lead_client(room: Room, cluster: RealCluster, meddling: Meddling, make_hand: MakeHand) -> None:
+    job, recorder, words = room.job, room.recorder, _placeholders(room, 1, _FOR_CLIENTS)
+    _run(room, RequestTap(room.context, room.binds(ports.BROKER), cluster.broker, recorder, meddling))
+
+    def start() -> tuple[Program, Typist]:
+        return room.launcher.start(job.program, "client", "client", words), Typist(job.program.type, words)
+
+    hand = make_hand(recorder) if make_hand else TypingHand(start, recorder)
+    course = ClientCourse(room.context, cluster, recorder, meddling, hand, job)
     room.exits.callback(course.close)
-    take_steps("client", course.steps(), needed(job.kind, job.only), recorder)
+    take_steps(job, course.steps(), recorder)
 
 
 # Servers.
@@ -178,75 +209,103 @@ _FOR_SERVERS = {
 }
 
 
-def _shared(room: Room) -> Shared:
-    return Shared(room.context, Catalogue(room.job.language))
+def _serve_others(room: Room, xpub: int) -> StandInReference:
+    """Run a reference and a proxy for the servers under test. `xpub` is the offset where the proxy publishes."""
+    reference = StandInReference(room.context, room.binds(ports.REFERENCE_OTHER, ports.REFERENCE), room.recorder)
+    _run(room, reference)
+    _answer_any_port(room, "reference", lambda _source: room.base + ports.REFERENCE)
+    _run(room, StandInProxy(room.context, room.binds(ports.XSUB), room.binds(xpub), room.recorder))
+    return reference
 
 
-def _serve_others(room: Room, words: Mapping[str, int]) -> str:
-    """Run a reference and a proxy for the servers under test; return the address where the proxy publishes."""
-    inner = "inproc://checked-reference"
-    _run(room, ReferenceRole(_shared(room), [inner], room.folder / "reference-data"))
-    at = [f"tcp://{LOOPBACK}:{room.base + offset}" for offset in (ports.REFERENCE_OTHER, ports.REFERENCE)]
-    _run(room, RequestTap(room.context, "reference", at, inner, room.recorder, Meddling()))
-    xsub, xpub = (f"tcp://{LOOPBACK}:{room.base + offset}" for offset in (words["proxy"], words["proxy_sub"]))
-    _run(room, make_proxy(room.context, [xsub], [xpub], None))
-    return xpub
-
-
-def _check_server(room: Room, _make_hand: object) -> None:
-    xpub = _serve_others(room, _FOR_SERVERS)
-    _run(room, Ear(room.context, xpub, room.recorder))
-    forwarder = PortForwarder(room.base + ports.FOREIGN_BACKEND)
+def _server_copies(room: Room, recipe: Recipe, count: int, lines: Mapping[int, int], wiring: Wiring) -> ServerCopies:
+    """Return the copies of a server. `lines` has the port to which each copy's connection to the broker leads."""
+    if room.network is not None:
+        has_addresses = any(name in word for word in (*recipe.run, *recipe.env.values()) for name in ADDRESS_NAMES)
+        room.network.copies, room.network.are_apart = count, room.network.has_hosts and not has_addresses
+    copies = ServerCopies(wiring, room.recorder, room.network)
+    forwarder = PortForwarder(room.host, room.base + ports.FOREIGN_BACKEND, lambda ip: lines[copies.number_at(ip)])
     room.exits.callback(forwarder.close)
+    _answer_any_port(room, "broker", lambda ip: lines[copies.number_at(ip)])
+    return copies
 
-    def begin(number: int) -> Program:
-        return _start(room, room.job.program, _("copy {number}", number=number), number, _FOR_SERVERS)
 
-    course = ServerCourse(room.context, forwarder, room.recorder, begin, room.job.copies)
-    room.exits.callback(course.close)
-    take_steps("server", course.steps(), needed("server", room.job.only), room.recorder)
+def _wiring(room: Room, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]) -> Wiring:
+    def launch(number: int, disk: int) -> Program:
+        name, words = _("copy {number}", number=number), _placeholders(room, number, offsets)
+        return room.launcher.start(recipe, name, f"server-{number}", words, copy=number, disk=f"server-{disk}")
+
+    return Wiring(launch, broker.is_connected, lambda number, address: broker.lines[number].socket.connect(address))
+
+
+def _manner(job: Job) -> Manner:
+    return Manner("msgpack" if "format" in job.edition.demands else "json")
+
+
+def _check_server(room: Room, _make_hand: MakeHand) -> None:
+    job, recorder = room.job, room.recorder
+    count = job.copies if "rank" in job.edition.demands else 1
+    reference = _serve_others(room, ports.XPUB)
+    broker = StandInBroker(room.context, room.binds(ports.BROKER)[0], count, recorder)
+    room.exits.callback(broker.close)
+    for line in broker.lines.values():
+        line.manner, line.words = _manner(job), job.dialect.requests
+    copies = _server_copies(room, job.program, count, broker.ports, _wiring(room, job.program, broker, _FOR_SERVERS))
+    group = Group(room.context, copies, broker, reference, recorder, job.seed)
+    take_steps(job, ServerCourse(group, recorder, job).steps(), recorder)
 
 
 _BESIDE_CLIENTS = {**_FOR_SERVERS, "proxy_sub": ports.VIEWS["msgpack"]}
 """Ports for a server that is checked with a client."""
 
 
-def _check_pair(room: Room, _make_hand: object) -> None:
-    assert room.job.server is not None
-    xpub = _serve_others(room, _BESIDE_CLIENTS)
-    front = "inproc://checked-broker"
-    backend = f"tcp://{LOOPBACK}:{room.base + ports.FOREIGN_BACKEND}"
-    _run(room, BrokerRole(_shared(room), [front], [], foreign_backends=[backend]))
-    _start(room, room.job.server, "server", 1, _BESIDE_CLIENTS)
-    _lead_client(room, RealCluster(front, f"tcp://{LOOPBACK}:{room.base + ports.XSUB}"), xpub, None)
+def _check_pair(room: Room, _make_hand: MakeHand) -> None:
+    server, recorder, xpub = room.job.server, room.recorder, _BESIDE_CLIENTS["proxy_sub"]
+    assert server is not None
+    recorder.act("pair")
+    _serve_others(room, xpub)
+    meddling = Meddling(translates=False)
+    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), room.address(xpub), recorder, meddling))
+    front = room.address(ports.BACKEND)
+    broker = StandInBroker(room.context, front, 1, recorder)
+    room.exits.callback(broker.close)
+    copies = _server_copies(room, server, 1, broker.ports, _wiring(room, server, broker, _BESIDE_CLIENTS))
+    copies.start(1)
+    _lead_client(room, RealCluster(front, room.address(ports.XSUB)), meddling, None)
 
 
 # References.
 
 
-def _check_reference(room: Room, _make_hand: object) -> None:
-    program = _start(room, room.job.program, "reference", 1, {})
-    places = [room.base + offset for offset in (ports.REFERENCE, ports.REFERENCE_OTHER)]
-    places.append(room.base + ports.FIRST_SERVER + 1)
-    found: list[int] = []
+def _check_reference(room: Room, _make_hand: MakeHand) -> None:
+    job, recorder = room.job, room.recorder
+    usual = [room.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)]
+    line = Asker(room.context.socket(zmq.DEALER), "server", "reference", recorder)
+    line.manner = _manner(job)
+    room.exits.callback(lambda: line.socket.close())  # noqa: PLW0108 -- each start replaces the socket
 
-    def listens(_seen: object) -> bool:
-        found.extend(port for port in places if not is_free(LOOPBACK, port))
-        return bool(found) or not program.is_alive
+    def listening(program: Program) -> list[int]:
+        if room.network is None:
+            return [port for port in usual if not is_free(LOOPBACK, port)]
+        return sorted(listening_ports(program.pid), key=lambda port: port not in usual)
 
-    if not room.recorder.wait(REFERENCE_SECONDS, listens) or not found:
-        room.recorder.act(
-            "stuck", why=_("The program does not listen on port {ports}.", ports=", ".join(map(str, places)))
-        )
-        return
-    socket = connected_socket(room.context, zmq.DEALER, f"tcp://{LOOPBACK}:{found[0]}", patient=True)
-    room.exits.callback(socket.close)
-    line = Asker(socket, "server", "reference", room.recorder)
-    course = ReferenceCourse(line, room.recorder)
-    take_steps("reference", course.steps(), needed("reference", room.job.only), room.recorder)
+    def start() -> Program:
+        program = room.launcher.start(job.program, "reference", "reference", _placeholders(room, 1, {}))
+        recorder.wait(recorder.at_least(START_SECONDS), lambda _seen: listening(program) or not program.is_alive)
+        recorder.wait(1.0, lambda _seen: set(listening(program)) & set(usual))  # it may open another port first
+        if ended := program.why_ended():
+            raise StuckError(_("The program exited: {reason}", reason=ended))
+        if not (found := listening(program)):
+            raise StuckError(_("The program does not listen on port {ports}.", ports=", ".join(map(str, usual))))
+        line.socket.close()
+        line.socket = room.context.socket(zmq.DEALER)
+        line.socket.connect(f"tcp://{LOOPBACK}:{found[0]}")
+        return program
+
+    take_steps(job, ReferenceCourse(Caller(line, recorder, start), recorder).steps(), recorder)
 
 
-_COURSES: dict[str, Callable[[Room, Callable[[Recorder], Hand] | None], None]] = {
+_COURSES: dict[str, Callable[[Room, MakeHand], None]] = {
     "client": _check_client,
     "server": _check_server,
     "reference": _check_reference,

@@ -1,8 +1,11 @@
 """The steps for checking a client.
 
-Theory of operation. The client is connected to a real cluster through taps, which record each message (see `recorder`).
-A `Hand` operates the client: `TypingHand` types, `PersonHand` gives instructions to the user (`--by-hand`). Each step
-ends as soon as the expected messages are in the record. The rules judge the client afterwards.
+Theory of operation. The client is connected to a real cluster through taps, which record each message (see `taps`). A
+`Hand` operates the client. Each step ends as soon as the expected messages are in the record. The rules judge the
+client afterwards.
+
+If a client does not get on, the cause may be the words of our replies or publications. The checker then starts it again
+and uses other words. If that helps, the cause is proven, and the check goes on in the client's dialect.
 """
 
 from __future__ import annotations
@@ -12,50 +15,50 @@ import json
 import random
 import time
 from collections.abc import Callable, Iterator
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 import msgspec
 import zmq
 
-from coreto.check.client_rules import bot_rounds
+from coreto.check.asker import Asker
+from coreto.check.client_rules import ROUNDS_TO_ONE_MAX, bot_rounds
 from coreto.check.course import GARBAGE, JUMP, Step
-from coreto.check.exchange import Act, Exchange, body_of, has_words
-from coreto.check.program import Program
-from coreto.check.recorder import LOOK_SECONDS, Asker, Meddling, Recorder
-from coreto.check.typist import Goal, Typist
-from coreto.check.words import coreto_service, name_keys, other_publications
+from coreto.check.exchange import Act, Call, Exchange, Message, body_of, is_covered, meaning_of
+from coreto.check.hands import COMPLAINT, Hand
+from coreto.check.recorder import Recorder, StuckError
+from coreto.check.report import Job
+from coreto.check.taps import Meddling
+from coreto.check.typist import Goal
+from coreto.check.words import JOINING, REPLY_DIALECTS, WRITES, Values, name_keys, other_publications, outcome_of
 from coreto.client.direct import publish_direct
 from coreto.client.errors import ClientError
 from coreto.net.sockets import Context, connected_socket
 from coreto.texts import _
-from coreto.wire.dialect import Frames
+from coreto.wire.dialect import Frames, read_dialect
 from coreto.wire.publication import Publication
-from coreto.wire.services import WRITES
 
-START_SECONDS = 10.0
-"""Maximum wait for the first login."""
+START_SECONDS = 60.0
+"""Maximum wait for the first login. Maven and Gradle compile before they run."""
+BOT_SECONDS = 45.0
+"""Maximum pause of a bot."""
 GOAL_SECONDS = 6.0
 """Maximum wait until a typed message reaches the broker."""
 SHOWN_SECONDS = 2.5
-"""Maximum wait until a publication appears on the screen."""
+"""Maximum wait until a publication appears on the screen, or a subscription arrives."""
 REPLY_WAIT_SECONDS = 12.0
 """Maximum seconds that a client may wait for a lost reply."""
-BOT_SECONDS, BOT_ROUNDS = 15.0, 2
-"""Maximum seconds for watching a bot, and the number of channels that it should finish in this time."""
-GREETINGS_MAX = 3
+BOT_ROUNDS = 2
+"""The number of rounds that a bot must finish."""
+GREETINGS_MAX = 2
 """Maximum messages sent to a client that shows none of them."""
-QUIET_SECONDS = 0.15
-"""A program that has printed nothing for this time probably waits for input."""
-DUMB_SECONDS = 1.5
-"""If a program prints nothing after a line, it gets the next line after this many seconds."""
-INPUTS_MAX = 12
-"""Maximum lines typed for one message."""
+LOGINS_MAX = 3
+"""A client that logs in this often has not understood the reply."""
 
 PEOPLE = (("ana", "anabela"), ("lia", "liane"), ("mari", "marilia"), ("rafa", "rafaela"), ("edu", "eduarda"))
 """The client's user, and another user whose name begins with the same letters."""
 OTHERS = ("bia", "caio", "davi", "nina")
-CHANNELS = ("geral", "provas", "praia", "futebol")
-GREETINGS, QUESTIONS = ("olá", "atenção", "é já"), ("até amanhã", "não é?")
+CHANNELS = ("geral", "provas", "praia", "futebol", "cinema", "musica", "viagem", "xadrez")
+GREETINGS, QUESTIONS = ("olá", "atenção", "é já"), ("até amanhã", "não é mesmo")
 FRUITS = ("abacaxi", "banana", "caju", "goiaba", "jaca", "limao", "manga", "pitanga", "uva")
 
 
@@ -79,52 +82,33 @@ class RealCluster(NamedTuple):
     xsub: str
 
 
-class Hand(Protocol):
-    """Operates the client under test."""
-
-    is_tireless: bool
-    """Whether the screen may be checked many times; False if a person has to read it."""
-
-    def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
-        """Operate the client until `reached` returns a true value; return False if that takes too long."""
-
-    def excuse(self) -> str:
-        """Return the reason why the check cannot continue."""
-
-    def can_join(self) -> bool:
-        """Whether the client lets its user join a channel."""
-
-    def look(self, act: Act, seconds: float) -> bool:
-        """Return whether the client shows a test message within `seconds`. `act` describes the message."""
-
-    def read_complaint(self, reason: str) -> None:
-        """Wait until the client has had time to show that a message was refused."""
-
-
 def world_of(seed: int) -> World:
     """Return the user and channel names for a seed."""
     chance = random.Random(seed)
     user, namesake = chance.choice(PEOPLE)
-    return World(user, namesake, chance.choice(OTHERS), chance.choice(CHANNELS))
+    return World(user, namesake, chance.choice(OTHERS), chance.choice(CHANNELS[:4]))
 
 
 class ClientCourse:
     """The steps of one check."""
 
     def __init__(
-        self, context: Context, cluster: RealCluster, recorder: Recorder, meddling: Meddling, hand: Hand, seed: int
+        self, context: Context, cluster: RealCluster, recorder: Recorder, meddling: Meddling, hand: Hand, job: Job
     ) -> None:
         self._context = context
         self._cluster = cluster
         self._recorder = recorder
         self._meddling = meddling
         self._hand = hand
-        self._chance = random.Random(seed)
-        self._world = world_of(seed)
-        self._others = Asker(
-            connected_socket(context, zmq.DEALER, cluster.broker, patient=True), "broker", "", recorder
-        )
+        self._job = job
+        self._chance = random.Random(job.seed)
+        self._world = world_of(job.seed)
+        socket = connected_socket(context, zmq.DEALER, cluster.broker, patient=True)
+        self._others = Asker(socket, "broker", "", recorder)
         self._count = 0
+        self._may_retry = hand.is_tireless and meddling.translates
+        self._publishes = "publish" in job.edition.demands
+        self._is_bot = False
 
     def close(self) -> None:
         """Close the connection over which the checker sends messages as other users."""
@@ -132,94 +116,266 @@ class ClientCourse:
 
     def steps(self) -> Iterator[Step]:
         yield Step(self._begin)
-        if self._recorder.exchange().acts("bot"):
-            yield Step(self._watch_bot, {"C16"})
+        if self._is_bot:
+            yield Step(self._watch_bot, {"C16"}, tries=1)
+            yield Step(self._lead_clock, {"C7"}, tries=1)
         else:
-            yield Step(self._be_heard, {"C7", "C10", "C11", "C14", "C15"})
-            yield Step(self._try_other_words, {"C10"}, tries=1)
-            yield Step(self._write_to_namesake, {"C11"})
-            yield Step(self._repeat_and_drop, {"C14"})
-            yield Step(self._publish_garbage, {"C15"})
+            yield Step(self._use_everything, {"C2", "C3", "C5", "C6"}, tries=1)
+            yield Step(self._try_other_statuses, {"C17"}, tries=1)
+            yield Step(self._be_heard, {"C10"}, tries=1)
+            yield Step(self._lead_clock, {"C7"})
             yield Step(self._refuse, {"C12"})
-        yield Step(self._withhold_reply, {"C5", "C13", "C14"}, tries=1)  # the client may hang for ever
+            yield Step(self._write_to_namesake, {"C11"})
+            yield Step(self._repeat_and_drop, {"C14"}, tries=1)
+            yield Step(self._publish_garbage, {"C15"}, tries=1)
+        yield Step(self._withhold_reply, {"C13", "C14"}, tries=1)  # the client may hang for ever
+        if self._is_bot:
+            yield Step(self._offer_no_channel, {"C2", "C3"}, tries=1)
+
+    # The start.
+
+    def _begin(self) -> None:
+        """Make the client log in, join a channel if it can, and send a message."""
+        if self._others.ask("login", user=self._world.other, jump=JUMP) is None or not all(
+            self._others.ask("channel", channel=channel) for channel in CHANNELS
+        ):
+            raise StuckError(_("The server does not answer the requests of the assignment."))
+        is_working = self._enter()
+        if not (is_working and self._is_subscribed()) and self._may_retry and (answered := self._answered()):
+            evidence, why = tuple(filter(None, answered[-1 if not self._hand.is_alive else 0])), self._hand.excuse()
+            if not is_working and not self._hand.is_alive:
+                self._recorder.act("exited on reply", evidence, why=why)
+            is_working = self._try_other_replies(evidence) or (is_working and self._enter())
+            if not is_working:
+                raise StuckError(why)
+        if not is_working:
+            raise StuckError(self._hand.excuse())
+        if self._is_bot:
+            burst = str(self._job.edition.numbers.burst or 0)
+            self._recorder.act("bot", channels=",".join(CHANNELS), burst=burst)
+        self._recorder.act("working")
+
+    def _enter(self) -> bool:
+        """Start the client and make it send its first message; return whether it does."""
+        recorder, hand = self._recorder, self._hand
+        self._start()
+        if not hand.pursue("login", "", self._has_begun, recorder.at_least(START_SECONDS)):
+            return False
+        if not self._publishes:
+            hand.settle()
+            return hand.is_alive and len(self._answered("login")) == 1
+        if hand.offers("join"):
+            since, channel = recorder.now, self._world.channel
+            hand.pursue("join", "", lambda seen: set(seen.topics()) - {self._user(), "servers"}, SHOWN_SECONDS * 2)
+            hand.settle()
+            seen = recorder.exchange()
+            if not hand.is_tireless or channel in " ".join(seen.typed()[-2:]):
+                recorder.act("joined", channel=channel, printed=seen.printed(since)[:1000])
+        written = self._writes_after(recorder.exchange().started)
+        hand.pursue("write", self._text(), lambda seen: written(seen) or self._repeats_login(),
+                    recorder.at_least(BOT_SECONDS))  # fmt: skip
+        seen = recorder.exchange()
+        writes = self._answered(*WRITES)
+        self._is_bot = hand.is_tireless and bool(writes) and not any(_is_typed(call, seen) for call in writes)
+        return written(seen)
+
+    def _start(self) -> None:
+        self._hand.stop()
+        self._meddling.life += 1
+        self._recorder.act("started")
+        self._hand.start()
+
+    def _has_begun(self, _seen: Exchange) -> bool:
+        return bool(self._answered("login", *WRITES))
+
+    def _repeats_login(self) -> bool:
+        return len(self._answered("login")) >= LOGINS_MAX and not self._answered(*WRITES)
+
+    def _is_subscribed(self) -> bool:
+        """Wait until the client has subscribed to all that it needs."""
+        if self._is_bot or "subscribe" not in self._job.edition.demands:
+            return True
+        seen = self._recorder.exchange()
+        wanted = [self._user(), *(act.words["channel"] for act in seen.acts("joined") if act.time > seen.started)]
+        return self._recorder.wait(GOAL_SECONDS / 2, lambda now: all(is_covered(one, now.topics()) for one in wanted))
+
+    def _try_other_replies(self, evidence: tuple[Message, ...]) -> bool:
+        """Start the client with replies in other words until it works; return whether it does."""
+        usual, answers = self._meddling.dialect, self._answered("channel")
+        is_refused = any(call.answer and outcome_of(body_of(call.answer)) is False for call in answers)
+        has_complained = not self._hand.is_alive or not self._answered(*WRITES) or self._complains(self._answered()[0])
+        for values in ([JOINING] if is_refused else []) + list(REPLY_DIALECTS if has_complained else ()):
+            self._speak(values, JOINING if is_refused else {})
+            if self._enter() and self._is_subscribed():
+                name = "joins by creating" if values is JOINING else "other replies"
+                self._recorder.act(name, evidence, dialect=json.dumps(values))
+                return True
+            self._meddling.dialect = usual
+        return False
+
+    def _speak(self, *values: Values) -> None:
+        known = msgspec.json.decode(msgspec.json.encode(self._meddling.dialect))
+        self._meddling.dialect = read_dialect([known, *values])
+
+    def _complains(self, call: Call) -> bool:
+        printed = self._recorder.exchange().printed(call.asked.time)
+        return COMPLAINT.search(printed) is not None
+
+    def _revive(self) -> None:
+        if not self._hand.is_alive and not (self._enter() and self._is_subscribed()):
+            raise StuckError(self._hand.excuse())
 
     # What the client does.
 
-    def _begin(self) -> None:
-        """Make the client log in, join a channel if it can, and send a message.
+    def _use_everything(self) -> None:
+        """Make the client send every request that it offers."""
+        goals: dict[Goal, tuple[str, ...]] = {"users": ("users",), "channels": ("channels",), "create": ("channel",)}
+        goals |= {"direct": WRITES, "write": WRITES} if self._publishes else {}
+        for goal, services in goals.items():
+            self._revive()
+            if goal == "write" or self._hand.offers(goal):
+                text = self._token() if goal == "create" else self._text()
+                self._hand.pursue(goal, text, self._writes_after(self._recorder.now, services), GOAL_SECONDS)
+                self._hand.settle()
+                if not self._hand.is_alive and goal in ("users", "channels", "create"):
+                    evidence = tuple(filter(None, self._answered()[-1]))
+                    self._recorder.act("exited on reply", evidence, why=self._hand.excuse())
 
-        If the client is a bot, or cannot be used at all, record that.
-        """
-        recorder = self._recorder
-        self._others.ask("login", user=self._world.other, jump=JUMP)
-        for channel in CHANNELS:
-            self._others.ask("channel", channel=channel)
-        if not self._hand.pursue("login", "", lambda seen: _has(seen, "login"), START_SECONDS) and not _any(recorder):
-            recorder.act("stuck", why=self._hand.excuse())
-            return
-        if self._hand.can_join():
-            recorder.act("joined")
-            self._hand.pursue("join", "", lambda seen: set(seen.topics()) - {self._user()}, SHOWN_SECONDS)
-        text = self._text()
-        reached = self._hand.pursue("write", text, _writes_after(recorder.now), GOAL_SECONDS)
-        written = [body_of(m).data for m in recorder.exchange().messages("broker", sent=True) if _is_write(m)]
-        if any(text not in str(list(data.values())) for data in written):
-            recorder.act("bot", channels=",".join(CHANNELS))
-        elif reached:
+    def _try_other_statuses(self) -> None:
+        """Find out whether the client reports a message as refused because it expects another word than `OK`."""
+
+        def complains() -> bool:
             self._write()
-        else:
-            recorder.act("stuck", why=self._hand.excuse())
+            self._hand.settle()
+            return all(map(self._complains, self._answered("publish")[-1:]))
 
-    def _write(self) -> None:
-        self._hand.pursue("write", self._text(), _writes_after(self._recorder.now), GOAL_SECONDS)
+        if not self._may_retry or not self._publishes or not complains() or not self._answered("publish"):
+            return
+        usual, evidence = self._meddling.dialect, tuple(filter(None, self._answered("publish")[-1]))
+        for values in REPLY_DIALECTS:
+            self._speak(values)
+            is_content = not complains()
+            self._meddling.dialect = usual
+            if is_content and complains():
+                status = values["replies"].get("status")
+                wanted = {"replies": {"status": {"OK": status["OK"]}}} if status else values
+                self._speak(wanted)
+                self._recorder.act("other replies", evidence, dialect=json.dumps(wanted))
+                return
+
+    def _write(self) -> bool:
+        self._revive()
+        return self._hand.pursue("write", self._text(), self._writes_after(self._recorder.now), GOAL_SECONDS)
 
     def _watch_bot(self) -> None:
-        self._recorder.wait(BOT_SECONDS, lambda seen: len(bot_rounds(seen)) > BOT_ROUNDS)
+        """Watch a bot until it has finished some rounds, however long its messages take."""
+        most = ROUNDS_TO_ONE_MAX * (self._job.edition.numbers.burst or 1)
+        while self._await_bot():
+            rounds = bot_rounds(self._recorder.exchange())
+            if (
+                len(rounds) > BOT_ROUNDS
+                or not rounds
+                or len(rounds[-1]) > most
+                or len(self._answered(*WRITES)) > 4 * most
+            ):
+                break
+        seen = self._recorder.exchange()
+        ended = "" if self._hand.is_alive else self._hand.excuse()
+        self._recorder.act("bot watched", tuple(seen.messages("broker", sent=False)[-1:]), ended=ended,
+                           since=str(seen.started))  # fmt: skip
+
+    def _await_bot(self) -> bool:
+        """Wait for the next message of a bot; return whether there is one."""
+        written = self._writes_after(self._recorder.now)
+        self._recorder.wait(self._recorder.at_least(BOT_SECONDS), lambda seen: written(seen) or not self._hand.is_alive)
+        return written(self._recorder.exchange())
+
+    def _offer_no_channel(self) -> None:
+        """Start a bot with an empty list of channels, so that it sends the request that creates one, if it has that."""
+        self._meddling.hides_channels = True
+        self._start()
+        if self._hand.pursue("login", "", lambda _seen: self._answered("channels"), GOAL_SECONDS * 2):
+            self._recorder.wait(SHOWN_SECONDS, lambda _seen: self._answered("channel", *WRITES))
 
     # Messages from other users.
 
     def _be_heard(self) -> None:
-        """Send messages to the client until it shows one, then make the client send a message."""
-        any(self._publish_and_look("said") for _message in range(GREETINGS_MAX))
-        self._write()
-
-    def _try_other_words(self) -> None:
-        """If the client has shown no message yet, publish messages in the formats of other programs until it shows
-        one."""
-        seen = self._recorder.exchange()
-        if not self._hand.is_tireless or any(act.words["token"] in seen.printed() for act in seen.acts("said")):
+        """Send messages to the client until it shows one; if it shows none, try the formats of other programs."""
+        if not is_covered(self._topic(), self._recorder.exchange().topics()):
             return
-        topic = next(filter(None, seen.topics()), self._world.channel)
-        said = Publication(topic, topic == self._user(), self._world.other, self._token(), 1, 1, "", time.time(), JUMP)
-        act = Act(time=0.0, name="tried", words={"user": said.user, "text": said.message})
-        for dialect, frames in other_publications(said):
-            moment = self._recorder.act(act.name, **act.words)
+        for _message in range(GREETINGS_MAX):
+            act = self._publish("said")
+            if self._hand.look(act, SHOWN_SECONDS):
+                self._hand.settle()
+                return
+        self._write()  # a client with one thread may show messages only after an input
+        if self._may_retry and not self._hand.look(act, SHOWN_SECONDS / 2):
+            self._try_other_publications(act)
+            self._meddling.only = b""
+
+    def _try_other_publications(self, act: Act) -> None:
+        for number in range(len(list(other_publications(self._sample())))):
+            self._meddling.only = b"nothing yet"  # the client's own first message would come back in our format
+            if not self._hand.is_alive or self._recorder.exchange().printed(act.time).strip():
+                self._enter()  # the thread that reads publications may have died
+                self._is_subscribed()
+                self._hand.settle()
+            sample = self._sample()
+            self._meddling.only = sample.message.encode()
+            dialect, frames = list(other_publications(sample))[number]
+            act = self._recorder.act("tried", user=sample.user, token=sample.message)
             self._publish_raw(frames)
-            if self._hand.look(msgspec.structs.replace(act, time=moment), SHOWN_SECONDS / 2):
-                found = name_keys(dialect, said, self._recorder.exchange().printed(moment))
-                self._recorder.act("understood", dialect=json.dumps(found))
+            if self._hand.look(act, SHOWN_SECONDS / 2):
+                self._hand.settle()
+                found = name_keys(dialect, sample, self._recorder.exchange().printed(act.time))
+                self._recorder.act("understood", dialect=json.dumps(found), format=found["publications"]["format"])
+                self._speak(found)
                 return
 
-    def _publish_and_look(self, name: str, seconds: float = SHOWN_SECONDS) -> bool:
+    def _sample(self) -> Publication:
+        topic = self._topic()
+        return Publication(topic, topic == self._user(), self._world.other, self._token(), 1, 1, "", time.time(), JUMP)
+
+    def _topic(self) -> str:
+        """Return a channel that the client has subscribed to, or else the name of its user."""
+        topics = self._recorder.exchange().topics()
+        used = [str(meaning_of(call.asked).data.get("channel")) for call in self._answered("publish")]
+        channels = (*used[-1:], self._world.channel, *CHANNELS)
+        return next((channel for channel in channels if is_covered(channel, topics)), self._user())
+
+    def _publish_and_look(self, name: str) -> bool:
         """Send a message as another user; return whether the client shows it."""
-        act = self._publish(name)
-        return self._hand.look(act, seconds)
+        return self._hand.look(self._publish(name), SHOWN_SECONDS)
 
     def _publish(self, name: str) -> Act:
-        world, token = self._world, self._token()
-        topics = self._recorder.exchange().topics()
-        channel = next((topic for topic in topics if topic not in (self._user(), "")), "")
-        greeting, question = self._chance.choice(GREETINGS), self._chance.choice(QUESTIONS)
-        text = f"{greeting}, {token} 🎉\n{question}"
-        act = Act(time=0.0, name=name, words={"user": world.other, "token": token, "text": text})
-        moment = self._recorder.act(name, **act.words)
-        if channel or not topics or "" in topics:
-            channel = channel or world.channel
-            self._others.ask("channel", channel=channel)
-            self._others.ask("publish", user=world.other, channel=channel, message=text, jump=JUMP)
+        self._revive()
+        other, token, topic = self._world.other, self._token(), self._topic()
+        text = f"{self._chance.choice(GREETINGS)}, {token} 🎉\n{self._chance.choice(QUESTIONS)}"
+        act = self._recorder.act(name, user=other, token=token, text=text)
+        if topic == self._user():
+            self._others.ask("message", src=other, dst=topic, message=text, jump=JUMP)
         else:
-            self._others.ask("message", src=world.other, dst=self._user(), message=text, jump=JUMP)
-        return msgspec.structs.replace(act, time=moment)
+            self._others.ask("publish", user=other, channel=topic, message=text, jump=JUMP)
+        return act
+
+    def _hears(self) -> bool:
+        """Whether the client has shown a message, so that it makes sense to disturb its publications."""
+        seen = self._recorder.exchange()
+        return bool(seen.acts("understood")) or any(act.words["token"] in seen.printed() for act in seen.acts("said"))
+
+    def _lead_clock(self) -> None:
+        """Publish a Lamport value that is ahead of all replies. Once the client has shown it, make the client write."""
+        if not (self._hand.is_alive and self._recorder.exchange().topics() if self._is_bot else self._hears()):
+            return
+        self._meddling.lead = self._peek().encode()
+        act = self._publish("lead")
+        if self._hand.look(act, SHOWN_SECONDS):
+            self._recorder.pause(SHOWN_SECONDS / 5)  # a client may print first, and set its clock afterwards
+            for _message in range(2):  # a bot may have stamped its first message before the publication arrived
+                since = self._recorder.now
+                is_written = self._await_bot() if self._is_bot else self._write()
+            if is_written:
+                self._recorder.act("lead shown", token=act.words["token"], since=str(since))
 
     def _write_to_namesake(self) -> None:
         """Send a direct message to a user whose name starts with the name of the client's user, such as `anabela` for
@@ -227,16 +383,20 @@ class ClientCourse:
 
         The client must not show this message. Then send a message that the client must show.
         """
+        if not self._hears():
+            return
         user, token = self._user(), self._token()
         namesake = self._world.namesake if self._world.namesake.startswith(user) else f"{user}bela"
         self._others.ask("login", user=namesake)
         self._recorder.act("said aside", token=token, other=namesake, topic=user)
         self._others.ask("message", src=self._world.other, dst=namesake, message=token)
-        self._publish_and_look("said")
+        self._publish_and_look("after aside")
 
     def _repeat_and_drop(self) -> None:
         """Deliver one publication twice, and drop another. Then deliver one more, so that the client can notice the gap
         in the sequence numbers."""
+        if not self._hears():
+            return
         self._meddling.repeat = self._peek().encode()
         repeated = self._publish("repeated")
         self._publish_and_look("after repeat")
@@ -247,42 +407,74 @@ class ClientCourse:
         self._hand.look(dropped, SHOWN_SECONDS / 2)
 
     def _publish_garbage(self) -> None:
-        topics = [topic for topic in self._recorder.exchange().topics() if topic]
+        if not self._hears():
+            return
+        self._revive()
         self._recorder.act("garbage")
-        for topic in topics or [self._world.channel]:
-            self._publish_raw((topic.encode(), GARBAGE))
-        self._publish_and_look("after garbage")
+        self._publish_raw((self._topic().encode(), GARBAGE))
+        self._hand.settle()
+        if self._hand.is_alive:
+            self._publish_and_look("after garbage")
+        self._recorder.act("garbage over", ended="" if self._hand.is_alive else self._hand.excuse())
 
     def _publish_raw(self, frames: Frames) -> None:
         with contextlib.suppress(ClientError):
             publish_direct(self._context, self._cluster.xsub, frames)
 
+    # Requests that fail.
+
     def _refuse(self) -> None:
-        reason = _("The channel is closed for today.")
-        text = self._text()
-        self._recorder.act("refused", text=text, reason=reason)
+        self._revive()
+        self._hand.settle()
+        reason, text = _("The channel is closed for today."), self._text()
         self._meddling.refuse_next = reason
-        self._hand.pursue("write", text, _writes_after(self._recorder.now), GOAL_SECONDS)
-        self._hand.read_complaint(reason)
-        self._recorder.act("after refusal")
-        self._write()
-        self._recorder.act("refusal over")
+        since = self._recorder.now
+        is_refused = self._hand.pursue("write", text, self._writes_after(since), GOAL_SECONDS)
+        self._meddling.refuse_next = ""
+        if is_refused:
+            evidence = next(tuple(filter(None, call)) for call in self._answered(*WRITES) if call.asked.time >= since)
+            self._hand.read_complaint(reason)
+            self._hand.settle()
+            ended = "" if self._hand.is_alive else self._hand.excuse()
+            self._recorder.act("refused", evidence, text=text, reason=reason, ended=ended)
 
     def _withhold_reply(self) -> None:
+        if self._is_bot and not self._hand.is_alive:
+            return
+        self._revive()
         self._meddling.keep_next = True
-        now = self._recorder.now
-        if not self._recorder.exchange().acts("bot"):
-            self._hand.pursue("write", self._text(), _writes_after(now), GOAL_SECONDS)
-        if self._recorder.wait(GOAL_SECONDS, lambda seen: any(m.withheld for m in seen.messages("broker", sent=True))):
-            self._recorder.act("silence", seconds=str(int(REPLY_WAIT_SECONDS)))
-            self._recorder.wait(REPLY_WAIT_SECONDS, _sends_again)
+        if self._await_bot() if self._is_bot else self._write():
+            self._recorder.wait(REPLY_WAIT_SECONDS, lambda seen: _sends_again(seen) or not self._hand.is_alive)
+            seen = self._recorder.exchange()
+            if not self._is_bot and self._hand.is_alive and not _sends_again(seen):
+                self._write()  # the client may have given up, and have returned to its prompt
+            ended = "" if self._hand.is_alive else self._hand.excuse()
+            self._recorder.act("silence", seconds=str(int(REPLY_WAIT_SECONDS)), ended=ended)
+        self._meddling.keep_next = False
 
     # Names and messages.
 
+    def _answered(self, *services: str) -> list[Call]:
+        """Return the answered requests of the running client; only those for `services`, if there are any."""
+        life = f"{self._meddling.life}:"
+        calls = (call for call in self._recorder.exchange().calls("broker") if call.asked.connection.startswith(life))
+        return [call for call in calls if call.answer and (not services or meaning_of(call.asked).service in services)]
+
+    def _writes_after(self, moment: float, services: tuple[str, ...] = WRITES) -> Callable[[Exchange], bool]:
+        """Return a function that checks whether the program has sent a message since `moment` and received the reply.
+
+        If the checker did not forward the message, no reply is expected.
+        """
+
+        def reached(seen: Exchange) -> bool:
+            calls = [call for call in seen.calls("broker") if call.asked.time >= moment]
+            return any((c.answer or c.asked.withheld) and meaning_of(c.asked).service in services for c in calls)
+
+        return reached
+
     def _user(self) -> str:
-        logins = [m for m in self._recorder.exchange().messages("broker", sent=True) if body_of(m).service == "login"]
-        name = body_of(logins[0]).data.get("user") if logins else None
-        return name if isinstance(name, str) else self._world.user
+        names = [meaning_of(call.asked).data.get("user") for call in self._answered("login")]
+        return names[-1] if names and isinstance(names[-1], str) else self._world.user
 
     def _text(self) -> str:
         return f"oi {self._token()}"
@@ -294,88 +486,17 @@ class ClientCourse:
 
     def _peek(self) -> str:
         """Return the unique word that the next test message will contain."""
-        return f"{FRUITS[self._count % len(FRUITS)]}{self._count + 10}"
+        return f"{FRUITS[self._count % len(FRUITS)]}{self._count + 100}"
 
 
-def _has(seen: Exchange, service: str) -> bool:
-    return any(call.answer and coreto_service(body_of(call.asked).service) == service for call in seen.calls("broker"))
-
-
-def _any(recorder: Recorder) -> bool:
-    return bool(recorder.exchange().messages("broker", sent=True))
-
-
-def _is_write(message: object) -> bool:
-    return coreto_service(body_of(message).service) in WRITES - {"login", "channel"}  # type: ignore[arg-type]
-
-
-def _writes_after(moment: float) -> Callable[[Exchange], bool]:
-    """Return a function that checks whether the program has sent a message since `moment` and received the reply.
-
-    If the checker did not forward the message, no reply is expected.
-    """
-
-    def reached(seen: Exchange) -> bool:
-        calls = [call for call in seen.calls("broker") if call.asked.time >= moment and _is_write(call.asked)]
-        return any(call.answer or call.asked.withheld for call in calls)
-
-    return reached
+def _is_typed(call: Call, seen: Exchange) -> bool:
+    """Whether the text of a message comes from a line that the checker has typed."""
+    text, lines = str(meaning_of(call.asked).data.get("message")), seen.typed()
+    whole = str(body_of(call.asked).fields)
+    return text in lines or any(fruit in line and line.split()[-1] in whole for line in lines for fruit in FRUITS)
 
 
 def _sends_again(seen: Exchange) -> bool:
     requests = seen.messages("broker", sent=True)
     lost = next((message.time for message in requests if message.withheld), float("inf"))
     return requests[-1].time > lost
-
-
-class TypingHand:
-    """Operates the client automatically: types lines, and reads the program's output."""
-
-    is_tireless = True
-
-    def __init__(self, program: Program, typist: Typist, recorder: Recorder) -> None:
-        self._program = program
-        self._typist = typist
-        self._recorder = recorder
-
-    def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
-        patience, typed = self._recorder.patience(seconds), 0
-        while not reached(self._recorder.exchange()):
-            if patience.is_over or not self._program.is_alive:
-                return False
-            if typed < INPUTS_MAX and self._waits_for_input(typed):
-                answer = self._typist.reply(self._program.screen, goal, text)
-                if answer is not None:
-                    self._program.type(answer)
-                    typed += 1
-            time.sleep(LOOK_SECONDS)
-        return True
-
-    def excuse(self) -> str:
-        lines = [line.strip() for line in self._program.screen.splitlines() if line.strip()]
-        if not lines:
-            return _("The program sent no messages and no requests.")
-        return _("The program asked a question that Coreto cannot answer ({question}). Answer it yourself with "
-                 "--by-hand, or add the question and its answer to 'type' in check.toml.",
-                 question=lines[-1])  # fmt: skip
-
-    def can_join(self) -> bool:
-        self._recorder.wait(SHOWN_SECONDS / 5, lambda _seen: self._program.is_quiet(QUIET_SECONDS))
-        return self._typist.offers(self._program.screen, "join")
-
-    def look(self, act: Act, seconds: float) -> bool:
-        return self._recorder.wait(
-            seconds,
-            lambda seen: (
-                has_words(seen.printed(act.time), act.words["text"]) and act.words["user"] in seen.printed(act.time)
-            ),
-        )
-
-    def read_complaint(self, reason: str) -> None:
-        self._recorder.wait(
-            SHOWN_SECONDS / 2, lambda _seen: self._program.screen and self._program.is_quiet(QUIET_SECONDS)
-        )
-
-    def _waits_for_input(self, typed: int) -> bool:
-        is_dumb = typed and not self._program.screen
-        return self._program.is_quiet(DUMB_SECONDS if is_dumb else QUIET_SECONDS)

@@ -1,29 +1,23 @@
-"""The rules for clients, C1 to C16."""
+"""The rules for the requests of clients and bots: their form, their clocks and their order."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from itertools import groupby, pairwise
 
-from coreto.check.exchange import Act, Call, Exchange, Message, body_of, first_after, has_words, is_covered, number_at
-from coreto.check.rule import CLOCKS, DOCS, MESSAGEPACK, PUBLICATIONS, REQUESTS, Finding, NotSeenError, Rule
+from coreto.check.exchange import Call, Exchange, Message, body_of, is_covered, meaning_of, number_at
+from coreto.check.hands import COMPLAINT
+from coreto.check.rule import Finding, NotDueError, NotSeenError, Rule
+from coreto.check.screen_rules import C10, C11, C12, C13, C14, C15
+from coreto.check.words import FIELDS, WRITES, outcome_of
 from coreto.texts import N_, _
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
 from coreto.wire.services import READERS
 
-FIELDS: dict[str, tuple[str, ...]] = {
-    "login": ("user",),
-    "channel": ("channel",),
-    "publish": ("user", "channel", "message"),
-    "message": ("src", "dst", "message"),
-}
-"""The fields of each service in the students' assignment, except `timestamp` and `clock`."""
-WRITES = ("publish", "message")
-ROUND = 10
-"""Messages that a bot sends to one channel before it chooses a channel again."""
-_COMPLAINT = re.compile(r"err|fail|falh|recus|refus|inv[áa]lid|n[ãa]o |not |can't|cannot", re.IGNORECASE)
+ROUNDS_TO_ONE_MAX = 6
+"""A bot that sends more rounds in a row to one channel does not choose. Among 8 channels, chance does that 4 times in a
+million."""
 
 
 def _requests(exchange: Exchange) -> list[Message]:
@@ -33,31 +27,25 @@ def _requests(exchange: Exchange) -> list[Message]:
     return found
 
 
-def _writes(exchange: Exchange) -> list[Message]:
-    return [message for message in exchange.messages("broker", sent=True) if body_of(message).service in WRITES]
-
-
 # What each request looks like.
 
 
 def _is_one_map(exchange: Exchange) -> Iterator[Finding]:
     for message in _requests(exchange):
+        content = body_of(message)
         if len(message.frames) != 1:
             yield Finding(_("A request had {count} frames instead of one.", count=len(message.frames)), (message,))
-        content = body_of(message)
-        if not content.encoding:
+        elif not content.encoding:
             yield Finding(_("A request was neither MessagePack nor JSON."), (message,))
-        if "service" not in content.fields or not isinstance(content.fields.get("data", {}), dict):
+        elif "service" not in content.fields or not isinstance(content.fields.get("data", {}), dict):
             yield Finding(_("A request was not a map with 'service' and 'data'."), (message,))
-        if content.encoding == "json":
-            yield Finding(
-                _("The requests are in JSON, which Coreto's broker also accepts."), (message,), result="differs"
-            )
+        elif content.encoding == "json":
+            yield Finding(_("A request was in JSON, not in MessagePack."), (message,), demand="format", blocks=False)
 
 
 C1 = Rule(
     number="C1",
-    parts=(MESSAGEPACK,),
+    demands=("envelope", "format"),
     title=N_("Each request is one frame: a MessagePack map with 'service' and 'data'"),
     broken=N_("Your requests have the wrong format."),
     why=N_("The server of another group can read a request only if both sides agree on its format."),
@@ -68,36 +56,38 @@ C1 = Rule(
 
 
 def _names_fields(exchange: Exchange) -> Iterator[Finding]:
-    for message in _requests(exchange):
-        content = body_of(message)
-        service = content.service
-        if not isinstance(content.fields.get("service"), str) or service not in READERS:
-            shown = printable(content.fields.get("service"))
-            yield Finding(_("There is no service '{service}'.", service=shown), (message,), "service")
-        for field in FIELDS.get(service, ()):
-            if field not in content.data:
-                there = ", ".join(f"'{printable(key)}'" for key in content.data)
-                sentence = _(
-                    "'{service}' needs the field '{field}'. Fields that you sent: {there}.",
-                    service=service,
-                    field=field,
-                    there=there or _("none"),
-                )
-                yield Finding(sentence, (message,), "data")
-            if not isinstance(content.data[field], str):
-                kind = type(content.data[field]).__name__
-                sentence = _(
-                    "The field '{field}' of '{service}' must be text, but it is {kind}.",
-                    field=field,
-                    service=service,
-                    kind=kind,
-                )
-                yield Finding(sentence, (message,), field)
+    requests = _requests(exchange)
+    used = {body_of(message).service for message in requests}
+    for message in requests:
+        service, meant = body_of(message).service, _service(message)
+        if meant in FIELDS and meant not in used:
+            sentence = _("The assignment calls this service '{right}', not '{service}'.", right=meant,
+                         service=printable(service))  # fmt: skip
+            yield Finding(sentence, (message,), "service")
+        elif service not in READERS:
+            sentence = _("The assignment has no service '{service}': the servers of other groups do not know it.",
+                         service=printable(service))  # fmt: skip
+            yield Finding(sentence, (message,), "service", "differs")
+        yield from _field_problems(message)
+
+
+def _field_problems(message: Message) -> Iterator[Finding]:
+    service, data = body_of(message).service, body_of(message).data
+    for field in FIELDS.get(service, ()):
+        if field not in data:
+            there = ", ".join(f"'{printable(key)}'" for key in data) or _("none")
+            sentence = _("'{service}' needs the field '{field}'. Fields that you sent: {there}.", service=service,
+                         field=field, there=there)  # fmt: skip
+            yield Finding(sentence, (message,), "data")
+        elif not isinstance(data[field], str):
+            sentence = _("The field '{field}' of '{service}' must be text, but it is {kind}.", field=field,
+                         service=service, kind=type(data[field]).__name__)  # fmt: skip
+            yield Finding(sentence, (message,), field)
 
 
 C2 = Rule(
     number="C2",
-    parts=(REQUESTS, PUBLICATIONS, MESSAGEPACK),
+    demands=("envelope",),
     title=N_("Services and fields are named as in the assignment; user names, channel names and messages are text"),
     broken=N_("A service or a field has the wrong name or type."),
     why=N_("A server looks up the fields by name. It does not find 'username' where it expects 'user'."),
@@ -111,17 +101,18 @@ C2 = Rule(
 def _stamps(exchange: Exchange) -> Iterator[Finding]:
     for message in _requests(exchange):
         content = body_of(message)
-        for field in ("timestamp", "clock"):
+        for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
             if content.data.get(field) is None:
                 sentence = _(
                     "The request '{service}' has no '{field}' in 'data'.", service=content.service, field=field
                 )
-                yield Finding(sentence, (message,), "data")
+                has_clock = any(number_at(body_of(other)) is not None for other in _requests(exchange))
+                yield Finding(sentence, (message,), "data", demand=demand, blocks=not has_clock)
 
 
 C3 = Rule(
     number="C3",
-    parts=(CLOCKS,),
+    demands=("timestamp", "clock-field"),
     title=N_("Every request has 'timestamp' and 'clock' in its data"),
     broken=N_("A request has no timestamp or no logical clock."),
     why=N_("Without these two values, nobody can put the messages of several machines in order."),
@@ -136,7 +127,7 @@ def _has_whole_clock(exchange: Exchange) -> Iterator[Finding]:
     for message in _requests(exchange):
         value = body_of(message).data.get("clock")
         number = number_at(body_of(message))
-        if isinstance(value, str | bool) or number is None or not 0 <= number <= CLOCK_MAX:
+        if value is not None and (isinstance(value, str | bool) or number is None or not 0 <= number <= CLOCK_MAX):
             sentence = _(
                 "In a request, 'clock' was {value}.", value=repr(value) if isinstance(value, str) else printable(value)
             )
@@ -145,7 +136,7 @@ def _has_whole_clock(exchange: Exchange) -> Iterator[Finding]:
 
 C4 = Rule(
     number="C4",
-    parts=(CLOCKS,),
+    demands=("clock-field",),
     title=N_("The logical clock is a whole number, zero or greater"),
     broken=N_("Your logical clock is not a whole number."),
     why=N_(
@@ -160,28 +151,42 @@ C4 = Rule(
 
 
 def _rises(exchange: Exchange) -> Iterator[Finding]:
-    requests = _requests(exchange)
-    if len(requests) < 2:
+    calls = exchange.calls("broker")
+    pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
+    if not pairs:
         raise NotSeenError
-    for before, after in pairwise(requests):
+    for before, after in ((before.asked, after.asked) for before, after in pairs):
         first, second = number_at(body_of(before)), number_at(body_of(after))
         if first is not None and second is not None and second <= first:
             sentence = _(
                 "One request had the clock value {first}, and the next one had {second}.", first=first, second=second
             )
-            yield Finding(sentence, (before, after), "clock")
+            is_repeated = before.withheld and before.frames == after.frames
+            yield Finding(sentence, (before, after), "clock", "differs" if is_repeated else None)
+    for earlier, later in _next_on_connection(calls):
+        sent = number_at(body_of(later.asked))
+        if earlier.answer and sent is not None and sent == number_at(body_of(earlier.answer)):
+            sentence = _("A reply had the clock value {value}, and so had your next request.", value=sent)
+            yield Finding(sentence, (earlier.answer, later.asked), "clock")
+
+
+def _is_in_order(before: Call, after: Call) -> bool:
+    """Whether one process certainly sent these requests in this order. Two threads with a socket each may overtake."""
+    first, second = before.asked, after.asked
+    is_one_process = first.connection.partition(":")[0] == second.connection.partition(":")[0]
+    return first.connection == second.connection or (is_one_process and first.withheld)
 
 
 C5 = Rule(
     number="C5",
-    parts=(CLOCKS,),
+    demands=("clock-send",),
     title=N_("The logical clock increases with every request"),
     broken=N_("Your logical clock does not increase."),
     why=N_("Two messages with the same clock value cannot be put in order."),
     do=N_("add 1 before each message that you send, and send the new value"),
     example="clock += 1; send(clock)",
     judge=_rises,
-    needs=("C4",),
+    needs=("C4", "C17"),
 )
 
 
@@ -209,68 +214,68 @@ def _follows_replies(exchange: Exchange) -> Iterator[Finding]:
 
 
 def _next_on_connection(calls: list[Call]) -> Iterator[tuple[Call, Call]]:
-    """Yield each pair of consecutive requests on one connection. Skip a pair if its second request was sent before the
-    reply to the first."""
+    """Yield each pair of requests of which the second certainly followed the reply to the first.
+
+    That is so on one connection. It is also so for a client that opens a new connection for each request.
+    """
+    is_one_each = len({call.asked.connection for call in calls}) == len(calls)
     last: dict[str, Call] = {}
     for call in calls:
-        before = last.get(call.asked.connection)
+        line = call.asked.connection.partition(":")[0] if is_one_each else call.asked.connection
+        before = last.get(line)
         if before is not None and before.answer is not None and before.answer.time < call.asked.time:
             yield before, call
-        last[call.asked.connection] = call
+        last[line] = call
 
 
 _FOLLOW = N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1")
 
 C6 = Rule(
     number="C6",
-    parts=(CLOCKS,),
+    demands=("clock-receive",),
     title=N_("The clock value of a request is greater than that of the last reply received"),
     broken=N_("Your clock value is not greater than that of the last reply received."),
     why=N_("Your next request may depend on the last reply, so it must have a greater clock value (Lamport 1978)."),
     do=_FOLLOW,
     example='clock = max(clock, reply["data"]["clock"])',
     judge=_follows_replies,
-    needs=("C4",),
+    needs=("C5",),
 )
 
 
 def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
-    requests = exchange.messages("broker", sent=True)
-    replies = exchange.messages("broker", sent=False)
-    broken: list[Finding] = []
-    for said in exchange.messages("proxy", sent=False):
-        got = number_at(body_of(said))
-        after, reply = first_after(requests, said.time), first_after(replies, said.time)
-        known = max((number_at(body_of(one)) or 0 for one in replies if one.time < said.time), default=0)
-        if got is None or got <= known or after is None or (reply is not None and reply.time < after.time):
-            continue  # the program may know the greater clock value from a reply
-        sent = number_at(body_of(after))
-        if sent is None or sent > got:
-            return  # one is enough: the request may have been sent before the other publications arrived
-        sentence = _(
-            "The clock value was {got} in a publication that you received, and {sent} in your next "
-            "request. In the request it must be at least {least}.",
-            got=got,
-            sent=sent,
-            least=got + 1,
-        )
-        broken.append(Finding(sentence, (said, after), "clock"))
-    if not broken:
-        raise NotSeenError
-    yield broken[0]
+    if exchange.acts("bot") and not exchange.acts("lead shown"):
+        raise NotDueError  # a bot need not read publications
+    for act in exchange.acts("lead shown"):
+        said = exchange.publications(act.words["token"])[:1]
+        later = [one for one in _requests(exchange) if float(act.words["since"]) <= one.time <= act.time]
+        got = number_at(body_of(said[0])) if said else None
+        if got is None:
+            raise NotDueError  # the client reads a format in which the place of the clock is unknown
+        sent = max((number_at(body_of(one)) or 0 for one in later), default=0)
+        if later and sent <= got:
+            sentence = _(
+                "The clock value was {got} in a publication that you received, and {sent} in your next "
+                "request. In the request it must be at least {least}.",
+                got=got,
+                sent=sent,
+                least=got + 1,
+            )
+            yield Finding(sentence, (said[0], later[-1]), "clock")
+        return
+    raise NotSeenError
 
 
 C7 = Rule(
     number="C7",
-    parts=(CLOCKS,),
+    demands=("clock-receive",),
     title=N_("The clock value of a request is greater than that of the last publication received"),
     broken=N_("Your clock value is not greater than that of the last publication received."),
     why=N_("A reply must have a higher clock value than the message that it answers."),
     do=_FOLLOW,
     example='clock = max(clock, publication["clock"])  # the same clock as for requests',
     judge=_follows_publications,
-    needs=("C4", "C9"),
-    only="person",
+    needs=("C5", "C10"),
 )
 
 
@@ -278,334 +283,154 @@ C7 = Rule(
 
 
 def _logs_in(exchange: Exchange) -> Iterator[Finding]:
-    names: set[object] = set()
+    names: set[str] = set()
     for message in _requests(exchange):
-        content = body_of(message)
+        content = meaning_of(message)
+        key = "src" if content.service == "message" else "user"
+        name = content.data.get(key)
         if content.service == "login":
-            names.add(content.data.get("user"))
-        elif content.service in WRITES:
-            writer = content.data.get("user" if content.service == "publish" else "src")
-            if not names:
-                yield Finding(
-                    _("The client sent '{service}' before 'login'.", service=content.service), (message,), "service"
-                )
-            if writer not in names:
-                sentence = _(
-                    "You logged in as {names}, but wrote as {writer}.", names=_listed(names), writer=printable(writer)
-                )
-                yield Finding(sentence, (message,), "user" if content.service == "publish" else "src")
+            names.add(str(name))
+        elif content.service in WRITES and not names:
+            sentence = _("The client sent '{service}' before 'login'.", service=content.service)
+            yield Finding(sentence, (message,), "service")
+        elif content.service in WRITES and isinstance(name, str) and "None" not in names:
+            if name.casefold() in {known.casefold() for known in (*names, *exchange.typed(), "")}:
+                continue  # the checker may have typed another name than the program asked for
+            sentence = _(
+                "You logged in as {names}, but wrote as {writer}.", names=_listed(names), writer=printable(name)
+            )
+            yield Finding(sentence, (message,), key)
     if not names:
         raise NotSeenError
 
 
-def _listed(names: set[object]) -> str:
+def _listed(names: set[str]) -> str:
     return ", ".join(sorted(map(printable, names)))
 
 
 C8 = Rule(
     number="C8",
-    parts=(REQUESTS,),
+    demands=("login",),
     title=N_("The client logs in first, and writes under that name"),
     broken=N_("The client writes without a login, or under another name."),
     why=N_("The server remembers who has logged in, and refuses messages from unknown users."),
     do=N_("send 'login' once at the start, and use the same name in every message"),
     example='ask("login", user=name)',
     judge=_logs_in,
-    needs=("C2",),
+    needs=("C1",),
 )
 
 
 def _subscribes(exchange: Exchange) -> Iterator[Finding]:
-    names = [body_of(message).data.get("user") for message in _requests(exchange) if _service(message) == "login"]
-    if not names:
+    logins = [one for one in _requests(exchange) if _service(one) == "login" and one.time >= exchange.started]
+    name = meaning_of(logins[-1]).data.get("user") if logins else None
+    if not isinstance(name, str):
         raise NotSeenError
-    topics = exchange.topics()
-    if not any(isinstance(name, str) and is_covered(name, topics) for name in names):
+    topics, working = exchange.topics(), exchange.acts("working")[0]
+    if not is_covered(name, topics):
+        if said := COMPLAINT.search(exchange.printed(logins[-1].time, working.time)):
+            line = said.string[said.start() :].partition("\n")[0]
+            raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
         there = ", ".join(map(repr, topics)) or _("nothing")
-        yield Finding(
-            _("You logged in as '{user}', but subscribed to: {there}.", user=printable(names[0]), there=there)
-        )
-    if exchange.acts("joined") and set(topics) <= set(names):
-        yield Finding(_("The client joined a channel, but did not subscribe to it."))
+        yield Finding(_("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=there))
+    for act in exchange.acts("joined")[-1:]:
+        is_other = set(topics) - {name, "servers"}
+        if not is_other and not is_covered(act.words["channel"], topics) and not COMPLAINT.search(act.words["printed"]):
+            yield Finding(_("The client joined a channel, but did not subscribe to it."))
+    for act in exchange.acts("joins by creating"):
+        sentence = _("The client joins a channel with 'channel', and gives up if the channel exists already.")
+        yield Finding(sentence, act.evidence, result="differs")
 
 
 def _service(message: Message) -> str:
-    return body_of(message).service
+    return meaning_of(message).service
 
 
 C9 = Rule(
     number="C9",
-    parts=(PUBLICATIONS,),
+    demands=("subscribe",),
     title=N_("The client subscribes to the topic named after its user, and to each channel that the user joins"),
     broken=N_("The client does not subscribe to all the topics that it needs."),
     why=N_("Publications arrive only for topics that the SUB socket has subscribed to."),
     do=N_("after the login, subscribe to the topic named after the user, and to each channel that the user joins"),
     example='sub.setsockopt_string(zmq.SUBSCRIBE, "ana")',
     judge=_subscribes,
-    needs=("C8",),
-    only="person",
-)
-
-
-# What the user sees.
-
-
-def _shows(exchange: Exchange) -> Iterator[Finding]:
-    said = exchange.acts("said")
-    if any(_is_shown(exchange, act) for act in said):
-        return
-    first = said[0]
-    printed = exchange.printed(first.time)
-    token, user, text = first.words["token"], first.words["user"], first.words["text"]
-    if token not in printed:
-        sentence = _("{user} wrote '{text}', but the message did not appear.", user=user, text=_one_line(text))
-    elif not has_words(printed, text):
-        missing = next(word for word in text.split() if word not in printed)
-        sentence = _("The message appeared without '{missing}'.", missing=missing)
-    else:
-        sentence = _("The message appeared without the name of its sender, {user}.", user=user)
-    yield Finding(sentence, _about(exchange, first))
-
-
-def _is_shown(exchange: Exchange, act: Act) -> bool:
-    printed = exchange.printed(act.time)
-    return has_words(printed, act.words["text"]) and act.words["user"] in printed
-
-
-def _one_line(text: str) -> str:
-    return " ".join(text.split())
-
-
-def _about(exchange: Exchange, act: Act) -> tuple[Message, ...]:
-    """Return the publication that an action of the checker caused."""
-    token = act.words["token"].encode()
-    heard = exchange.messages("proxy", sent=False)
-    return tuple(message for message in heard if any(token in frame for frame in message.frames))[:1]
-
-
-C10 = Rule(
-    number="C10",
-    parts=(PUBLICATIONS,),
-    title=N_("The client shows the sender and the text, with accents, emoji and line breaks"),
-    broken=N_("Other people's messages appear with a different text."),
-    why=N_("A chat that shows only what you wrote yourself is not a chat."),
-    do=N_("read the SUB socket in a thread of its own, decode the second frame, and print 'user' and 'message'"),
-    example='topic, body = sub.recv_multipart(); m = msgpack.unpackb(body); print(m["user"], m["message"])',
-    judge=_shows,
-    needs=("C9",),
-    after="said",
-    only="person",
-)
-
-
-def _compares_topics(exchange: Exchange) -> Iterator[Finding]:
-    act = exchange.acts("said aside")[-1]
-    if act.words["token"] in exchange.printed(act.time):
-        sentence = _(
-            "You subscribed only to '{topic}', but a message for '{other}' appeared.",
-            other=act.words["other"],
-            topic=act.words["topic"],
-        )
-        yield Finding(sentence, _about(exchange, act))
-    if not any(_is_shown(exchange, said) for said in exchange.acts("said") if said.time > act.time):
-        raise NotSeenError  # until the next message for the user appears, this one may still arrive
-
-
-C11 = Rule(
-    number="C11",
-    parts=(DOCS,),
-    title=N_("'ana' does not receive the messages for 'anabela'"),
-    broken=N_("The client shows messages that are for somebody else."),
-    why=N_(
-        "A SUB socket matches the beginning of a topic: a subscription to 'ana' also receives the messages for "
-        "'anabela'."
-    ),
-    do=N_("compare the first frame with the topics that you subscribed to, and drop messages for any other topic"),
-    example='if topic.decode() == "ana": show(body)',
-    judge=_compares_topics,
-    needs=("C10",),
-    after="said aside",
-    result="fragile",
-    only="person",
-)
-
-
-def _tells_errors(exchange: Exchange) -> Iterator[Finding]:
-    act, later, over = (exchange.acts(name)[-1] for name in ("refused", "after refusal", "refusal over"))
-    replies = [call for call in exchange.calls("broker") if call.asked.time >= act.time and call.answer is not None]
-    if not replies:
-        raise NotSeenError
-    evidence = tuple(filter(None, replies[0]))
-    for ended in exchange.ends(act.time):
-        yield Finding(_("The program exited after the reply 'erro': {reason}", reason=ended.reason), evidence)
-    said = exchange.printed(act.time, over.time).replace(act.words["text"], "")
-    if not _COMPLAINT.search(said) and not any(word in said for word in act.words["reason"].split() if len(word) > 4):
-        yield Finding(_("The server refused a message, and the user was not told."), evidence, "status")
-    if not any(later.time < message.time <= over.time for message in _writes(exchange)):
-        yield Finding(_("After the reply 'erro', the program sent no more messages."), evidence, "status")
-
-
-C12 = Rule(
-    number="C12",
-    parts=(REQUESTS,),
-    title=N_("The client tells the user about a reply with 'erro', and keeps working"),
-    broken=N_("The client does not handle refused messages."),
-    why=N_("Without a warning, the user believes that the message was sent."),
-    do=N_("look at 'status' in every reply; if it is 'erro', print the error message, and return to the prompt"),
-    example='if reply["data"]["status"] == "erro": print("!", reply["data"]["message"])',
-    judge=_tells_errors,
-    needs=("C8",),
-    after="refused",
-    only="person",
-)
-
-
-# What goes wrong in a network.
-
-
-def _survives_missing_reply(exchange: Exchange) -> Iterator[Finding]:
-    silence = exchange.acts("silence")[0]
-    withheld = tuple(message for message in exchange.messages("broker", sent=True) if message.withheld)[:1]
-    if _after_unanswered(exchange):
-        return
-    for ended in exchange.ends(silence.time):
-        sentence = _("The program exited after a request got no reply: {reason}", reason=ended.reason)
-        yield Finding(sentence, withheld)
-    sentence = _("A request got no reply, and the program sent nothing more in the next {seconds} s.", **silence.words)
-    yield Finding(sentence, withheld)
-
-
-def _after_unanswered(exchange: Exchange) -> list[Message]:
-    """Find the first request that the checker left unanswered, and return the requests after it."""
-    requests = exchange.messages("broker", sent=True)
-    lost = next((message for message in requests if message.withheld), None)
-    return [message for message in requests if lost is not None and message.time > lost.time]
-
-
-C13 = Rule(
-    number="C13",
-    parts=(DOCS,),
-    title=N_("The client does not wait for ever when a reply is lost"),
-    broken=N_("One lost reply stops your program for ever."),
-    why=N_("When the broker dies, the request is lost with it. A REQ socket then waits for ever and can send nothing."),
-    do=N_("wait 10 seconds at most; then close the socket, open a new one, and send the request again"),
-    example="if not socket.poll(10_000): socket.close(); socket = connect(); ask_again()",
-    judge=_survives_missing_reply,
-    needs=("C8",),
-    after="silence",
-    result="fragile",
-)
-
-
-def _does_things_once(exchange: Exchange) -> Iterator[Finding]:
-    again = _after_unanswered(exchange)
-    lost = next((message for message in exchange.messages("broker", sent=True) if message.withheld), None)
-    if again and lost is not None:
-        first, second = body_of(lost), body_of(again[0])
-        is_same = first.service == second.service and first.data.get("message") == second.data.get("message")
-        if is_same and (first.data.get("id") is None or first.data.get("id") != second.data.get("id")):
-            sentence = _(
-                "The client sent the same message again, but not with the same 'id': the message may be stored twice."
-            )
-            yield Finding(sentence, (lost, again[0]), "id")
-    for act in exchange.acts("repeated"):
-        if exchange.printed(act.time).count(act.words["token"]) > 1:
-            yield Finding(_("A publication that arrived twice was shown twice."), _about(exchange, act), "seq")
-    for act in exchange.acts("dropped"):
-        if act.words["token"] not in exchange.printed(act.time):
-            sentence = _("A publication was lost. Your client received the next one, but never fetched the lost one.")
-            yield Finding(sentence, _about(exchange, exchange.acts("after drop")[0]), "seq")
-
-
-C14 = Rule(
-    number="C14",
-    parts=(DOCS,),
-    title=N_(
-        "Each message appears once: a repeated request keeps its 'id', duplicates are dropped, and gaps are "
-        "filled from 'history'"
-    ),
-    broken=N_("Messages can be duplicated or missing."),
-    why=N_("PUB/SUB may lose a message or deliver it twice, and a request without a reply may have taken effect."),
-    do=N_(
-        "put an 'id' into every message, and use the same one when you send it again; compare 'seq' with that of the "
-        "last message shown, and get missing messages with 'history'"
-    ),
-    example='if m["seq"] > last + 1: for old in ask("history", channel=c, after=last): show(old)',
-    judge=_does_things_once,
-    needs=("C10",),
-    after="repeated",
-    result="fragile",
-    only="person",
-)
-
-
-def _survives_garbage(exchange: Exchange) -> Iterator[Finding]:
-    garbage = exchange.acts("garbage")[0]
-    for ended in exchange.ends(garbage.time):
-        yield Finding(
-            _("The program received bytes that are not a message, and stopped: {reason}", reason=ended.reason)
-        )
-    if not any(act.words["token"] in exchange.printed(act.time) for act in exchange.acts("after garbage")):
-        heard = [message for message in exchange.messages("proxy", sent=False) if message.time >= garbage.time]
-        yield Finding(
-            _("The program received bytes that are not a message, and showed nothing more."), tuple(heard[:1])
-        )
-
-
-C15 = Rule(
-    number="C15",
-    parts=(DOCS,),
-    title=N_("The client keeps working after it receives bytes that are not a message"),
-    broken=N_("If bytes arrive that are not a message, your client stops receiving messages."),
-    why=N_("Anybody can publish on the proxy, even a faulty program from another group."),
-    do=N_("catch decoding errors, drop only that message, and keep reading"),
-    example="try: m = msgpack.unpackb(body)\nexcept Exception: continue",
-    judge=_survives_garbage,
-    needs=("C10",),
-    after="garbage",
-    result="fragile",
+    needs=("C8", "C17"),
+    after="working",
     only="person",
 )
 
 
 def bot_rounds(exchange: Exchange) -> list[list[Message]]:
-    """Group the messages of a bot: each group holds consecutive messages to the same channel."""
-    publishes = (message for message in _writes(exchange) if _service(message) == "publish")
-    return [list(row) for _channel, row in groupby(publishes, lambda one: body_of(one).data.get("channel"))]
+    """Group the messages of the bot that was watched: each group holds consecutive messages to the same channel."""
+    watched = exchange.acts("bot watched")
+    since, until = (float(watched[0].words["since"]), watched[0].time) if watched else (exchange.started, float("inf"))
+    sent = (one for one in _requests(exchange) if _service(one) == "publish" and since <= one.time <= until)
+    return [list(row) for _channel, row in groupby(sent, lambda one: meaning_of(one).data.get("channel"))]
 
 
 def _goes_round(exchange: Exchange) -> Iterator[Finding]:
-    rounds = bot_rounds(exchange)
-    there: set[object] = {*exchange.acts("bot")[0].words["channels"].split(",")}
-    there |= {body_of(m).data.get("channel") for m in _requests(exchange) if _service(m) == "channel"}
-    for row, after in pairwise(rounds):
-        name = body_of(row[0]).data.get("channel")
-        channel = printable(name)
-        if name not in there:
-            yield Finding(_("The bot wrote to '{channel}', which does not exist.", channel=channel), (row[0],))
-        if len(row) % ROUND:
-            sentence = _(
-                "The bot sent {count} messages to '{channel}' and then chose another channel.",
-                count=len(row),
-                channel=channel,
-            )
+    rounds, bot, watched = bot_rounds(exchange), exchange.acts("bot")[0], exchange.acts("bot watched")[0]
+    burst = int(bot.words["burst"])
+    there = {*bot.words["channels"].split(",")}
+    there |= {str(meaning_of(one).data.get("channel")) for one in _requests(exchange) if _service(one) == "channel"}
+    for row, after in zip(rounds, [*rounds[1:], None], strict=False):
+        name = meaning_of(row[0]).data.get("channel")
+        words = {"channel": printable(name), "count": len(row)}
+        if isinstance(name, str) and name not in there:
+            yield Finding(_("The bot wrote to '{channel}', which does not exist.", **words), (row[0],))
+        if after and burst and len(row) % burst:
+            sentence = _("The bot sent {count} messages to '{channel}' and then chose another channel.", **words)
             yield Finding(sentence, (row[-1], after[0]), "channel")
+        if isinstance(name, str) and burst and len(row) > ROUNDS_TO_ONE_MAX * burst:
+            sentence = _("The bot sent {count} messages to '{channel}' and never chose another channel.", **words)
+            yield Finding(sentence, (row[-1],), "channel")
+    if watched.words["ended"]:
+        yield Finding(_("The bot must go on for ever. {reason}", reason=watched.words["ended"]), watched.evidence)
     if len(rounds) < 2:
         raise NotSeenError
 
 
 C16 = Rule(
     number="C16",
-    parts=(PUBLICATIONS,),
+    demands=("bot-cycle",),
     title=N_("A bot chooses an existing channel at random, sends 10 messages, and starts over"),
     broken=N_("The bot does not follow the cycle described in the assignment."),
     why=N_("Together, the bots of all groups produce the load that tests the servers."),
     do=N_("ask for the list of channels in every round, choose one, and send exactly 10 messages to it"),
     example='channel = random.choice(ask("channels")["channels"])',
     judge=_goes_round,
-    needs=("C2",),
+    needs=("C1",),
+    after="bot watched",
     only="bot",
     unseen=N_("The bot never chose another channel during the check."),
 )
 
-CLIENT_RULES = (C1, C2, C3, C4, C5, C6, C7, C8, C9, C10, C11, C12, C13, C14, C15, C16)
+
+def _reads_replies(exchange: Exchange) -> Iterator[Finding]:
+    for act in exchange.acts("other replies"):
+        sentence = _("The client does not understand the reply to '{service}'. It works with replies in other words.",
+                     service=printable(_service(act.evidence[0])))  # fmt: skip
+        yield Finding(sentence, act.evidence, "status", blocks=False)
+    for act in exchange.acts("exited on reply") if not exchange.acts("joins by creating") else ():
+        if outcome_of(body_of(act.evidence[-1])) is not False:
+            sentence = _("The client stopped after a correct reply to '{service}'. {reason}",
+                         service=printable(_service(act.evidence[0])), reason=act.words["why"])  # fmt: skip
+            yield Finding(sentence, act.evidence, blocks=not exchange.acts("working"))
+    if not exchange.acts("working"):
+        raise NotSeenError
+
+
+C17 = Rule(
+    number="C17",
+    demands=("envelope",),
+    title=N_("The client understands the replies that the assignment defines"),
+    broken=N_("Your client fails on a correct reply."),
+    why=N_("The server of another group answers with the words of the assignment, and with no others."),
+    do=N_("read 'status' and the lists from 'data'; success is 'sucesso' for login and channel, else 'OK'"),
+    example='if reply["data"]["status"] == "sucesso": start_chat()',
+    judge=_reads_replies,
+    needs=("C1",),
+)
+
+CLIENT_RULES = (C1, C17, C2, C3, C4, C5, C6, C8, C9, C10, C7, C11, C12, C13, C14, C15, C16)

@@ -1,6 +1,6 @@
 """The steps of a check.
 
-If a rule fails while the computer is busy, the step is repeated, and the record of the failed attempt is dropped.
+If a rule fails while the computer is busy, the step is repeated, and only the last attempt counts.
 """
 
 from __future__ import annotations
@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from typing import NamedTuple
 
-from coreto.check.recorder import Recorder
-from coreto.check.report import RULES, Kind
+from coreto.check.recorder import Recorder, StuckError
+from coreto.check.report import RULES, Job, needed
 from coreto.check.rule import judge
+from coreto.texts import _
 
-TRIES = 3
+TRIES = 2
 """Attempts of one step on a busy computer."""
 GARBAGE = b"\xc1\xff\x00\xfe no message"
 """Bytes that are neither MessagePack nor JSON: both forbid c1 as the first byte."""
@@ -29,19 +30,31 @@ class Step(NamedTuple):
     tries: int = TRIES
 
 
-def take_steps(kind: Kind, steps: Iterable[Step], wanted: frozenset[str], recorder: Recorder) -> None:
-    """Run the steps that the selected rules need; stop early if the program is stuck."""
+def take_steps(job: Job, steps: Iterable[Step], recorder: Recorder) -> None:
+    """Run the steps that the job's rules need. Raise `StuckError` if the check cannot go on."""
+    wanted = needed(job)
     for step in steps:
         concerned = tuple(wanted.intersection(step.rules))
         if step.rules and not concerned:
             continue
         for attempts_left in reversed(range(step.tries)):
-            recorder.begin_step()
-            step.run()
-            exchange = recorder.exchange()
-            results = {verdict.result for verdict in judge(RULES[kind], exchange, concerned)} if concerned else set()
-            if not attempts_left or not recorder.was_busy or not results & {"wrong", "fragile"}:
+            _take(step, recorder)
+            if not attempts_left or not concerned or not recorder.was_busy:
+                break
+            verdicts = judge(RULES[job.kind], recorder.exchange(), job.edition, concerned)
+            if not {verdict.result for verdict in verdicts} & {"wrong", "fragile", "no verdict"}:
                 break
             recorder.drop_step()
-        if recorder.exchange().acts("stuck"):
-            return
+
+
+def _take(step: Step, recorder: Recorder) -> None:
+    """Run a step. If the check's own limits or environment ended a program meanwhile, the step proves nothing."""
+    recorder.begin_step()
+    began = recorder.now
+    try:
+        step.run()
+    finally:
+        ours = next((ended for ended in recorder.exchange().ends(began) if ended.is_ours), None)
+        if ours is not None:
+            recorder.drop_step()
+            raise StuckError(_("The program exited: {reason}", reason=ours.reason))

@@ -5,7 +5,7 @@ The rules need only this record.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import Any, Literal, NamedTuple
 
@@ -13,6 +13,7 @@ import msgspec
 
 from coreto.wire.codec import Encoding, UndecodableError, as_text, decode
 from coreto.wire.publication import topic_and_body
+from coreto.wire.schema import ALIASES
 
 Hop = Literal["broker", "proxy", "reference", "server"]
 """The role that the checker replaces at the other end of a socket."""
@@ -25,6 +26,8 @@ class Happening(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
     """Seconds since the start of the check."""
     program: str = "client"
     """The name of the program that this entry is about."""
+    excused: bool = False
+    """Whether the entry belongs to a provocation or a failed attempt, which the rules for valid requests ignore."""
 
 
 class Message(Happening, frozen=True, kw_only=True, tag="message"):
@@ -38,6 +41,8 @@ class Message(Happening, frozen=True, kw_only=True, tag="message"):
     connection: str = ""
     withheld: bool = False
     """Whether the checker kept the message instead of forwarding it."""
+    meant: bytes = b""
+    """The request with the assignment's names for services and fields, if the program used others."""
 
 
 class Subscribed(Happening, frozen=True, kw_only=True, tag="subscribed"):
@@ -72,6 +77,7 @@ class Act(Happening, frozen=True, kw_only=True, tag="act"):
 
     name: str
     words: dict[str, str] = {}
+    evidence: tuple[Message, ...] = ()
 
 
 AnyHappening = Message | Subscribed | Printed | Typed | Ended | Act
@@ -115,13 +121,22 @@ def content_of(raw: bytes) -> Content:
 
 def body_of(message: Message) -> Content:
     """Return the content of a message. For a publication, the topic is left out."""
-    raw = topic_and_body(message.frames)[1] if message.hop == "proxy" else message.frames[-1] if message.frames else b""
-    return content_of(raw)
+    frames = message.frames or (b"",)
+    return content_of(topic_and_body(frames)[1] if message.hop == "proxy" and len(frames) == 1 else frames[-1])
+
+
+def meaning_of(message: Message) -> Content:
+    """Return the content of a request, with the assignment's names for services and fields."""
+    content = content_of(message.meant) if message.meant else body_of(message)
+    data = content.data
+    others = {ours: data[key] for ours, keys in ALIASES.items() for key in keys if key in data and ours not in data}
+    return Content(content.encoding, content.fields, data | others) if others else content
 
 
 def topic_of(message: Message) -> str:
     """Return the topic of a publication."""
-    return topic_and_body(message.frames)[0].decode("utf-8", "replace")
+    frames = message.frames
+    return (topic_and_body(frames)[0] if len(frames) == 1 else frames[0]).decode("utf-8", "replace")
 
 
 def number_at(content: Content, key: str = "clock") -> int | None:
@@ -158,7 +173,7 @@ class Exchange(msgspec.Struct, frozen=True):
         found: list[Call] = []
         waiting: dict[tuple[str, str], list[int]] = {}
         for message in self.happenings:
-            if not isinstance(message, Message) or message.hop != hop:
+            if not isinstance(message, Message) or message.hop != hop or message.excused:
                 continue
             line = waiting.setdefault((message.program, message.connection), [])
             if message.sent == asked_by_program:
@@ -173,33 +188,42 @@ class Exchange(msgspec.Struct, frozen=True):
         """Return the checker's actions with this name."""
         return [happening for happening in self.happenings if isinstance(happening, Act) and happening.name == name]
 
+    @property
+    def started(self) -> float:
+        """The time of the latest start of the client."""
+        return max((act.time for act in self.acts("started")), default=0.0)
+
     def topics(self) -> list[str]:
-        """Return every prefix that the program has subscribed to."""
-        return [happening.topic for happening in self.happenings if isinstance(happening, Subscribed) and happening.on]
+        """Return every prefix that the client has subscribed to since its latest start."""
+        since = self.started
+        return [one.topic for one in self.happenings if isinstance(one, Subscribed) and one.on and one.time >= since]
+
+    def typed(self) -> list[str]:
+        return [happening.text for happening in self.happenings if isinstance(happening, Typed)]
+
+    def publications(self, token: str) -> list[Message]:
+        """Return the publications that contain a word."""
+        heard = (one for one in self.happenings if isinstance(one, Message) and one.hop == "proxy")
+        return [message for message in heard if any(token.encode() in frame for frame in message.frames)]
 
     def printed(self, since: float = 0.0, until: float = float("inf")) -> str:
-        """Return the text that the program printed between the given times."""
+        """Return the text that the client printed between the given times."""
         return "".join(
             happening.text
             for happening in self.happenings
-            if isinstance(happening, Printed) and since <= happening.time <= until
+            if isinstance(happening, Printed) and happening.program == "client" and since <= happening.time <= until
         )
 
-    def ends(self, since: float = 0.0) -> Iterator[Ended]:
-        """Yield each unexpected exit of a program."""
+    def ends(self, since: float = 0.0, until: float = float("inf")) -> Iterator[Ended]:
+        """Yield each unexpected exit of a program between the given times."""
         for happening in self.happenings:
-            if isinstance(happening, Ended) and happening.reason and happening.time >= since:
+            if isinstance(happening, Ended) and happening.reason and since <= happening.time <= until:
                 yield happening
 
 
 def has_words(printed: str, text: str) -> bool:
     """Whether `printed` contains every word of `text`. The words may be on different lines."""
     return all(word in printed for word in text.split())
-
-
-def first_after(messages: Iterable[Message], time: float) -> Message | None:
-    """Return the first message after the given time."""
-    return next((message for message in messages if message.time > time), None)
 
 
 def is_covered(topic: str, prefixes: Sequence[str]) -> bool:

@@ -17,7 +17,7 @@ from coreto.check.drawing import draw_failure
 from coreto.check.exchange import Message, body_of, topic_of
 from coreto.check.report import ALL_RULES, Report
 from coreto.check.rule import RESULTS, Result, Verdict
-from coreto.check.text_report import MARKS, parts_of, report_lines, verdict_lines
+from coreto.check.text_report import MARKS, report_lines, verdict_lines
 from coreto.texts import N_, _
 from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.texts.written import reason_of
@@ -86,7 +86,8 @@ def _verdict_data(verdict: Verdict) -> dict[str, Any]:
         "passed": PASSED.get(verdict.result),
         "result": verdict.result,
         "title": _(rule.title),
-        "part": parts_of(rule),
+        "part": verdict.part,
+        "demand": verdict.demand,
         "cause": verdict.sentence,
         "help": "" if verdict.result == "ok" else _(rule.do),
         "needs": list(verdict.needs),

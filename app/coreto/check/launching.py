@@ -17,7 +17,7 @@ from coreto.check.network import Network
 from coreto.check.program import Launch, Program, last_error
 from coreto.check.recorder import Recorder
 from coreto.check.report import Job, Recipe
-from coreto.check.shell import CommandError, program_environment, runnable
+from coreto.check.shell import CommandError, program_environment, runnable, system_environment
 from coreto.check.typist import fill
 from coreto.lab.scenarios.stage import StallMeter
 from coreto.net.reach import LOOPBACK
@@ -109,5 +109,5 @@ def _launch(
         usual = program_environment("/tmp", f"/{LIBRARIES}" if libraries else "")
     environment = {**usual, **variables, "PWD": f"/{APP}" if cell else str(root / APP)}
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
-    mentioned = (*command, *environment.values(), source, sys.prefix, *links)
+    mentioned = (*command, *system_environment().values(), *variables.values(), source, sys.prefix, *links)
     return Launch(runnable(command, root / APP, environment), root, environment, cell, mentioned)

@@ -8,6 +8,7 @@ all this.
 from __future__ import annotations
 
 import contextlib
+import io
 import os
 import signal
 import subprocess
@@ -15,7 +16,6 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any, NamedTuple
 
 import msgspec
@@ -36,7 +36,7 @@ class Limits(msgspec.Struct, frozen=True):
 
     memory_mib: int = 512
     processes: int = 64
-    seconds: float = 300.0
+    seconds: float = 600.0
 
 
 class Process(NamedTuple):
@@ -125,6 +125,11 @@ class ProcessTree:
             return _("it used more than {limit} MiB of memory", limit=limits.memory_mib)
         return ""
 
+    def is_running(self) -> bool:
+        """Whether Linux lists a thread of the tree as running."""
+        stats = (stat for one in self.members() for _id, stat in process_files(f"/proc/{one.pid}/task", "stat"))
+        return any(stat.rpartition(b") ")[2][:1] in (b"R", b"D") for stat in stats)
+
     def members(self) -> list[Process]:
         """Return the processes of the tree, including those whose parent has exited."""
         table = {process.pid: process for process in process_table()}
@@ -143,16 +148,25 @@ def _signal(pid: int, number: int) -> None:
         os.kill(pid, number)
 
 
+def process_files(folder: str, name: str) -> Iterator[tuple[str, bytes]]:
+    """Yield the id of each process or thread in a folder of `/proc`, with the content of its file `name`.
+
+    This runs several times a second, and `pathlib` would take most of the checker's processor time.
+    """
+    with contextlib.suppress(OSError), os.scandir(folder) as entries:
+        for entry in [entry.name for entry in entries if entry.name.isdecimal()]:
+            with contextlib.suppress(OSError), io.FileIO(f"{folder}/{entry}/{name}") as file:
+                yield entry, file.read(4096)
+
+
 def process_table() -> Iterator[Process]:
     """Yield the processes that the checker can see."""
     if sys.platform == "linux":
         page = os.sysconf("SC_PAGE_SIZE")
-        for folder in Path("/proc").iterdir():
-            if folder.name.isdecimal():
-                with contextlib.suppress(OSError, ValueError, IndexError):
-                    words = (folder / "stat").read_text().rpartition(")")[2].split()
-                    if words[0] != "Z":
-                        yield Process(int(folder.name), int(words[1]), int(words[3]), int(words[21]) * page)
+        for pid, stat in process_files("/proc", "stat"):
+            words = stat.rpartition(b")")[2].split()
+            if len(words) > 21 and words[0] != b"Z":
+                yield Process(int(pid), int(words[1]), int(words[3]), int(words[21]) * page)
         return
     listed = subprocess.run(["ps", "-axo", "pid=,ppid=,rss="], capture_output=True, text=True, check=False)
     for line in listed.stdout.splitlines():

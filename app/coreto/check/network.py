@@ -66,7 +66,8 @@ class Network:
         leave_namespaces(NETWORK)
         _raise_loopback()
         addresses = [f"addr add 10.77.0.{number}/24 dev hub" for number in (1, 2, 3)]
-        self.has_hosts = _ip("link add hub type bridge", *addresses, "link set hub up")
+        # Without an address of its own, the bridge changes it when a copy joins, and the others lose it for seconds.
+        self.has_hosts = _ip("link add hub address 02:00:0a:4d:00:01 type bridge", *addresses, "link set hub up")
         """Whether copies can have hosts of their own. That takes the program `ip` (iproute2)."""
         self._prefix = "10.77.0." if self.has_hosts else "127.0.0."
         self._hosts: dict[int, int] = {}

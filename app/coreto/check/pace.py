@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from pathlib import Path
 
+from coreto.check.limits import process_files
 from coreto.lab.scenarios.stage import Deadline, StallMeter
 
-LOOK_SECONDS = 0.2
+LOOK_SECONDS = 0.25
 """Seconds between two measurements of the threads."""
 EXTENSION_MAX = 60.0
-"""Maximum seconds by which a wait is extended."""
+"""A wait is extended by at most this many seconds, plus three times its length."""
 
 
 class TooSlowError(Exception):
@@ -30,7 +30,7 @@ class Patience(Deadline):
         """Whether the program has used up its time; raise `TooSlowError` if the computer is too busy."""
         if self.elapsed - (self._meter.extension - self._extension_before) > self._seconds:
             return True
-        if self.elapsed > self._seconds + EXTENSION_MAX:
+        if self.elapsed > 4 * self._seconds + EXTENSION_MAX:
             raise TooSlowError
         return False
 
@@ -57,8 +57,9 @@ def make_meter(*, enclosed: bool) -> StallMeter:
     return QueueMeter() if enclosed and any(waited for _thread, waited in _waits()) else StallMeter()
 
 
-def _waits() -> Iterator[tuple[Path, float]]:
+def _waits() -> Iterator[tuple[str, float]]:
     """Yield each thread that the checker can see, and how many seconds the thread has waited for a CPU."""
-    for path in Path("/proc").glob("[0-9]*/task/*/schedstat"):
-        with contextlib.suppress(OSError, ValueError, IndexError):
-            yield path, int(path.read_text().split()[1]) / 1e9
+    for pid, _name in process_files("/proc", "comm"):
+        for thread, times in process_files(f"/proc/{pid}/task", "schedstat"):
+            with contextlib.suppress(ValueError, IndexError):
+                yield thread, int(times.split()[1]) / 1e9

@@ -10,6 +10,7 @@ import codecs
 import contextlib
 import os
 import re
+import select
 import subprocess
 import sys
 import threading
@@ -40,7 +41,7 @@ _ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exceptio
 """Matches a line that names an error. Node.js, Java and Go print other lines after it."""
 _LACKING = re.compile(
     r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
-    r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|not found|start new thread|No space left"
+    r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|command not found|start new thread|No space left"
 )
 """Matches an error that the check's environment may have caused."""
 
@@ -105,6 +106,19 @@ class Program:
         """Whether the first process of the program is still running."""
         return self._process.poll() is None
 
+    def why_ended(self) -> str:
+        """Return why the program has exited by itself, or an empty string if it has not."""
+        if self.is_alive or self._wanted:
+            return ""
+        self._reader.join(END_SECONDS)
+        return self.exceeded or self._last_words()
+
+    def is_idle(self) -> bool:
+        """Whether all output has been read, and no thread of the program runs or waits for a processor."""
+        if sys.platform != "linux":
+            return True
+        return not select.select([self._output], [], [], 0)[0] and not self._tree.is_running()
+
     def is_quiet(self, seconds: float) -> bool:
         """Whether the program has printed nothing in the last `seconds`."""
         return time.monotonic() - self.printed_at >= seconds
@@ -156,13 +170,17 @@ class Program:
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(END_SECONDS)
         if not self.exceeded:
-            reason = "" if self._wanted else self._why_ended()
-            is_ours = bool(_LACKING.search(reason))
-            self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=is_ours))
+            reason = "" if self._wanted else self._last_words()
+            self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=is_lacking(reason)))
 
-    def _why_ended(self) -> str:
+    def _last_words(self) -> str:
         said = last_error(self.screen)[:COLUMNS] or _("it printed nothing")
         return _("status {status}, {said}", status=self._process.returncode, said=said)
+
+
+def is_lacking(error: str) -> bool:
+    """Whether the environment of the check may have caused an error."""
+    return _LACKING.search(error) is not None
 
 
 def last_error(screen: str) -> str:

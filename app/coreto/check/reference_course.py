@@ -4,57 +4,71 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coreto.check.course import GARBAGE, JUMP, Step
-from coreto.check.exchange import content_of
-from coreto.check.recorder import Asker, Recorder
+from coreto.check.caller import Caller
+from coreto.check.course import Step
+from coreto.check.recorder import Recorder, StuckError
+from coreto.check.reference_rules import rows_of
+from coreto.texts import _
 
-EXPIRY_SECONDS = 20.0
-"""Maximum wait until the reference removes a server that has stopped sending heartbeats."""
+EXPIRY_SECONDS = 100.0
+"""Maximum wait until the reference removes a silent server. Many remove it after 30 s, and look every 10 to 30 s."""
 BEAT_SECONDS = 0.5
+LOOKS = 3
+"""A live server counts as missing if it is not in this many lists, each right after its heartbeat."""
 ONE, OTHER = "servidor-a", "servidor-b"
 
 
 class ReferenceCourse:
     """The steps of one check."""
 
-    def __init__(self, reference: Asker, recorder: Recorder) -> None:
+    def __init__(self, reference: Caller, recorder: Recorder) -> None:
         self._reference = reference
         self._recorder = recorder
 
     def steps(self) -> Iterator[Step]:
         yield Step(self._register)
-        yield Step(self._interrupt_heartbeats, {"R2"})
-        yield Step(self._disturb, {"R3"})
+        yield Step(self._interrupt_heartbeats, {"R2"}, tries=1)
+        yield Step(lambda: self._reference.disturb("rank"), {"R3"})
 
     def _register(self) -> None:
+        reference = self._reference
+        if not reference.insist("rank", user=ONE):
+            raise StuckError(_("The reference did not accept 'rank'."))
         for name in (ONE, OTHER, ONE):
-            self._reference.ask("rank", user=name, jump=JUMP)
+            if reference.ask("rank", user=name) is not None:
+                self._recorder.act("ranked", reference.line.latest, name=name)
+        reference.ask("heartbeat", user=ONE)
+        reference.ask("list")
 
     def _interrupt_heartbeats(self) -> None:
         """Stop the heartbeats of one server until the reference no longer lists it. Then register the server again."""
-        for name in (ONE, OTHER):
-            self._reference.ask("heartbeat", user=name)
-        self._look(f"{ONE},{OTHER}")
-        began, patience = self._recorder.now, self._recorder.patience(EXPIRY_SECONDS)
-        while ONE in self._names() and not patience.is_over:
+        if not self._expect(ONE, OTHER):
+            return
+        seconds = self._recorder.allowed(EXPIRY_SECONDS)
+        patience = self._recorder.patience(seconds)
+        while ONE in self._names():
+            if patience.is_over:
+                self._recorder.act("never removed", self._reference.line.latest[1:], name=ONE, seconds=f"{seconds:.0f}")
+                return
             self._recorder.pause(BEAT_SECONDS)
             self._reference.ask("heartbeat", user=OTHER)
-        self._look(OTHER, ONE, int(self._recorder.now - began))
-        self._reference.ask("rank", user=ONE)
-        self._reference.ask("heartbeat", user=ONE)
-        self._look(f"{ONE},{OTHER}")
+        if self._expect(OTHER):
+            self._reference.ask("rank", user=ONE)
+            self._expect(ONE, OTHER)
 
-    def _look(self, there: str, gone: str = "", seconds: int = 0) -> None:
-        self._recorder.act("list", there=there, gone=gone, seconds=str(seconds))
-        self._reference.ask("list")
+    def _expect(self, *names: str) -> bool:
+        """Send heartbeats and ask for the list; return whether it has all these names."""
+        for look in range(LOOKS):
+            for name in names:
+                if look:  # a stalled checker may have missed the reference's deadline
+                    self._reference.ask("rank", user=name)
+                self._reference.ask("heartbeat", user=name)
+            if is_complete := set(names) <= set(self._names()):
+                break
+        if len(self._reference.line.latest) > 1:
+            self._recorder.act("list", self._reference.line.latest[1:], there=",".join(names))
+        return is_complete
 
     def _names(self) -> list[object]:
-        rows = content_of(self._reference.ask("list") or b"").data.get("list")
-        return [row.get("name") for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
-
-    def _disturb(self) -> None:
-        self._reference.ask("dancar")
-        self._reference.ask("rank")
-        self._reference.ask_raw(GARBAGE)
-        self._reference.ask("list")
-        self._recorder.act("disturbed")
+        reply = self._reference.ask("list")
+        return [value for row in (rows_of(reply) if reply else None) or () for value in row]

@@ -12,7 +12,7 @@ from coreto.check.editions import Edition, read_edition
 from coreto.check.exchange import Exchange
 from coreto.check.limits import Limits
 from coreto.check.reference_rules import REFERENCE_RULES
-from coreto.check.rule import Rule, Verdict
+from coreto.check.rule import Rule, Verdict, due_rules
 from coreto.check.server_rules import SERVER_RULES
 from coreto.wire.dialect import PLAIN, Dialect
 
@@ -26,7 +26,11 @@ RULES: dict[Kind, tuple[Rule, ...]] = {
     "pair": CLIENT_RULES,
     "build": (),
 }
-ALL_RULES = {rule.number: rule for rule in (*CLIENT_RULES, *SERVER_RULES, *REFERENCE_RULES)}
+ALL_RULES = {
+    rule.number: rule
+    for rules in (CLIENT_RULES, SERVER_RULES, REFERENCE_RULES)
+    for rule in sorted(rules, key=lambda rule: int(rule.number[1:]))
+}
 """Every rule by its number."""
 
 
@@ -102,10 +106,10 @@ def exit_status(reports: Iterable[Report]) -> int:
     return 0 if reports and is_judged else 3
 
 
-def needed(kind: Kind, only: tuple[str, ...]) -> frozenset[str]:
-    """Return the numbers of the selected rules, and of all rules that they depend on."""
-    rules = {rule.number: rule for rule in RULES[kind]}
-    wanted = set(only or rules) & set(rules)
-    while more := {need for number in wanted for need in rules[number].needs} - wanted:
+def needed(job: Job) -> frozenset[str]:
+    """Return the numbers of the rules that a job judges, and of all rules that they depend on."""
+    rules = {rule.number: rule for rule in due_rules(RULES[job.kind], job.edition)}
+    wanted = set(job.only or rules) & set(rules)
+    while more := {need for number in wanted for need in rules[number].needs if need in rules} - wanted:
         wanted |= more
     return frozenset(wanted)

@@ -2,15 +2,19 @@
 
 A rule is a function that looks at an `Exchange`. It yields a `Finding` for each way in which the program breaks the
 rule, the clearest first. It raises `NotSeenError` if the check never reached the situation that the rule is about.
+
+Only the assignment makes a program wrong: a finding counts as `wrong` only if the edition contains its demand.
 """
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Literal
 
 import msgspec
 
+from coreto.check.editions import Edition
 from coreto.check.exchange import Exchange, Message
 from coreto.texts import N_, _
 
@@ -23,18 +27,6 @@ RESULTS: dict[Result, str] = {
     "differs": N_("the assignment does not define this, and other programs do it differently"),
     "not reached": N_("depends on a rule that failed"),
     "no verdict": N_("the program was too slow, or the checker could not test this"),
-}
-FAILURES = frozenset({"wrong", "not reached", "no verdict"})
-"""If a rule has one of these results, the rules that need it cannot be judged."""
-
-REQUESTS, PUBLICATIONS, MESSAGEPACK, CLOCKS, REPLICATION, DOCS = "1", "2", "3", "4", "5", "D"
-PARTS = {
-    REQUESTS: N_("part 1: requests and replies"),
-    PUBLICATIONS: N_("part 2: publications"),
-    MESSAGEPACK: N_("part 3: MessagePack"),
-    CLOCKS: N_("part 4: clocks, reference and election"),
-    REPLICATION: N_("part 5: replication"),
-    DOCS: N_("the protocol page"),
 }
 
 
@@ -49,10 +41,18 @@ class Finding(msgspec.Struct, frozen=True):
     """The name of the field with the problem."""
     result: Result | None = None
     """The result, if it differs from the usual one of the rule."""
+    demand: str = ""
+    """The demand that the program breaks, if it is not the rule's first."""
+    blocks: bool = True
+    """False if the checker has worked around the problem, so that the rules that need this one can be judged."""
 
 
 class NotSeenError(Exception):
-    """Raised if the check never reached the situation that the rule is about."""
+    """Raised if the check never reached the situation that the rule is about; the message may give the reason."""
+
+
+class NotDueError(Exception):
+    """Raised if the rule does not apply to this program."""
 
 
 Judge = Callable[[Exchange], Iterator[Finding]]
@@ -62,8 +62,10 @@ class Rule(msgspec.Struct, frozen=True, kw_only=True):
     """One rule and its explanation. The explanation is translated when it is shown."""
 
     number: str
-    parts: tuple[str, ...]
-    """Keys in `PARTS`: the parts of the students' assignment that require this."""
+    demands: tuple[str, ...] = ()
+    """The demands of the assignment that the rule checks (see `editions`). A rule without any is only advice."""
+    advice_for: str = ""
+    """For advice: a demand without which the edition never brings the program into this situation."""
     title: str
     """A description of a program that follows the rule."""
     broken: str
@@ -95,41 +97,81 @@ class Verdict(msgspec.Struct, frozen=True):
     key: str = ""
     needs: tuple[str, ...] = ()
     """The failed rules on which this one depends."""
+    demand: str = ""
+    """For `wrong`: the demand that the program breaks, as the edition words it."""
+    part: str = ""
+    """The parts of the assignment that the verdict concerns."""
 
 
-def judge(rules: Iterable[Rule], exchange: Exchange, only: Sequence[str] = ()) -> tuple[Verdict, ...]:
-    """Return the verdict of every rule that applies to this program. If `only` is not empty, return only the verdicts
-    of the rules with these numbers."""
-    kinds = {"", "bot" if exchange.acts("bot") else "person"} | (
-        {"copies"} if len(exchange.acts("copy")) > 1 else set()
-    )
-    found: dict[str, Verdict] = {}
+def due_rules(rules: Iterable[Rule], edition: Edition) -> list[Rule]:
+    """Return the rules that have a demand in this edition, and the advice that belongs to them."""
+    due: dict[str, Rule] = {}
     for rule in rules:
-        if rule.only in kinds:
-            found[rule.number] = _verdict(rule, exchange, found)
-    return tuple(verdict for verdict in found.values() if not only or verdict.rule in only)
+        is_advice = not rule.demands and due.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
+        if is_advice or edition.demands.keys() & set(rule.demands):
+            due[rule.number] = rule
+    return list(due.values())
 
 
-def _verdict(rule: Rule, exchange: Exchange, before: dict[str, Verdict]) -> Verdict:
-    failed = tuple(need for need in rule.needs if need in before and before[need].result in FAILURES)
-    if failed:
-        return Verdict(
-            rule.number, "not reached", _("This rule depends on {rules}.", rules=", ".join(failed)), needs=failed
-        )
+def parts_of(demands: Iterable[str], edition: Edition) -> str:
+    """Return the headings of the parts that contain these demands."""
+    parts = sorted({edition.demands[demand].part for demand in demands if demand in edition.demands})
+    return "; ".join(map(edition.title, parts)) or _("advice, not a demand")
+
+
+def judge(rules: Iterable[Rule], exchange: Exchange, edition: Edition, only: Sequence[str] = ()) -> tuple[Verdict, ...]:
+    """Return the verdict of every rule that applies to this program. If `only` is not empty, return only the verdicts
+    of the rules with these numbers. A rule must come after the rules that it needs."""
+    kinds = {"", "bot" if exchange.acts("bot") else "person", "copies" if exchange.acts("several") else ""}
+    found: list[Verdict] = []
+    failed: set[str] = set()
+    for rule in (rule for rule in due_rules(rules, edition) if rule.only in kinds):
+        with contextlib.suppress(NotDueError):
+            verdict, blocks = _verdict(rule, exchange, edition, failed)
+            found.append(verdict)
+            failed |= {rule.number} if blocks else set()
+    chosen = (verdict for verdict in found if not only or verdict.rule in only)
+    return tuple(sorted(chosen, key=lambda verdict: int(verdict.rule[1:])))
+
+
+def _verdict(rule: Rule, exchange: Exchange, edition: Edition, failed: set[str]) -> tuple[Verdict, bool]:
+    """Return the verdict, and whether it keeps other rules from being judged."""
+    number, part = rule.number, parts_of(rule.demands, edition)
+    if needs := tuple(need for need in rule.needs if need in failed):
+        sentence = _("This rule depends on {rules}.", rules=", ".join(needs))
+        return Verdict(number, "not reached", sentence, needs=needs, part=part), True
     try:
         if rule.after and not exchange.acts(rule.after):
             raise NotSeenError
-        finding = next(rule.judge(exchange), None)
-    except NotSeenError:
-        return Verdict(rule.number, "no verdict", _why_not_seen(exchange) or _(rule.unseen))
+        finding = _worst(rule, exchange, edition)
+    except NotSeenError as error:
+        return Verdict(number, "no verdict", str(error) or _why_not_seen(exchange) or _(rule.unseen), part=part), True
     if finding is None:
-        return Verdict(rule.number, "ok")
-    return Verdict(rule.number, finding.result or rule.result, finding.sentence, finding.evidence, finding.key)
+        return Verdict(number, "ok", part=part), False
+    verdict = Verdict(number, finding.result or rule.result, finding.sentence, finding.evidence, finding.key, part=part)
+    if verdict.result != "wrong":
+        return verdict, False
+    demand = finding.demand or rule.demands[0]
+    return msgspec.structs.replace(
+        verdict, demand=edition.cite(demand), part=parts_of([demand], edition)
+    ), finding.blocks
+
+
+def _worst(rule: Rule, exchange: Exchange, edition: Edition) -> Finding | None:
+    """Return the first finding that breaks a demand of the edition, or else the first one that is only a remark."""
+    remark = None
+    for finding in rule.judge(exchange):
+        if (finding.result or rule.result) != "wrong":
+            remark = remark or finding
+        elif (finding.demand or rule.demands[0]) in edition.demands:
+            return finding
+    return remark
 
 
 def _why_not_seen(exchange: Exchange) -> str:
-    for ended in exchange.ends():
-        return _("The program exited: {reason}", reason=ended.reason)
     for stuck in exchange.acts("stuck"):
         return stuck.words["why"]
+    for ended in exchange.ends(exchange.started):
+        if not ended.excused:
+            return _("The program exited: {reason}", reason=ended.reason)
     return ""

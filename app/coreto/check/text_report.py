@@ -8,7 +8,7 @@ import msgpack
 
 from coreto.check.exchange import Message, body_of
 from coreto.check.report import ALL_RULES, Report
-from coreto.check.rule import PARTS, RESULTS, Result, Rule, Verdict
+from coreto.check.rule import RESULTS, Result, Verdict
 from coreto.texts import N_, _
 from coreto.wire.names import printable
 
@@ -59,8 +59,10 @@ def verdict_lines(verdict: Verdict, report: Report, journal: str = "") -> Iterat
     """Yield the lines about one rule whose result is not `ok`."""
     rule = ALL_RULES[verdict.rule]
     headline = _(rule.broken if verdict.result in ("wrong", "fragile") else rule.title)
-    yield f"{MARKS[verdict.result]} {rule.number:<4}{headline:<{HEADLINE}} {parts_of(rule)}".rstrip()
+    yield f"{MARKS[verdict.result]} {rule.number:<4}{headline:<{HEADLINE}} {verdict.part}".rstrip()
     yield f"{INDENT}{verdict.sentence}"
+    if verdict.demand:
+        yield f"{INDENT}{verdict.demand}"
     if verdict.evidence:
         yield ""
         yield from (f"{INDENT}{line}" for line in evidence_lines(verdict))
@@ -95,11 +97,6 @@ def _dialect_lines(report: Report) -> Iterator[str]:
         yield ""
         yield INDENT + _("Save these lines as ours.toml, then run: coreto up --dialect ours.toml")
         yield ""
-
-
-def parts_of(rule: Rule) -> str:
-    """Return the parts of the students' assignment that contain this rule."""
-    return "; ".join(_(PARTS[part]) for part in rule.parts)
 
 
 def again(report: Report, rule: str) -> str:
@@ -171,7 +168,8 @@ def _summary(report: Report) -> str:
         if found:
             numbers = f" ({', '.join(found)})" if result != "ok" else ""
             words.append(_(_COUNTS[result], count=len(found)) + numbers)
-    return f"{', '.join(words)}. {report.seconds:g} s."
+    summary = ", ".join(words) or _("No rule applies to this program in this part of the assignment")
+    return f"{summary}. {report.seconds:g} s."
 
 
 def _conditions(report: Report) -> Iterator[str]:

@@ -1,7 +1,7 @@
 """Answers the questions of a program.
 
-The answers come from the program's `check.toml`. If there are none, common questions and menus in Portuguese and
-English are recognised. If a program asks nothing, each message is typed as a plain line.
+The answers come from the program's `check.toml`. If there are none, common questions, menus and lists of commands in
+Portuguese and English are recognised. If a program asks nothing, each message is typed as a plain line.
 """
 
 from __future__ import annotations
@@ -10,26 +10,37 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
-Goal = Literal["login", "join", "write"]
+Goal = Literal["login", "join", "write", "direct", "create", "users", "channels"]
 
 _OPTION = re.compile(r"^\W*(\d{1,2}|[a-z])\W*[-\u2013.:)\]]\W*(\w.*)$", re.IGNORECASE)
 """A line of a menu: a number or letter, punctuation, and words."""
-_GOALS: dict[Goal, re.Pattern[str]] = {
-    "login": re.compile(r"log.?in|cadastr|sign|entrar$|registr", re.IGNORECASE),
-    "join": re.compile(r"inscrev|assin|subscri|join|seguir|entrar.*(canal|sala)|ouvir", re.IGNORECASE),
-    "write": re.compile(r"public|publish|post|(enviar|send|mensagem|message).*(canal|channel|sala)|^enviar|^send",
-                        re.IGNORECASE),
+_COMMAND = re.compile(r"^[\s*•-]*(/[a-z_]+|[a-z_]+(?= [<\[]| {2,}-))((?: [<\[][^>\]]+[>\]])*)(.*)$", re.IGNORECASE)
+"""A line in a list of commands: the command, its arguments in brackets, and a description."""
+_PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"
+_GOALS: dict[Goal, tuple[str, str]] = {
+    "login": (r"log.?in|cadastr|sign|entrar$|registr", r"list|ver |canal|channel"),
+    "join": (r"inscrev|assin|subscri|\bsub\b|join|seguir|entrar.*(canal|sala)|ouvir", r"desinscr|unsub|cancel"),
+    "write": (r"public|publish|\bpub\b|post|(enviar|send|mensagem|message).*(canal|channel|sala)|^/?(enviar|send)",
+              rf"hist|\bver\b|{_PRIVATE}"),
+    "direct": (rf"(mensagem|message|enviar|send|msg).*({_PRIVATE})|({_PRIVATE}).*(mensagem|message)",
+               r"hist|\bver\b|list|canal|channel"),
+    "create": (r"(cria|creat|nov[oa]|new|cadastr).*(canal|channel|sala|room)|^/?(channel|create) [<\[]", r"list"),
+    "users": (r"(list|ver |show|mostrar).*(usu[áa]rios|users)|^/?users\b", r"hist"),
+    "channels": (r"(list|ver |show|mostrar).*(canais|channels|salas|rooms)|^/?channels\b", r"hist|inscrit"),
 }  # fmt: skip
-_PRIVATE = re.compile(r"privad|private|diret|direct|usu[áa]rio|user", re.IGNORECASE)
+"""For each goal: the words of an option that reaches it, and words that such an option does not have."""
 _QUESTIONS: dict[str, re.Pattern[str]] = {
-    "{other}": re.compile(r"destin|para quem|recipient|receiver", re.IGNORECASE),
-    "{text}": re.compile(r"mensagem|message|texto|text|conte[úu]do", re.IGNORECASE),
+    "{other}": re.compile(r"destin|para (quem|qual|o? ?usu)|recipient|receiver|^\W*(para|to|dst)\W*$", re.IGNORECASE),
+    "{text}": re.compile(r"mensagem|message|texto|text|conte[úu]do|\bmsg", re.IGNORECASE),
     "{channel}": re.compile(r"canal|channel|sala|room|t[óo]pico|topic", re.IGNORECASE),
     "{user}": re.compile(r"nome|name|usu[áa]rio|user|nick|login|apelido", re.IGNORECASE),
 }
 """Patterns for what a question asks for. The earliest match counts, but `{user}` counts only if nothing else
 matches."""
-_OPEN_PROMPT = re.compile(r"[>$»]\s*$")
+_OWN = re.compile(r"\b(seu|your|remet|origem|sender)", re.IGNORECASE)
+_CHOICE = re.compile(r"op[çc][ãa]o|option|choice|escolh|selecion|select|comando|command", re.IGNORECASE)
+_PROMPT = re.compile(r"^.{0,100}[:?>$»]$")
+_OPEN_PROMPT = re.compile(r"[>$»]$")
 
 
 def fill(text: str, words: Mapping[str, str]) -> str:
@@ -39,24 +50,38 @@ def fill(text: str, words: Mapping[str, str]) -> str:
     return text
 
 
+def open_question(screen: str) -> str:
+    """Return the question with which the output ends, or an empty string if it ends with a line of a log."""
+    last = screen.strip().rpartition("\n")[2].strip()
+    return last if _PROMPT.match(last) and not _OPEN_PROMPT.search(last) else ""
+
+
 class Typist:
-    """Answers the questions of one program."""
+    """Answers the questions of one running program."""
 
     def __init__(self, script: Sequence[Sequence[str]], words: Mapping[str, str]) -> None:
         """`script` contains the questions, each with its answers in order. `words` contains the values of the
         placeholders."""
         self._script = [(question, list(answers)) for question, *answers in script if answers]
         self._words = words
+        self._menu: dict[str, str] = {}
+        """What to type for each option that the program has shown, by its description. Some show their menu once."""
+        self.has_chosen = False
+        """Whether an option was typed for the current goal."""
 
     def reply(self, screen: str, goal: Goal, text: str) -> str | None:
-        """Return the line to type now, or None if the question is not understood or nothing has to be typed."""
-        words = {**self._words, "text": text}
+        """Return the line to type now, or None if the question is not understood or nothing has to be typed.
+
+        `text` is the message, or the name of a new channel.
+        """
+        words = {**self._words, "text": text} | ({"channel": text} if goal == "create" else {})
         answer = self._scripted(screen) if self._script else self._guessed(screen, goal)
         return None if answer is None else fill(answer, words)
 
     def offers(self, screen: str, goal: Goal) -> bool:
-        """Whether the program shows a menu with this choice."""
-        return not self._script and self._option(screen, goal) is not None
+        """Whether the program has shown an option for this goal."""
+        self._read_menu(screen)
+        return not self._script and (self._option(goal) is not None or (goal == "direct" and not self._menu))
 
     def _scripted(self, screen: str) -> str | None:
         places = [(screen.rfind(question), number) for number, (question, _answers) in enumerate(self._script)]
@@ -67,29 +92,63 @@ class Typist:
         return answers.pop(0) if len(answers) > 1 else answers[0]
 
     def _guessed(self, screen: str, goal: Goal) -> str | None:
+        self._read_menu(screen)
         lines = [line.strip() for line in screen.splitlines() if line.strip()]
-        last = lines[-1] if lines else ""
-        if not _OPTION.match(last) and (asked := _asked_for(last)) and not screen.endswith("\n"):
-            return asked
-        option = self._option(screen, goal)
-        if option is not None:
-            return option
-        is_open = not lines or screen.endswith("\n") or _OPEN_PROMPT.search(last)
-        return "{text}" if goal == "write" and is_open else None
+        for line in reversed(lines):  # a publication may have been printed after the question
+            is_question = _PROMPT.match(line) or (line is lines[-1] and screen.endswith(" "))
+            if _OPTION.match(line) or _COMMAND.match(line):
+                return self._choose(goal)
+            if is_question and (asked := self._asked_for(line, goal)):
+                return self._number_of(asked, lines) if _CHOICE.search(line) or "n\u00famero" in line.lower() else asked
+            if is_question and self._menu and (_CHOICE.search(line) or _OPEN_PROMPT.search(line)):
+                return self._choose(goal)
+        if self._menu and not any(answer.isalnum() for answer in self._menu.values()):
+            return self._choose(goal)  # commands can be typed at any time
+        return None if self._menu or open_question(screen) else self._plain_line(goal)
 
-    def _option(self, screen: str, goal: Goal) -> str | None:
-        options = [found for line in screen.splitlines() if (found := _OPTION.match(line.strip()))]
-        fitting = [option[1] for option in options if _GOALS[goal].search(option[2].strip())]
-        public = [
-            option[1]
-            for option in options
-            if option[1] in fitting and (goal == "login" or not _PRIVATE.search(option[2]))
-        ]
-        return next(iter(public or fitting), None) if len(options) > 1 else None
+    def _choose(self, goal: Goal) -> str | None:
+        option = self._option(goal)
+        if option is None:
+            return None if any(answer.isalnum() for answer in self._menu.values()) else self._plain_line(goal)
+        if self.has_chosen:
+            return None
+        self.has_chosen = True
+        return option
 
+    def _plain_line(self, goal: Goal) -> str | None:
+        return {"write": "{text}", "direct": "@{other} {text}"}.get(goal)
 
-def _asked_for(question: str) -> str:
-    found = {name: match.start() for name, pattern in _QUESTIONS.items() if (match := pattern.search(question))}
-    if len(found) > 1:
-        found.pop("{user}", None)
-    return min(found, key=found.__getitem__) if found else ""
+    def _read_menu(self, screen: str) -> None:
+        lines = [line.strip() for line in screen.splitlines()]
+        options = {found[2].strip(): found[1] for line in lines if (found := _OPTION.match(line))}
+        for line in lines:
+            if found := _COMMAND.match(line):
+                arguments = re.findall(r"[<\[]([^>\]]+)", found[2])
+                goal: Goal = "direct" if re.search(_GOALS["direct"][0], line, re.IGNORECASE) else "write"
+                names = [self._asked_for(argument, goal) or "{channel}" for argument in arguments]
+                if len(names) == 1 and re.search("canal|channel|sala|room", line, re.IGNORECASE):
+                    names = ["{text}" if names == ["{text}"] else "{channel}"]
+                options[line.lstrip("*•- ")] = " ".join([found[1], *names]) + ("" if names else " ")
+        if len(options) > 1 and any(self._option(goal, options) for goal in _GOALS):
+            self._menu = options
+
+    def _option(self, goal: Goal, menu: Mapping[str, str] | None = None) -> str | None:
+        wanted, unwanted = (re.compile(pattern, re.IGNORECASE) for pattern in _GOALS[goal])
+        options = (self._menu if menu is None else menu).items()
+        return next(
+            (key.strip() for words, key in options if wanted.search(words) and not unwanted.search(words)), None
+        )
+
+    def _asked_for(self, question: str, goal: Goal) -> str:
+        found = {name: match.start() for name, pattern in _QUESTIONS.items() if (match := pattern.search(question))}
+        if len(found) > 1:
+            found.pop("{user}", None)
+        asked = min(found, key=found.__getitem__) if found else ""
+        if asked == "{user}" and goal in ("create", "join") and not re.search("usu|user|nick", question, re.IGNORECASE):
+            return "{channel}"
+        return "{other}" if asked == "{user}" and goal == "direct" and not _OWN.search(question) else asked
+
+    def _number_of(self, asked: str, lines: Sequence[str]) -> str:
+        """Return the number of the answer in a list on the screen, or the answer itself if there is no such list."""
+        options = (found for line in lines if (found := _OPTION.match(line)))
+        return next((found[1] for found in options if found[2].strip() == fill(asked, self._words)), asked)

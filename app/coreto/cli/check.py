@@ -16,10 +16,10 @@ from coreto.check.editions import Edition, EditionError, read_edition
 from coreto.check.formats import FormatError, read_weights, report_data, write_files
 from coreto.check.limits import Limits
 from coreto.check.report import ALL_RULES, DEFAULT_EDITION, RULES, Job, Recipe, Report, exit_status
-from coreto.check.rule import Rule
+from coreto.check.rule import Rule, due_rules, parts_of
 from coreto.check.runner import run_enclosed, run_prepared
 from coreto.check.submission import SubmissionError, read_submission
-from coreto.check.text_report import parts_of, report_lines
+from coreto.check.text_report import report_lines
 from coreto.cli.journals import header
 from coreto.cli.printing import fail, say
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
@@ -103,33 +103,38 @@ def run_list(options: argparse.Namespace) -> int:
         return fail(
             _("There is no rule {rule}: see `coreto check list`.", rule=options.rule), USAGE, as_json=options.json
         )
-    shown = [ALL_RULES[options.rule.upper()]] if options.rule else list(ALL_RULES.values())
+    try:
+        edition = _edition(options)
+    except SubmissionError as error:
+        return fail(str(error), USAGE, as_json=options.json)
+    due = [rule for rules in RULES.values() for rule in due_rules(rules, edition)]
+    shown = [ALL_RULES[options.rule.upper()]] if options.rule else [rule for rule in ALL_RULES.values() if rule in due]
     if options.json:
         rows = [
-            {"rule": r.number, "title": _(r.title), "part": parts_of(r), "why": _(r.why), "do": _(r.do),
-             "example": r.example, "result": r.result}
+            {"rule": r.number, "title": _(r.title), "part": parts_of(r.demands, edition), "why": _(r.why),
+             "do": _(r.do), "example": r.example, "result": r.result, "demands": _demands(r, edition)}
             for r in shown
         ]  # fmt: skip
         write_lines(sys.stdout, [as_json({"rules": rows})])
         return DONE
-    write_lines(sys.stdout, _explained(shown[0]) if options.rule else _listed())
+    write_lines(sys.stdout, _explained(shown[0], edition) if options.rule else _listed(shown))
     return DONE
 
 
-def _listed() -> Iterator[str]:
-    for kind, rules in RULES.items():
-        if kind in ("pair", "build"):
-            continue
-        yield {"client": _("Clients"), "server": _("Servers"), "reference": _("References")}[kind]
-        for rule in rules:
-            yield f"  {rule.number:<4}{_(rule.title)}"
-        yield ""
+def _listed(rules: list[Rule]) -> Iterator[str]:
+    for letter, heading in (("C", _("Clients")), ("S", _("Servers")), ("R", _("References"))):
+        if lines := [f"  {rule.number:<4}{_(rule.title)}" for rule in rules if rule.number.startswith(letter)]:
+            yield from (heading, *lines, "")
     yield _("Why, how and an example: coreto check list C6")
 
 
-def _explained(rule: Rule) -> Iterator[str]:
+def _demands(rule: Rule, edition: Edition) -> list[str]:
+    return [edition.cite(demand) for demand in rule.demands if demand in edition.demands]
+
+
+def _explained(rule: Rule, edition: Edition) -> Iterator[str]:
     yield f"{rule.number}  {_(rule.title)}"
-    yield f"    {parts_of(rule)}"
+    yield from (f"    {line}" for line in _demands(rule, edition) or [parts_of((), edition)])
     yield ""
     yield f"    {_(rule.why)}"
     yield "    " + _("Fix:") + " " + _(rule.do)
@@ -159,7 +164,7 @@ def _job(options: argparse.Namespace) -> Job:
 
 
 def _checked(job: Job, options: argparse.Namespace) -> Report:
-    command = f"coreto check {job.kind}"
+    command = " ".join(["coreto check", job.kind, *map(_quoted, _settings(options))])
     if getattr(options, "by_hand", False):
         from coreto.cli.check_hand import check_by_hand
 
@@ -167,6 +172,21 @@ def _checked(job: Job, options: argparse.Namespace) -> Report:
     if options.words:
         command += " -- " + " ".join(map(_quoted, options.words))
     return msgspec.structs.replace(run_enclosed(job), command=command)
+
+
+def _settings(options: argparse.Namespace) -> Iterator[str]:
+    """Yield the options without which a second check could have another result."""
+    for flag, usual in (
+        ("edition", None),
+        ("part", None),
+        ("copies", 3),
+        ("patience", 1),
+        ("memory", Limits().memory_mib),
+    ):
+        if (value := getattr(options, flag, usual)) != usual:
+            yield from (f"--{flag}", str(value))
+    for dialect in getattr(options, "dialect", None) or ():
+        yield from ("--dialect", dialect)
 
 
 def _quoted(word: str) -> str:

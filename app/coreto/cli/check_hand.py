@@ -23,15 +23,27 @@ class PersonHand:
     """Tells the user what to do with the client, and asks which messages the client shows."""
 
     is_tireless = False
+    is_alive = True
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder
+
+    def start(self) -> None:
+        """The user starts the client."""
+
+    def stop(self) -> None:
+        """The user stops the client."""
+
+    def settle(self) -> None:
+        """The user answers only when the client is ready."""
 
     def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
         wishes = {
             "login": _("Start your client and log in. The broker is on port 5555, the proxy on port 5558."),
             "join": _("In your client, join a channel (for example: geral)."),
             "write": _("Write this in the channel: {text}", text=text),
+            "direct": _("Send this as a direct message to any user: {text}", text=text),
+            "create": _("Create a channel with this name: {text}", text=text),
         }
         say(f"→ {wishes[goal]}")
         return self._recorder.wait(PERSON_SECONDS, reached)
@@ -39,9 +51,9 @@ class PersonHand:
     def excuse(self) -> str:
         return _("Your client has sent nothing for {minutes} minutes.", minutes=int(PERSON_SECONDS / 60))
 
-    def can_join(self) -> bool:
-        """Always true: the user is asked to join a channel."""
-        return True
+    def offers(self, goal: Goal) -> bool:
+        """Whether the user is asked to do this."""
+        return goal in ("join", "direct", "create")
 
     def look(self, act: Act, seconds: float) -> bool:
         """Ask how many times the message is on the client's screen, and record the answer."""

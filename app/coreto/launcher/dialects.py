@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
+
+from msgspec.structs import replace
 
 from coreto.texts import _
 from coreto.texts.toml_file import MissingFileError, TomlError, TomlFile, read_toml_file
+from coreto.texts.toml_shape import Difference
 from coreto.wire.dialect import Dialect, DialectError, read_dialect
+from coreto.wire.publication import Publication, publication_maps
+from coreto.wire.schema import ALIASES
+from coreto.wire.services import READERS, AnyRequest
 
 SUFFIX = ".toml"
 BYTES_MAX = 65_536
 """Maximum size of a dialect file."""
 
+_REPLY_KEYS = (
+    "status", "description", "code", "rule", "fields", "users", "channels", "messages", "more", "created", "list",
+    "name", "rank", "addr", "replica", "coordinator", "epoch", "election", "role", "servers",
+)  # fmt: skip
+"""The keys of replies, besides those of requests and publications."""
 _OURS = Path(__file__).parents[1] / "wire" / "dialects"
 
 
@@ -32,7 +43,8 @@ def find_dialect(wanted: str) -> dict[str, Any]:
         return TomlFile(dialect_text(wanted), wanted).values
     try:
         file = read_toml_file(Path(wanted), BYTES_MAX, name=wanted)
-        file.convert(Dialect)
+        dialect = file.convert(Dialect)
+        file.refuse(_meaningless(dialect) if file.values else [((), _("the file is empty"))])
     except MissingFileError:
         names = ", ".join(dialect_names())
         raise DialectError(
@@ -41,6 +53,30 @@ def find_dialect(wanted: str) -> dict[str, Any]:
     except TomlError as error:
         raise DialectError(str(error)) from None
     return file.values
+
+
+def _meaningless(dialect: Dialect) -> Iterator[Difference]:
+    """Yield each entry that would never translate anything, because Coreto's side of it is no word of Coreto."""
+    stamps = {"service", "data", "timestamp", "clock", "id"}
+    asked = {*stamps, *ALIASES, "level", "min_index", "address", "limit", "time", "topic", "rename", "remove"}
+    asked |= {field for kind in get_args(AnyRequest) for field in kind.__struct_fields__}
+    sample = Publication("", False, "", "", 0, 0, "", 0.0, 0)
+    published = {key for direct in (False, True) for key in publication_maps(replace(sample, direct=direct))[1]}
+    tables: tuple[tuple[str, str, Collection[str]], ...] = (
+        ("requests", "services", READERS), ("requests", "keys", asked),
+        ("replies", "status", ("sucesso", "OK", "erro")), ("replies", "keys", {*asked, *published, *_REPLY_KEYS}),
+        ("publications", "services", ("publish", "message")), ("publications", "keys", published),
+    )  # fmt: skip
+    for table, name, words in tables:
+        for left, right in getattr(getattr(dialect, table), name).items():
+            ours, theirs = (right, left) if table == "requests" else (left, right)
+            if ours in words:
+                continue
+            if theirs in words:
+                yield (table, name, left), _("the two sides are swapped: write {line}", line=f'{right} = "{left}"')
+            else:
+                known = ", ".join(sorted(words))
+                yield (table, name, left), _("Coreto has no '{word}' here. It has: {known}", word=ours, known=known)
 
 
 def join_dialects(wanted: Iterable[str], publications: str | None) -> Dialect | None:
