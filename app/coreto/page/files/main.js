@@ -16,6 +16,7 @@ import "./lenses/lamport.js";
 import "./lenses/log.js";
 import "./lenses/overview.js";
 import "./network/views.js";
+import "./tap/register.js";
 import { language } from "./texts/catalogue.js";
 
 const PLAY_MS = 100; // between two pictures while the past plays
