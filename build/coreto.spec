@@ -48,6 +48,7 @@ UNNEEDED = [
     "wcwidth._wcwidth_c",
     "wheel",
     "xmlrpc",
+    "yaml._yaml",
     "zmq.backend.cffi",
     "zmq.devices",
     "zmq.eventloop",
