@@ -10,7 +10,7 @@ from coreto.client.errors import UnreachableError
 from coreto.output.data import as_json, data_of, error_data
 from coreto.output.render import render
 from coreto.output.results import Facts, Leave
-from coreto.prompt.command import GROUPS
+from coreto.prompt.command import GROUPS, placeholder
 from coreto.prompt.commands import BY_NAME, COMMANDS, PLAIN_TEXT
 from coreto.prompt.completion import suggest
 from coreto.prompt.errors import FAILURES, UsageError
@@ -121,7 +121,8 @@ def test_wrong_number_of_arguments_shows_the_usage_line(command, session, langua
         execute(session, wrong)
     data = error_data(caught.value, caught.value.status)
     assert data["status"] == 2
-    named = [command.usage, *(", ".join(argument.choices) for argument in command.arguments if argument.choices)]
+    choices = [placeholder(argument).strip("[]") for argument in command.arguments if argument.choices]
+    named = [command.usage, *(words.replace("|", ", ") for words in choices)]
     assert any(text in data["error"] for text in named)
 
 

@@ -27,9 +27,9 @@ def find_cluster(options: argparse.Namespace, given: Sequence[str]) -> None:
     Without a chosen folder, a program on the usual port of this machine comes first: it may be a student's own broker.
     """
     flags = {word.partition("=")[0] for word in given}
-    is_told = flags & {"--host", "--base-port"} or {"CORETO_HOST", "CORETO_BASE_PORT"} & os.environ.keys()
-    is_told = is_told or (options.host, options.base_port) != (LOOPBACK, BASE_PORT)
-    if is_told or any(getattr(options, name, None) for name in ADDRESSES):
+    is_named = bool(flags & {"--host", "--base-port"} or {"CORETO_HOST", "CORETO_BASE_PORT"} & os.environ.keys())
+    is_unusual = (options.host, options.base_port) != (LOOPBACK, BASE_PORT)
+    if is_named or is_unusual or any(getattr(options, name, None) for name in ADDRESSES):
         return
     if options.data is None and not is_free(LOOPBACK, BASE_PORT):
         return

@@ -38,7 +38,8 @@ NUMBER_MAX = 2**63
 
 
 def differences(value: object, wanted: Hint, key: Key = ()) -> Iterator[Difference]:
-    origin, arguments = typing.get_origin(wanted), typing.get_args(wanted)
+    origin: Hint = typing.get_origin(wanted)
+    arguments = typing.get_args(wanted)
     if wanted is Any:
         return
     if origin is Annotated:
@@ -95,7 +96,8 @@ def _table(value: dict[str, object], wanted: Hint, key: Key) -> Iterator[Differe
 
 def _items(value: list[object], wanted: Hint, key: Key) -> Iterator[Difference]:
     kinds = typing.get_args(wanted) or (Any, ...)
-    is_fixed = typing.get_origin(wanted) is tuple and kinds[-1] is not ...
+    origin: Hint = typing.get_origin(wanted)
+    is_fixed = origin is tuple and kinds[-1] is not ...
     if is_fixed and len(value) != len(kinds):
         yield key, _("write a list of {count} items", count=len(kinds))
         return
@@ -124,14 +126,14 @@ def _bounds(value: object, notes: Sequence[object], key: Key) -> Iterator[Differ
 
 def _kind(wanted: Hint) -> type:
     """Return the type that `tomllib` gives to a value of the type `wanted`."""
-    origin = typing.get_origin(wanted) or wanted
+    origin: Hint = typing.get_origin(wanted) or wanted
     if origin is Annotated:
         return _kind(typing.get_args(wanted)[0])
     if origin is Literal:
         return type(typing.get_args(wanted)[0])
     if origin in (tuple, list, set, frozenset):
         return list
-    return origin if origin in WORDS else dict
+    return next((kind for kind in WORDS if kind is origin), dict)
 
 
 def _is_a(value: object, kind: type) -> bool:
