@@ -30,6 +30,7 @@ from scripts.measuring.audience import crowd
 from scripts.measuring.flood import Flood, prepare, rate
 from scripts.measuring.key_echo import terminal
 from scripts.measuring.steps import cpu_seconds
+from tests.support.browser import chromium
 from tests.support.cluster import Cluster
 from tests.support.pages import ShownCluster, shown_cluster
 from tests.support.plain import Context
@@ -38,6 +39,8 @@ from tests.support.ports import free_base_port
 HERE = Path(__file__).parent
 PHONE = tuple(loaded_by("phone.html"))
 PHONE_KB = 55
+PAGE = tuple(loaded_by("index.html"))
+PAGE_KB = 200
 """Goal for the compressed size of the page for phones: less than half a second at 1 Mbit/s."""
 HOUR_FRAMES = 36_000
 LIVE_SECONDS = 10.0
@@ -65,8 +68,7 @@ def _say(what: str, value: float, goal: float, unit: str, *, least: bool = False
 
 def sizes() -> bool:
     """Measure the compressed size of what a browser loads."""
-    names = [file.name for file in FILES.iterdir() if not file.name.endswith(".txt")]
-    return _say("all files, compressed", packed(names), 100, "kB") & _say("phone's page", packed(PHONE), PHONE_KB, "kB")
+    return _say("page, compressed", packed(PAGE), PAGE_KB, "kB") & _say("phone's page", packed(PHONE), PHONE_KB, "kB")
 
 
 def packed(names: list[str] | tuple[str, ...]) -> float:
@@ -90,13 +92,13 @@ def start() -> bool:
 
 
 def live() -> bool:
-    """Measure the time from opening the page to a moving picture, and from an event to the screen, while a class
+    """Measure the time from opening the page to its first picture, and from an event to the screen, while a class
     watches too."""
     with shown_cluster() as cluster:
         first = _browse(cluster.address, 1)
         with crowd(cluster, screens=40, phones=0):
             seen = _browse(cluster.address, LIVE_SECONDS)
-    return _say("address to moving picture", first["moving"] / 1000, 1, "s") & _say(
+    return _say("address to first picture", first["moving"] / 1000, 1, "s") & _say(
         "event to screen, 40 others watching, p95", seen["age"], 200, "ms"
     )
 
@@ -120,7 +122,7 @@ def seek() -> bool:
     with tempfile.TemporaryDirectory() as folder:
         events = read_journal(_flooded(Path(folder))[0])[1]
         lines = b"\n".join(msgspec.json.encode(frame) for frame in recorded(events))
-    command = [_tool("node"), "--expose-gc", str(HERE / "seek.mjs"), str(HOUR_FRAMES)]
+    command = [_tool("node"), "--expose-gc", str(HERE / "seek.js"), str(HOUR_FRAMES)]
     found = json.loads(subprocess.run(command, input=lines, capture_output=True, check=True).stdout)
     print(f"     {found['frames']} frames read in {found['load'] / 1000:.1f} s")
     return _say("jump in the journal of an hour, p95", found["seek"], 50, "ms") & _say(
@@ -129,7 +131,7 @@ def seek() -> bool:
 
 
 def throughput() -> bool:
-    """Measure what a publication costs the cluster with the page open and closed, in alternating windows of one run.
+    """Measure what a publication costs the cluster with 40 screens and with none, in alternating windows of one run.
 
     The cluster is one process that uses its time fully under load, so its throughput falls as this cost rises; the cost
     depends less on other programs than the rate.
@@ -141,13 +143,13 @@ def throughput() -> bool:
         _cost(context, cluster)
         for _pair in range(PAIRS):
             closed = _cost(context, cluster)
-            with crowd(cluster, screens=1, phones=0):
+            with crowd(cluster, screens=40, phones=0):
                 time.sleep(1)
                 opened = _cost(context, cluster)
             ratios.append(closed / opened)
-            print(f"     {opened:.0f} µs of processor with the page open, {closed:.0f} closed: {ratios[-1]:.3f}")
+            print(f"     {opened:.0f} µs of processor with 40 screens, {closed:.0f} with none: {ratios[-1]:.3f}")
     context.destroy(linger=0)
-    return _say("throughput with the page open", statistics.median(ratios), 0.95, "of that without", least=True)
+    return _say("throughput with 40 screens", statistics.median(ratios), 0.95, "of that without", least=True)
 
 
 CASES: dict[str, Callable[[], bool]] = {
@@ -185,10 +187,23 @@ def _flooded(folder: Path) -> tuple[Path, float]:
 
 
 def _browse(address: str, seconds: float) -> dict[str, float]:
-    """Return what a real browser measures at an address (`browse.mjs`)."""
-    command = [_tool("node"), str(HERE / "browse.mjs"), address, _tool("chromium"), str(seconds)]
-    found: dict[str, float] = json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
-    return found
+    """Return what a real browser measures at an address, in milliseconds (see `watch.js`). `work` is the processor time
+    of the page for one picture, which depends less on other programs."""
+    with chromium() as browser:
+        page = browser.new_page(viewport={"width": 1280, "height": 720})
+        page.add_init_script(path=HERE / "watch.js")
+        page.goto(address)
+        first = page.evaluate("firstPicture")
+        session = page.context.new_cdp_session(page)
+        session.send("Performance.enable", {"timeDomain": "threadTicks"})
+
+        def spent() -> float:
+            metrics = session.send("Performance.getMetrics")["metrics"]
+            return float(next(one["value"] for one in metrics if one["name"] == "TaskDuration")) * 1000
+
+        before = spent()
+        seen = page.evaluate("(seconds) => watch(seconds)", seconds)
+        return {"moving": first, **seen, "work": (spent() - before) / seen["pictures"]}
 
 
 def _tool(name: str) -> str:

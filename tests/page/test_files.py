@@ -1,25 +1,24 @@
 """The files of the page: small, and complete without a network."""
 
-import re
-
-import pytest
-
-from coreto.page.static import FILES as FOLDER
-from scripts.measuring.page import PHONE, PHONE_KB, packed
-
-FILES = {file.name: file for file in FOLDER.iterdir() if file.is_file()}
+from coreto.page.static import FILES, loaded_by, read_file
+from scripts.measuring.page import PAGE, PAGE_KB, PHONE, PHONE_KB, packed
 
 
 def test_page_is_small_enough_for_a_slow_network():
-    assert packed([name for name in FILES if not name.endswith(".txt")]) <= 100
+    assert packed(PAGE) <= PAGE_KB
     assert packed(PHONE) <= PHONE_KB
 
 
-@pytest.mark.parametrize("name", [name for name in FILES if name.endswith((".mjs", ".html"))])
-def test_page_file_refers_only_to_other_page_files(name):
-    text = FILES[name].read_text("utf-8")
-    named = re.findall(r'(?:from|import) "\./([^"]+)"', text) + re.findall(r'(?:src|href)="/files/([^"]+)"', text)
-    assert [other for other in named if other not in FILES] == []
+def test_every_file_is_loaded_by_a_page_and_is_served():
+    names = {file.relative_to(FILES).as_posix() for file in FILES.rglob("*.*")}
+    only_types = {name for name in names if name.endswith(("ts", "types.js"))}
+    assert names - only_types - {"licences.txt"} == {*PAGE, *PHONE}
+    assert all(read_file(name) for name in {*PAGE, *PHONE})
+
+
+def test_modules_that_compute_import_nothing_that_draws():
+    for file in FILES.glob("model/*.js"):
+        assert {name.partition("/")[0] for name in loaded_by(f"model/{file.name}")} == {"model"}
 
 
 def test_phone_loads_nothing_of_the_frame_and_its_lenses():

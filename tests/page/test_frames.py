@@ -7,12 +7,15 @@ import pytest
 
 from coreto.journal.elections import RoleChanged
 from coreto.journal.events import ClockRound
-from coreto.journal.traffic import Applied, AppliedEntry, Item, Received, Sent
+from coreto.journal.traffic import Applied, AppliedEntry, Item, LogChanged, LoggedEntry, Received, Sent
 from coreto.page.frames import LOST_SECONDS, REPORT_SECONDS, SAMPLES_MAX, Frames, recorded
+from coreto.page.link import EventQueue
+from coreto.page.snapshots import REPEAT_SECONDS
 
 
 def sent(number, *, to="s2", time=1.0, **more):
-    return Sent(role="server", lane="s1", peer=to, kind="append", message=f"m{number}", time=time, clock=number, **more)
+    fields = {"kind": "append", "last": number, **more}
+    return Sent(role="server", lane="s1", peer=to, message=f"m{number}", time=time, clock=number, **fields)
 
 
 def received(number, *, time=1.0):
@@ -103,3 +106,32 @@ def test_client_requests_are_counted_when_the_broker_receives_them(frames):
 def test_received_message_is_shown_with_its_travel_time(frames):
     (way,) = frames.frame([sent(1, time=1.0), received(1, time=1.025)], 1.1).ways
     assert way.delay == pytest.approx(0.025)
+
+
+def test_heartbeats_are_counted_apart_from_entries_and_are_not_listed_as_deliveries(frames):
+    acks = [sent(number, kind="ack", last=7) for number in (3, 4)]
+    frame = frames.frame([sent(1), sent(2, last=0), *acks, *map(received, (1, 2, 3, 4))], 1.1)
+    assert [way.kind for way in frame.ways] == ["append", "beat", "ack", "beat_ack"]
+    assert [delivery.kind for delivery in frame.deliveries] == ["append", "ack"]
+
+
+def test_message_that_a_tapped_proxy_passes_on_is_delivered_from_its_author(frames):
+    first = sent(1, to="proxy", kind="publish", pattern="publication", stamp=9)
+    second = Sent(role="proxy", lane="proxy", peer="bot", kind="publish", message="m2", time=1.02, stamp=9,
+                  pattern="publication", forwarded=True, cause="m1")  # fmt: skip
+    *_, last = frames.frame([first, received(1), second, received(2, time=1.02)], 1.1).deliveries
+    assert (last.source, last.target, last.sent, last.received, last.stamp) == ("s1", "bot", 1.0, 1.02, 9)
+
+
+def log_changed(time, **more):
+    return LogChanged(role="server", lane="s1", name="s1", last=1, time=time, **more)
+
+
+def test_logs_from_before_the_first_browser_reach_it_and_are_repeated_for_later_ones():
+    queue, frames = EventQueue(), Frames(repeats=True)
+    listed, latest = log_changed(1.0, entries=(LoggedEntry(1, "s1", 5, "noop"),)), log_changed(3.0, commit=1)
+    for event in (listed, log_changed(2.0, durable=1), sent(1), latest):
+        queue.record(event)
+    assert frames.frame(queue.take()[1], 10.0).reports == [listed, latest]
+    assert frames.frame([], 10.1).reports == []
+    assert frames.frame([], 10.0 + REPEAT_SECONDS).reports == [listed, latest]

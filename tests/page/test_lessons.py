@@ -66,3 +66,33 @@ def test_step_that_takes_too_long_is_stopped_and_the_next_one_succeeds(monkeypat
         assert len(json.loads(playing.ask(asked))["steps"]) == 1
     finally:
         playing.close()
+
+
+def figure_8(*moves, **more):
+    return answer(KNOWN, json.dumps({"lang": "en", "lesson": "figure-8", "moves": moves, **more}).encode())
+
+
+@pytest.mark.parametrize(("lacks_rule", "commit", "says"), [(False, 1, "does not commit"), (True, 3, "and commits it")])
+def test_text_of_figure_8_agrees_with_the_commit_index(lacks_rule, commit, says):
+    (chapter,) = [chapter for chapter in figure_8(NEXT)["chapters"] if "4 of 5" in chapter["title"]]
+    played = figure_8(*[NEXT] * chapter["end"], lacks_rule=lacks_rule)
+    assert played["steps"][-1]["servers"][0]["commit"] == commit
+    assert says in played["story"]
+
+
+def test_figure_8_ends_with_what_was_lost_and_why():
+    assert "That is legal" in figure_8(END)["story"]
+    without = figure_8(END, lacks_rule=True)["story"]
+    assert "s1 had committed x" in without
+    assert "legal" not in without
+
+
+def test_text_of_a_lesson_is_left_out_after_a_move_of_the_player():
+    assert ask(NEXT, NEXT)["story"]
+    assert ask(NEXT, NEXT, "crash s1")["story"] == ""
+    assert not any(step["story"] for step in ask(NEXT, NEXT, "tick 0.01", NEXT, NEXT, NEXT)["steps"][2:])
+
+
+def test_text_for_the_run_with_the_rule_is_left_out_where_the_run_without_it_differs():
+    assert ask(NEXT, lacks_rule=True)["story"] == ask(NEXT)["story"] != ""
+    assert ask(END, lacks_rule=True)["story"] == ""

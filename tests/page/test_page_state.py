@@ -1,8 +1,7 @@
-"""The state of a cluster that the page computes (`files/fold.mjs`), compared with the journal."""
+"""The state of a cluster that the page computes (`files/model`), compared with the journal."""
 
 import itertools
 import json
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -12,18 +11,19 @@ import pytest
 from coreto.journal.elections import RoleChanged
 from coreto.journal.events import Explained, FaultChanged, RoleEnded
 from coreto.journal.traffic import Applied
-from coreto.page.frames import recorded
+from coreto.page.frames import recorded, with_own_times
+from coreto.views.why import why_coordinator
 from tests.support.journals import real
+from tests.support.tools import require
 
-SCRIPT = Path(__file__).with_name("fold.mjs")
+SCRIPT = Path(__file__).with_name("fold.js")
 SECONDS = 60
 
 
 def folded(events):
     """What the page shows when all of these events have come."""
-    node = shutil.which("node")
-    assert node, "node was not found: install Node.js 18 or newer, then run scripts/test"
-    lines = b"\n".join(msgspec.json.encode(frame) for frame in recorded(events))
+    node = require("node")
+    lines = b"\n".join(msgspec.json.encode(frame) for frame in recorded(with_own_times(events)))
     done = subprocess.run([node, SCRIPT], input=lines, capture_output=True, timeout=SECONDS, check=False)
     assert done.returncode == 0, done.stderr.decode()
     return json.loads(done.stdout)
@@ -59,22 +59,17 @@ def test_page_shows_the_newest_clocks_and_log_indexes(journal, shown):
     applied = [event for event in journal if isinstance(event, Applied)]
     for name in {event.name for event in applied}:
         last = max(event.first + len(event.entries) - 1 for event in applied if event.name == name)
-        assert shown["applied"][name] == last
+        assert shown["commits"][name] == last
 
 
-def test_election_on_the_page_begins_with_the_kill_and_ends_with_the_first_stored_write(shown):
-    assert shown["election"][0] in ("fault_changed", "role_ended")
-    assert shown["election"][-1] == "first_acknowledged"
-
-
-def test_slow_motion_shows_each_step_separately(shown):
-    assert len(shown["captions"]) >= 8
-    assert "kills" in shown["captions"][0]
+def test_page_explains_an_election_with_the_same_events_as_the_prompt(journal, shown):
+    chain = why_coordinator(with_own_times(journal))[1]
+    assert shown["story"]["events"] == [[event.__struct_config__.tag, event.time] for event in chain]
+    assert shown["story"]["events"][0][0] in ("fault_changed", "role_ended")
 
 
 def test_state_at_a_given_time_is_the_same_after_playing_forwards_or_backwards(shown):
     assert shown["sameBackwards"]
-    assert shown["samePlayed"]
 
 
 def test_page_shows_that_no_side_of_a_partition_has_a_majority():
@@ -92,7 +87,7 @@ def test_page_shows_that_no_side_of_a_partition_has_a_majority():
     ]
     page = folded([*roles, *cuts])
     assert page["quorum"] == {"voters": 3, "together": 1, "enough": False}
-    assert "Only 1 of 3" in page["headline"]["en"]
+    assert page["health"] == "refused"
     assert page["faults"] == ["cut"] * 3
 
 
@@ -123,22 +118,21 @@ def fault(code, target, time, source=""):
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_headline_tells_what_happens_to_a_message_that_is_written_now(events, headline):
-    assert headline in folded([*reign("s3", 1, 1.0), *events])["headline"]["en"]
+    assert headline in folded([*reign("s3", 1, 1.0), *events])["headline"]["en"].lower()
 
 
 def test_panel_explains_the_election_of_the_coordinator_at_the_shown_time():
     kills = [fault("kill", "s3", 10.0), fault("kill", "s2", 30.0)]
     shown = folded([*reign("s3", 1, 1.0), kills[0], *reign("s2", 2, 12.0), kills[1], *reign("s1", 3, 32.0)])
-    assert [name for name, _ in itertools.groupby(shown["elected"])] == ["", "s2", "s1"]
-    assert shown["vacancy"] is None
+    assert [name for name, _ in itertools.groupby(shown["elected"])] == ["s3", "s2", "s1"]
 
 
 def test_election_after_a_lost_majority_begins_when_the_coordinator_steps_down():
     stepped_down = msgspec.structs.replace(reign("s3", 1, 20.0)[0], state="follower", reason="no_quorum")
     kills = [fault("kill", name, 18.0) for name in ("s1", "s2")]
     events = [*reign("s3", 1, 1.0), *kills, stepped_down]
-    assert folded(events)["vacancy"] == ["role_changed"]
-    assert folded([*events, *reign("s2", 2, 26.0)])["election"][0] == "role_changed"
+    assert folded(events)["story"] == {"winner": "", "events": [["role_changed", 20.0]]}
+    assert folded([*events, *reign("s2", 2, 26.0)])["story"]["events"][0] == ["role_changed", 20.0]
 
 
 def test_killed_nats_server_is_not_shown_as_a_server_of_the_chat():

@@ -189,7 +189,7 @@ def test_only_files_of_the_page_are_served(path, site):
 
 
 def test_every_answer_forbids_scripts_and_frames_from_other_sites(site):
-    for answer in (site.ask("/"), site.ask("/files/main.mjs"), site.ask("/none"), site.ask("/", Host="evil.example")):
+    for answer in (site.ask("/"), site.ask("/files/main.js"), site.ask("/none"), site.ask("/", Host="evil.example")):
         policy = answer.headers["Content-Security-Policy"]
         assert "default-src 'none'" in policy
         assert "frame-ancestors 'none'" in policy

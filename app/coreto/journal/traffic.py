@@ -122,6 +122,8 @@ class LoggedEntry(msgspec.Struct, frozen=True, array_like=True):
     user: str = ""
     topic: str = ""
     """The channel, or the receiver of a direct message."""
+    time: float = 0.0
+    """The time that is stored in the entry: the coordinator's application clock, in Unix seconds."""
 
 
 class LogChanged(Snapshot, frozen=True, kw_only=True, tag="log_changed"):

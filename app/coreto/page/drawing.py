@@ -14,6 +14,8 @@ Kind = Literal["lanes", "plots"]
 KINDS: tuple[Kind, ...] = ("lanes", "plots")
 DIAGRAMS_MAX = 12
 """Maximum diagrams of chapters in an exported page."""
+TIME_MAX = 2.0**34
+"""A later time, in Unix seconds, comes from a damaged journal and may not be a date at all."""
 BEFORE_SECONDS, AFTER_SECONDS = 0.1, 3.0
 """The diagram of a chapter covers this time around the chapter's beginning."""
 
@@ -56,7 +58,8 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
         return {"time": time, **{lang: draw(events, "lanes", since, until, lang) for lang in LANGUAGES}}
 
     try:
-        lanes = [diagram(chapter.time) for chapter in chapters[:DIAGRAMS_MAX]] if len(chapters) > 1 else []
+        times = [chapter.time for chapter in chapters[:DIAGRAMS_MAX] if 0 <= chapter.time < TIME_MAX]
+        lanes = [diagram(time) for time in times] if len(chapters) > 1 else []
         return {"lanes": lanes or [usual("lanes")], "plots": [usual("plots")]}
     except NothingToShowError:
         return {}

@@ -25,7 +25,7 @@ import msgspec
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.page.chapters import describe
-from coreto.page.frames import Frame, Frames, Told, recorded
+from coreto.page.frames import Frame, Frames, Told, recorded, retimed
 from coreto.page.link import EventQueue
 from coreto.page.past import Past
 
@@ -188,13 +188,12 @@ class RecordedFeed(Feed):
 
     def __init__(self, events: Sequence[Event], title: str = "") -> None:
         super().__init__()
-        self._events = events
-        frames = list(recorded(events))
-        self._kept.extend(map(_kept, frames))
+        self._events = events = retimed(events)
+        self._kept.extend(map(_kept, recorded(events)))
         self._recent = len(self._kept)
-        if frames:
-            about = _encoder.encode({"recording": describe(events, title, len(frames))}) + b"\n"
-            self._kept[0] = Kept(frames[0].number, about + self._kept[0].line, is_summary=False)
+        if self._kept:
+            about = _encoder.encode({"recording": describe(events, title, len(self._kept))}) + b"\n"
+            self._kept[0] = Kept(self._kept[0].number, about + self._kept[0].line, is_summary=False)
 
     def events(self, since: float, until: float) -> Sequence[Event]:
         """Return the whole journal."""

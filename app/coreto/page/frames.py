@@ -23,7 +23,7 @@ from coreto.faults.in_force import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.stored import in_time_order
-from coreto.journal.traffic import STREAM, Snapshot, Traffic
+from coreto.journal.traffic import STREAM, Message, Snapshot, Traffic
 from coreto.page.snapshots import Snapshots
 from coreto.page.stories import Stories, Story
 from coreto.texts import LANGUAGES, speaking
@@ -41,6 +41,9 @@ REPORT_SECONDS = 10.0
 """Maximum wait for the report that a received message was sent."""
 OPEN_MAX = 10_000
 """Maximum messages whose receipt is awaited; beyond that the oldest count as received."""
+EVENT_SECONDS = 1e-6
+"""The time between two events that a journal gives the same time."""
+RETIMED_MAX = 100_000
 DELIVERIES_MAX = 20
 """Maximum delivered messages that a frame lists one by one."""
 BEAT, BEAT_ACK = "beat", "beat_ack"
@@ -280,6 +283,27 @@ def tell(event: Event) -> Told:
     except Exception:  # of any kind: a journal may come from another program, and the page must go on
         return Told(fields, dict.fromkeys(LANGUAGES, str(fields["event"])))
     return Told(fields, words, cure)
+
+
+def with_own_times(events: Iterable[Event], after: float = 0.0) -> list[Event]:
+    """Order events by time, and give each a time of its own that is later than `after`.
+
+    The page finds and orders events by their times, but in the simulator many events share one. The messages of a
+    tapped system keep theirs, because their payloads are looked up by them.
+    """
+    ordered = []
+    for event in sorted(events, key=lambda event: event.time):
+        if isinstance(event, Message) and event.pattern:
+            ordered.append(event)
+        else:
+            after = event.time if event.time > after else after + EVENT_SECONDS
+            ordered.append(event if event.time == after else msgspec.structs.replace(event, time=after))
+    return ordered
+
+
+def retimed(events: Sequence[Event]) -> Sequence[Event]:
+    """Return a journal `with_own_times`, unless it is too long to be held in memory."""
+    return with_own_times(events) if len(events) <= RETIMED_MAX else events
 
 
 def recorded(events: Sequence[Event]) -> Iterator[Frame]:

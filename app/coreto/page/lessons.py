@@ -16,7 +16,7 @@ from typing import IO, TYPE_CHECKING, Any, Literal
 import msgspec
 
 from coreto.launcher.spawn import ChildProcess, write_line
-from coreto.page.frames import Frame, Frames
+from coreto.page.frames import EVENT_SECONDS, Frame, Frames, with_own_times
 from coreto.texts import _, speaking
 from coreto.wire.codec import MALFORMED
 
@@ -28,8 +28,6 @@ ANSWER_SECONDS = 10.0
 MOVES_MAX = 1_000
 NEXT, END = "next", "end"
 """The moves that play the next step, and all steps that are left; any other move is a command of a script."""
-EVENT_SECONDS = 1e-6
-"""The least time between two events in the frames of a lesson."""
 PRIORITY = 10
 """How much lower the child process's priority is than the cluster's (see nice(2))."""
 
@@ -148,14 +146,10 @@ def _play(game: Game, move: str) -> None:
 
 
 def _frames(game: Game) -> list[Frame]:
-    """Return a frame for each step. In the simulator many events share one time, but the page orders them by time."""
     frames, made, time = Frames(), list[Frame](), 0.0
     for step in game.steps:
-        events = []
-        for event in step.events:
-            time = max(event.time, time + EVENT_SECONDS)
-            events.append(msgspec.structs.replace(event, time=time))
-        time += EVENT_SECONDS
+        events = with_own_times(step.events, after=time)
+        time = (events[-1].time if events else time) + EVENT_SECONDS
         made.append(frames.frame(events, time))
     return made
 

@@ -14,7 +14,7 @@ from coreto.journal.event import Event
 from coreto.page.chapters import describe
 from coreto.page.drawing import draw_chapters
 from coreto.page.feed import RecordedFeed
-from coreto.page.frames import recorded
+from coreto.page.frames import recorded, retimed
 from coreto.page.keys import Keys
 from coreto.page.link import listen
 from coreto.page.server import PageServer
@@ -38,7 +38,8 @@ def write_page(events: Sequence[Event], title: str = "") -> str:
 
     Its Content-Security-Policy allows only its own scripts, so text in a journal cannot run as code.
     """
-    frames = list(recorded(events))
+    events = retimed(events)
+    frames = [msgspec.Raw(msgspec.json.encode(frame)) for frame in recorded(events)]
     about = describe(events, title, len(frames))
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
     lines = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}, *frames]

@@ -72,7 +72,8 @@ class Snapshots:
             self._entries.clear()
         for index, entry in log.entries(first, log.last.index):
             epoch = log.position_at(index).epoch
-            self._entries.append(LoggedEntry(epoch.counter, log.name_of(epoch.replica), entry.lamport, *_about(entry)))
+            owner = log.name_of(epoch.replica)
+            self._entries.append(LoggedEntry(epoch.counter, owner, entry.lamport, *_about(entry), round(entry.time, 3)))
         self._last = log.last
         return tuple(self._entries)
 

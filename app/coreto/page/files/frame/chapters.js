@@ -12,7 +12,8 @@ export function openChapter(place) {
   const chapter = page.recording?.chapters[place];
   if (!chapter) return;
   hold(chapter.time);
-  if (page.tab !== "network") showTab(page.state.isTapped ? "overview" : chapter.tab);
+  const { isTapped, epoch } = app.player.history.newest;
+  if (page.tab !== "network") showTab(isTapped ? "overview" : epoch ? chapter.tab : "lanes"); // a check has only messages
 }
 
 function Chapters() {

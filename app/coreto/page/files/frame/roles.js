@@ -1,6 +1,6 @@
 // How the lenses name a role and the state of the whole cluster.
 
-import { fate, servers } from "../model/health.js";
+import { fate, isCutOff, servers } from "../model/health.js";
 import { frameTexts } from "../texts/frame.js";
 import { page } from "./app.js";
 
@@ -13,12 +13,13 @@ export const wearsRoof = (role) => role.life === "up" && role.part === "coordina
 export function partOf({ name, life, part }) {
   const { parts } = frameTexts();
   if (life !== "up") return `${life === "down" ? "✕" : "‖"} ${parts[life]}`;
+  if (part !== "coordinator" && isCutOff(page.state, name)) return `✂ ${parts.cutOff}`;
   if (page.state.voters?.includes(name) === false) return parts.learner;
   return Object.hasOwn(parts, part) ? parts[part] : part;
 }
 
 /** The class for the text of `partOf`. @param {Role} role */
-export const partLook = (role) => (role.life !== "up" ? "part bad strong" : role.part === "follower" || !role.part ? "part soft" : "part strong");
+export const partLook = (role) => (role.life !== "up" || isCutOff(page.state, role.name) ? "part bad strong" : role.part === "follower" || !role.part ? "part soft" : "part strong");
 
 /** Who coordinates, who is missing, and what happens to messages. */
 export function statusSentence() {

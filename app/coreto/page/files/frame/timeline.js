@@ -4,7 +4,7 @@ import { hueClass } from "../base/colours.js";
 import { Icon } from "../base/icons.js";
 import { html } from "../base/view.js";
 import { SPEEDS } from "../model/player.js";
-import { joined } from "../model/spans.js";
+import { stretches } from "../model/spans.js";
 import { language, timeOfDay } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, goLive, page } from "./app.js";
@@ -37,6 +37,9 @@ function labelOf({ event, words }) {
   return `${event.event === "violated" ? "✕" : "▲"} ${words[language()]}`;
 }
 
+/** @param {import("../model/types.js").Told} told */
+const faultLook = ({ event }) => (event.event === "fault_changed" ? "note" : "down");
+
 /** The requests of each period, as the outline of a shape 100 wide and 1 high. @param {number} from @param {number} to */
 function load(from, to) {
   const sums = Array(BARS).fill(0);
@@ -53,19 +56,20 @@ function Track() {
   const words = frameTexts().timeline;
   const from = page.isLive ? Math.max(first, Math.min(to - WINDOW_SECONDS, player.at - 10)) : first;
   const share = (/** @type {number} */ time) => Math.min(1, Math.max(0, (time - from) / (to - from || 1)));
-  /** @param {number} since @param {number} until @param {string} look @param {string} text */
-  const span = (since, until, look, text) =>
-    until >= from && html`<span class=${look} style=${{ left: `${100 * share(since)}%`, width: `${100 * (share(until) - share(since))}%` }}>${text}</span>`;
+  const parts = stretches(spans, from, to);
+  /** @param {typeof parts.stretches[number]} stretch */
+  const draw = ({ since, until, epoch, fault }) => {
+    const number = epoch?.told.event.epoch;
+    const labels = [epoch && (number ? words.epoch(number, epoch.key) : words.announced(epoch.key)), fault && labelOf(fault.told)];
+    const look = `${epoch ? hueClass(number ?? spans.epochs.indexOf(epoch)) : "vacant"} ${fault ? faultLook(fault.told) : ""}`;
+    const style = { left: `${100 * share(since)}%`, width: `${100 * (share(until) - share(since))}%` };
+    return html`<span class=${look} style=${style}>${labels.filter(Boolean).join(" · ")}</span>`;
+  };
   /** @param {{ target: HTMLInputElement }} event */
   const seek = ({ target }) => hold(from + (Number(target.value) / POSITIONS) * (to - from));
   return html`<div class="track">
     <div class="spans" aria-hidden="true">
-      ${spans.epochs.map(({ key, told: { event }, since, until }, place) =>
-        span(since, until ?? to, `epoch ${hueClass(event.epoch ?? place)}`, event.epoch ? words.epoch(event.epoch, key) : words.announced(key)),
-      )}
-    </div>
-    <div class="spans" aria-hidden="true">
-      ${joined(spans.faults, to).map(({ told, since, until }) => span(since, until, told.event.event === "fault_changed" ? "note" : "down", labelOf(told)))}
+      ${parts.stretches.map(draw)}${parts.instants.map(({ since, told }) => html`<b class=${faultLook(told)} style=${{ left: `${100 * share(since)}%` }} />`)}
     </div>
     <svg viewBox="0 0 ${BARS} 1" preserveAspectRatio="none" aria-hidden="true"><path d=${load(from, to)} /></svg>
     <input type="range" min="0" max=${POSITIONS} value=${Math.round(share(player.at) * POSITIONS)} aria-label=${words.label} aria-valuetext=${timeOfDay(player.at)} onInput=${seek} />

@@ -120,7 +120,8 @@ function ClocksLens() {
           ${phase < AVERAGE || round.average === null
             ? html`<p>${phase < AVERAGE ? words.averageLater : words.noMajority}</p>`
             : html`<h2>${words.averageOf(counted)}</h2><${Sum} round=${round} look="act" />`}
-          ${phase >= STRIKE && round.tolerance > 0 && !isSupposed && html`<p class="tolerance">${words.agree(round.tolerance)}</p>`}</div>`}
+          ${phase === ADJUST && html`<p>${words.whyDifference}</p>`}
+          ${phase >= STRIKE && phase !== ADJUST && round.tolerance > 0 && !isSupposed && html`<p class="tolerance">${words.agree(round.tolerance)}</p>`}</div>`}
         ${hasLiar && html`<${WhatIf} real=${real} isSupposed=${isSupposed} toggle=${() => setWantsLiar(!wantsLiar)} />`}
         ${!hasLiar && canBreak() && html`<p class="card soft">${words.tryIt}</p>`}
       </div>

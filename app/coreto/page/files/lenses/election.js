@@ -78,7 +78,7 @@ function Voter({ role, full, isActive }) {
     <p class=${partLook(role)}>${partOf(role)}</p>
     <p class="soft wait">${timer
       ? html`${words.timers[timer.kind] ?? ""} <b class="warn">${decimal(timer.left, 1)} s</b>`
-      : wearsRoof(role) ? frameTexts().epoch(role.epoch) : reign && words.coordinated(reign.told.event.epoch)}</p>
+      : wearsRoof(role) ? frameTexts().epoch(role.epoch) : !runs && reign && words.coordinated(reign.told.event.epoch)}</p>
   </li>`;
 }
 
@@ -86,9 +86,7 @@ function Voter({ role, full, isActive }) {
 function Events({ story }) {
   const words = electionTexts();
   const [since] = story.times;
-  const won = story.told.findLast(({ event }) => event.state === "coordinator");
   return html`<section class="card why" aria-label=${words.eventsTitle}><h2>${words.eventsTitle}</h2>
-    ${won && html`<p class="soft">${words.took(won.event.time - since)}</p>`}
     <ol>${story.told.map(({ event, words: said }) => html`<li><button aria-current=${!app.player.live && event.time === app.player.at ? "step" : undefined} onClick=${() => hold(event.time)}>
       <time>${decimal(event.time - since, 3)} s</time><span>${said[language()]}</span></button></li>`)}</ol>
   </section>`;
@@ -102,12 +100,13 @@ function ElectionLens() {
   const told = currentEvent(story);
   const all = servers(page.state);
   const voters = votersOf(page.state).length;
+  const won = story?.told.findLast(({ event }) => event.state === "coordinator" && event.time <= app.player.at)?.event;
   const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
   return html`<${Phases} names=${words.phases} now=${told ? phaseOf(told.event) : page.state.coordinator ? ANNOUNCEMENT + 1 : 0} />
     <div class="election ${all.length > ROOMY_MAX || showsEvents ? "many" : ""}">
       <div class="arena">
         <p class="soft hint">${voters > 0 && words.rule(majorityOf(voters), voters)}</p><${Promises} />
-        <p class="soft hint">${all.some(({ timer }) => timer) && words.rings(full)}</p>
+        <p class="soft hint">${all.some(({ timer }) => timer) && words.rings(full)} ${story && won && html`<b>${words.took(won.time - story.times[0])}</b>`}</p>
         <ul class="voters">${all.map((role) => html`<${Voter} key=${role.name} role=${role} full=${full} isActive=${Boolean(told)} />`)}</ul>
       </div>
       ${showsEvents && story && html`<${Events} story=${story} />`}

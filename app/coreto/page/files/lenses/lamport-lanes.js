@@ -2,24 +2,31 @@
 
 import { hueClass } from "../base/colours.js";
 import { html, useLayoutEffect, useSize } from "../base/view.js";
-import { placesOf, relationOf } from "../model/lamport.js";
+import { labelledBelow, placesOf, relationOf } from "../model/lamport.js";
 import { lamportTexts } from "../texts/lamport.js";
 
 /** @typedef {import("../model/lamport.js").Counted} Counted */
 /** @typedef {import("../model/lamport.js").Rule} Rule */
-/** @typedef {{ x: (event: Counted) => number, y: (who: string) => number, width: number, height: number }} Plan */
+/** @typedef {{ x: (event: Counted) => number, y: (who: string) => number, below: Set<Counted>, width: number, height: number }} Plan */
 
 // All lengths are in rem.
 const RADIUS = 1.15;
 const LANE_MIN = 5.1;
-const MARGIN = 3.4;
-const LABEL_MAX = 12; // letters
+const MARGIN = 3.9;
+const LABEL_MAX = 15; // letters
 
 /** @param {string[]} lanes @param {string} who */
 export const laneClass = (lanes, who) => hueClass([4, 2, 1, 3, 5, 0][lanes.indexOf(who) % 6]);
 
 /** @param {Counted} event @param {Rule} rule */
 export const receiptSum = ({ before, came }, rule) => `max(${before}, ${came})${rule === "book" ? " + 1" : ""}`;
+
+/** The sum of a receipt, or the beginning of what was sent. @param {Counted} event @param {Rule} rule */
+function noteOf(event, rule) {
+  if (event.type === "receive") return rule === "wire" ? "" : receiptSum(event, rule).replaceAll(" ", "");
+  const letters = [...event.label];
+  return letters.length > LABEL_MAX ? `${letters.slice(0, LABEL_MAX - 1).join("")}…` : event.label;
+}
 
 /** @param {Counted} event */
 const radiusOf = ({ value }) => Math.max(RADIUS, 0.33 * String(value).length + 0.35);
@@ -52,15 +59,12 @@ function Arrow({ event, sent, plan, look }) {
 /** @param {{ event: Counted, plan: Plan, look: string, relation: ReturnType<typeof relationOf>, rule: Rule, select: (id: string) => void }} props */
 function Spot({ event, plan, look, relation, rule, select }) {
   const words = lamportTexts();
-  const isReceipt = event.type === "receive";
-  const letters = [...event.label];
-  const label = letters.length > LABEL_MAX ? `${letters.slice(0, LABEL_MAX - 1).join("")}…` : event.label;
   const shown = rule === "wire" && !event.value ? "?" : event.value;
   return html`<g class="event ${look} ${relation} ${event.type}" transform="translate(${plan.x(event)} ${plan.y(event.who)})" role="button" tabindex="0"
     data-who=${event.who} data-message=${event.message} aria-pressed=${relation === "selected"} onClick=${() => select(event.id)}
-    aria-label="${shown}: ${event.who} ${words.does[event.type](event.label)}, ${words.zones[relation]}">
+    aria-description="${event.who} ${words.does[event.type](event.label)}, ${words.zones[relation]}">
     <rect x=${-radiusOf(event)} y=${-RADIUS} width=${2 * radiusOf(event)} height=${2 * RADIUS} rx=${RADIUS} /><text class="value" y="0.4">${shown}</text>
-    ${(!isReceipt || rule !== "wire") && html`<text class="note" y=${isReceipt ? RADIUS + 1.1 : -RADIUS - 0.4}>${isReceipt ? receiptSum(event, rule).replaceAll(" ", "") : label}</text>`}
+    <text class="note" y=${plan.below.has(event) ? RADIUS + 1.15 : -RADIUS - 0.45}>${noteOf(event, rule)}</text>
   </g>`;
 }
 
@@ -68,13 +72,14 @@ function Spot({ event, plan, look, relation, rule, select }) {
 export function Lanes({ events, lanes, selected, rule, select }) {
   const { ref, width: room, height: tall, rem } = useSize();
   const longest = Math.max(RADIUS, ...events.map(radiusOf));
-  const places = placesOf(events, { near: 2 * longest + 1.3, apart: 6.8, travel: 2.6 });
+  const below = labelledBelow(events, lanes);
+  const places = placesOf(events, below, { near: 2 * longest + 1.1, travel: 2.6, widthOf: (event) => 0.62 * noteOf(event, rule).length + 0.5 });
   const length = Math.max(0, ...places.values());
   const stretch = Math.max(1, Math.min(1.8, (room / rem - 2 * MARGIN) / (length || 1)));
   const lane = Math.max(LANE_MIN, (tall / rem - 1) / Math.max(1, lanes.length));
   const [width, height] = [Math.max(room / rem, length * stretch + 2 * MARGIN), lane * lanes.length];
   /** @type {Plan} */
-  const plan = { x: (event) => MARGIN + (places.get(event) ?? 0) * stretch, y: (who) => lane * (lanes.indexOf(who) + 0.5), width, height };
+  const plan = { x: (event) => MARGIN + (places.get(event) ?? 0) * stretch, y: (who) => lane * (lanes.indexOf(who) + 0.5), below, width, height };
   const middle = selected ? plan.x(selected) * rem : 0;
   useLayoutEffect(() => {
     const sheet = ref.current;

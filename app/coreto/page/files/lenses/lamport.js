@@ -7,6 +7,7 @@ import { NextButton, currentStep } from "../frame/walk.js";
 import { ofPeople, ofPrograms } from "../model/happenings.js";
 import { inOrder } from "../model/health.js";
 import { count, counterExample } from "../model/lamport.js";
+import { timeOfDay } from "../texts/catalogue.js";
 import { lamportTexts } from "../texts/lamport.js";
 import { isBot, labelOf } from "./entries.js";
 import { Lanes, laneClass, receiptSum } from "./lamport-lanes.js";
@@ -84,7 +85,7 @@ function Cards({ events, selected, lanes }) {
       ${selected?.sent && html`<p class="other-rule">${words.other[rule()]} <b>${receiptSum(selected, other)} = ${Math.max(selected.before, selected.came) + (other === "book" ? 1 : 0)}</b></p>`}</div>
     ${selected && example && html`<div class="card"><h2>${words.reverse}</h2>
       <p>${example.value < selected.value ? words.smaller(example.who, example.value, selected.value) : words.unrelated(example.who, example.value)}</p></div>`}
-    ${selected && !example && source() === "people" && html`<p class="card soft">${words.inLog(selected.stamp)}</p>`}
+    ${selected?.storedAt ? html`<p class="card soft">${words.inLog(selected.stamp, timeOfDay(selected.storedAt))}</p>` : ""}
   </div>`;
 }
 

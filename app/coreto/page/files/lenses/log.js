@@ -8,7 +8,7 @@ import { toggleRole } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
 import { partLook, partOf, wearsRoof } from "../frame/roles.js";
 import { NextButton, currentStep } from "../frame/walk.js";
-import { majorityOf, servers } from "../model/health.js";
+import { majorityOf, quorum, servers } from "../model/health.js";
 import { columnsOf, commitOf, entryOf, focusOf, isMessage, lengthOf, standingAt, standingOf } from "../model/log.js";
 import { frameTexts } from "../texts/frame.js";
 import { logTexts } from "../texts/log.js";
@@ -35,9 +35,9 @@ function Cell({ role, entry, epochs }) {
   const { text, isText } = labelOf(entry);
   const isOpen = standingOf(page.state, entry).verdict !== "committed";
   const isUnwritten = entry.index > (role.log?.durable ?? 0);
-  const who = entry.kind === "open" ? "broker" : entry.kind === "noop" ? "noop" : page.isScript ? "" : entry.user;
+  const who = entry.user ? (page.isScript ? "" : entry.user) : ["open", "noop"].includes(entry.kind) ? entry.kind : "";
   const epoch = entry.epoch ? frameTexts().epoch(entry.epoch) : "";
-  return html`<div class="entry ${hueOf(entry, epochs)} ${isOpen ? "open" : ""} ${role.life === "down" ? "off" : ""} ${isUnwritten ? "unwritten" : ""}" title="${who} ${text}, ${epoch}">
+  return html`<div class="entry ${hueOf(entry, epochs)} ${isOpen ? "open" : ""} ${role.life === "down" ? "off" : ""} ${isUnwritten ? "unwritten" : ""} ${who && !entry.user ? "bare" : ""}" title="${who} ${text}, ${epoch}">
     <b class="who">${who}</b><span class="epoch">${epoch}</span><span class="number" aria-hidden="true">${entry.epoch || ""}</span>
     <span class="text ${isText ? "" : "kind"}">${isUnwritten ? logTexts().notOnDisk : text}</span>
   </div>`;
@@ -93,10 +93,12 @@ function Grid({ indexes, epochs, scroll }) {
 /** @param {{ epochs: Entry[] }} props */
 function Legend({ epochs }) {
   const words = logTexts().legend;
+  const { voters, together, enough } = quorum(page.state);
   return html`<ul class="legend">
     ${epochs.filter(({ epoch }) => epoch).map((entry) => html`<li><i class="entry ${hueOf(entry, epochs)}" />${words.epoch(entry.epoch, entry.owner)}</li>`)}
     <li><i class="entry open" />${words.open}</li>
     ${servers(page.state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${words.down}</li>`}
+    ${!page.isScript && voters > 0 && !enough && html`<li class="bad strong">${words.refused(together, majorityOf(voters))}</li>`}
   </ul>`;
 }
 

@@ -11,7 +11,7 @@ import { inOrder } from "./health.js";
  * @property {number} halfTrip
  * @property {number} reading what it answered, in Unix seconds
  * @property {string} leftOut why the average ignores it, or ""
- * @property {number | null} correction what the coordinator sent
+ * @property {number | null} correction what the coordinator sent, within the rounding
  */
 
 /**
@@ -31,8 +31,11 @@ const STEP_SECONDS = 0.128; // a larger correction is made at once
 const NOTABLE_SECONDS = 0.05;
 const REMEMBERED_SECONDS = 300; // how long a notable round is shown instead of the quiet ones after it
 
+/** Everything is rounded to milliseconds before it is used, so that the table adds up when it is checked by hand. @param {number} seconds */
+const rounded = (seconds) => Math.round(seconds * 1000) / 1000;
+
 /** @param {Clock[]} clocks */
-export const averageOf = (clocks) => clocks.reduce((sum, { offset }) => sum + (offset ?? 0), 0) / clocks.length;
+const averageOf = (clocks) => rounded(clocks.reduce((sum, { offset }) => sum + (offset ?? 0), 0) / clocks.length);
 
 /** @param {JournalEvent} event a `clock_round` @returns {Round} */
 export function roundOf(event) {
@@ -41,14 +44,15 @@ export function roundOf(event) {
   const own = rows.find(({ name }) => name === event.name)?.adjustment ?? 0;
   // An older journal has only the coordinator's clock after the round.
   const reading = event.reading ?? (event.app ?? event.time) - (Math.abs(own) > STEP_SECONDS ? own : 0);
-  const clocks = rows
-    .map(({ name, offset = null, round_trip: trip, adjustment = null, left_out: leftOut = "" }) => {
-      const halfTrip = (trip ?? 0) / 2;
-      return { name, offset, halfTrip, reading: reading + (offset ?? 0) + halfTrip, leftOut, correction: adjustment };
-    })
+  const measured = rows.map(({ name, offset: exact = null, round_trip: trip, adjustment = null, left_out: leftOut = "" }) => {
+    const [offset, halfTrip] = [exact === null ? null : rounded(exact), rounded((trip ?? 0) / 2)];
+    return { name, offset, halfTrip, reading: rounded(reading) + (offset ?? 0) + halfTrip, leftOut, correction: adjustment };
+  });
+  const counted = measured.filter(({ leftOut }) => !leftOut);
+  const average = event.agreed && counted.length ? averageOf(counted) : null;
+  const clocks = measured
+    .map((clock) => ({ ...clock, correction: clock.correction === null || average === null ? null : average - (clock.offset ?? 0) }))
     .sort((one, other) => inOrder(one.name, other.name));
-  const counted = clocks.filter(({ leftOut }) => !leftOut);
-  const isAgreed = event.agreed && counted.length > 0;
   return {
     number: event.round,
     time: event.time,
@@ -56,8 +60,8 @@ export function roundOf(event) {
     ahead: reading - event.time,
     tolerance: event.tolerance ?? 0,
     clocks,
-    liars: isAgreed ? clocks.filter(({ leftOut }) => leftOut === "disagrees") : [],
-    average: isAgreed ? averageOf(counted) : null,
+    liars: average !== null ? clocks.filter(({ leftOut }) => leftOut === "disagrees") : [],
+    average,
   };
 }
 
@@ -90,7 +94,7 @@ export function strays(clocks) {
 
 /** An axis with round numbers that has 0 and all values. @param {number[]} values @param {number} most maximum intervals */
 export function axisOf(values, most) {
-  const [low, high] = [Math.min(-0.05, ...values), Math.max(0.05, ...values)];
+  const [low, high] = [Math.min(-0.2, ...values), Math.max(0.2, ...values)];
   const rough = (high - low) / Math.max(1, most - 2);
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = power * ([1, 2, 5].find((factor) => factor * power >= rough) ?? 10);

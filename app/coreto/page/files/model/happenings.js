@@ -51,7 +51,7 @@ export function ofPeople(writes, { since, moment, labelOf }) {
     noteMembership(members, entry);
     if (!kept.includes(write)) continue;
     const id = `${entry.index} ${entry.epoch} ${entry.owner}`;
-    const common = { message: id, label: labelOf(entry), stamp: entry.stamp };
+    const common = { message: id, label: labelOf(entry), stamp: entry.stamp, storedAt: entry.time };
     const isSend = entry.kind === "publish" || entry.kind === "message";
     timed.push({ time: added, happening: { ...common, id, who: entry.user, type: isSend ? "send" : "local" } });
     const gets = (/** @type {string} */ name) => name !== entry.user && (entry.kind === "message" ? name === entry.topic : members.has(`${entry.topic} ${name}`));

@@ -44,12 +44,20 @@ export function quorum(state) {
   return { voters: voters.length, together: group.length, group, enough: group.length >= majorityOf(voters.length) };
 }
 
+/** Whether a cut keeps a running server from every majority. @param {State} state @param {string} name */
+export function isCutOff(state, name) {
+  const all = groups(state);
+  const voters = votersOf(state);
+  const mine = all.find((group) => group.includes(name));
+  return all.length > 1 && mine !== undefined && mine.filter((one) => voters.includes(one)).length < majorityOf(voters.length);
+}
+
 /** What happens to a message that is written now. @param {State} state @returns {"stored" | "waiting" | "refused" | "unsent"} */
 export function fate(state) {
   const { group, enough } = quorum(state);
   if (!enough) return "refused";
-  const isCutOff = isCut(state, "clients", "broker") || group.every((name) => isCut(state, "broker", name));
-  if ((state.roles.broker?.life ?? "up") !== "up" || isCutOff) return "unsent";
+  const isUnreached = isCut(state, "clients", "broker") || group.every((name) => isCut(state, "broker", name));
+  if ((state.roles.broker?.life ?? "up") !== "up" || isUnreached) return "unsent";
   return group.includes(state.coordinator) ? "stored" : "waiting";
 }
 

@@ -8,6 +8,7 @@
  * @property {string} message the id of the send, for a receipt
  * @property {string} label
  * @property {number} stamp the Lamport value that the real message carried, or 0
+ * @property {number} [storedAt] the time of day in its log entry
  */
 
 /**
@@ -66,25 +67,33 @@ export function counterExample(events, selected) {
   return concurrent.findLast(({ value }) => value < selected.value) ?? concurrent.at(0);
 }
 
+/** The events whose label stands below them, because their arrows are above. @param {Counted[]} events @param {string[]} lanes from the top */
+export function labelledBelow(events, lanes) {
+  const isAbove = (/** @type {Counted} */ one, /** @type {Counted} */ other) => lanes.indexOf(one.who) < lanes.indexOf(other.who);
+  const goesUp = (/** @type {Counted} */ send) => {
+    const receipts = events.filter(({ sent }) => sent === send);
+    return receipts.length > 0 && receipts.every((receipt) => isAbove(receipt, send));
+  };
+  return new Set(events.filter((event) => (event.sent ? isAbove(event.sent, event) : goesUp(event))));
+}
+
 /**
  * The horizontal place of each event: after the one before it in its lane, and after its send.
  * @param {Counted[]} events
- * @param {{ near: number, apart: number, travel: number }} gaps `apart` is for neighbours whose labels are on the same side
+ * @param {Set<Counted>} below see `labelledBelow`
+ * @param {{ near: number, travel: number, widthOf: (event: Counted) => number }} gaps `widthOf`: of an event's label
  */
-export function placesOf(events, { near, apart, travel }) {
+export function placesOf(events, below, { near, travel, widthOf }) {
   /** @type {Map<Counted, number>} */
   const places = new Map();
-  /** @type {Map<string, Counted>} */
-  const latest = new Map();
+  const placeOf = (/** @type {Counted} */ event) => places.get(event) ?? 0;
   let begun = 0; // sends keep the order in which they happened
   for (const event of events) {
-    const previous = latest.get(event.who);
-    const gap = (previous?.type === "receive") === (event.type === "receive") ? apart : near;
-    const earliest = event.sent ? (places.get(event.sent) ?? 0) + travel : begun;
-    const place = Math.max(earliest, previous ? (places.get(previous) ?? 0) + gap : 0);
+    const earlier = [...places.keys()].filter(({ who }) => who === event.who);
+    const free = earlier.map((other) => placeOf(other) + Math.max(near, below.has(other) === below.has(event) ? (widthOf(other) + widthOf(event)) / 2 : 0));
+    const place = Math.max(event.sent ? placeOf(event.sent) + travel : begun, ...free);
     if (!event.sent) begun = place;
     places.set(event, place);
-    latest.set(event.who, event);
   }
   return places;
 }

@@ -13,9 +13,9 @@ export const entryAt = (log, index) => log.entries[index - (log.entries[0]?.inde
 
 /** The entries that a report lists. @param {import("./types.js").JournalEvent} report @returns {Entry[]} */
 export function entriesOf({ last = 0, entries = [] }) {
-  /** @type {[number, string, number, string, string?, string?][]} */
+  /** @type {[number, string, number, string, string?, string?, number?][]} */
   const rows = entries;
-  return rows.map(([epoch, owner, stamp, kind, user = "", topic = ""], place) => ({ index: last - rows.length + 1 + place, epoch, owner, stamp, kind, user, topic }));
+  return rows.map(([epoch, owner, stamp, kind, user = "", topic = "", time = 0], place) => ({ index: last - rows.length + 1 + place, epoch, owner, stamp, kind, user, topic, time }));
 }
 
 /** @param {Log | null} before @param {import("./types.js").JournalEvent} report @returns {Log} */

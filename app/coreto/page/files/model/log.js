@@ -83,7 +83,7 @@ export const isMessage = ({ kind }) => kind === "publish" || kind === "message";
 export function focusOf(state, indexes) {
   const all = indexes.flatMap((index) => standingAt(state, index) ?? []);
   const waiting = all.filter(({ verdict }) => verdict !== "committed");
-  return waiting.find(({ entry }) => isMessage(entry)) ?? waiting.at(0) ?? all.findLast(({ entry }) => isMessage(entry)) ?? all.at(-1);
+  return waiting.find(({ entry }) => isMessage(entry)) ?? waiting.find(({ entry }) => entry.user) ?? waiting.at(0) ?? all.findLast(({ entry }) => isMessage(entry)) ?? all.at(-1);
 }
 
 /**

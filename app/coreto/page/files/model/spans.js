@@ -64,22 +64,24 @@ function end(spans, key, time) {
 }
 
 /**
- * Join the faults that overlap, so that their labels do not. Each result has the event of its first fault.
- * @param {Span[]} faults in the order of time
- * @param {number} now the end of those that still last
+ * Cut a period into stretches in which neither the coordinator nor the latest fault changes.
+ * @param {Spans} spans
+ * @param {number} from
+ * @param {number} to
  */
-export function joined(faults, now) {
-  /** @type {{ told: import("./types.js").Told, since: number, until: number }[]} */
+export function stretches({ epochs, faults }, from, to) {
+  const [reigns, troubles] = [epochs, faults].map((spans) => spans.filter(({ since, until }) => since <= to && (until ?? to) >= from));
+  const times = [...reigns, ...troubles].flatMap(({ since, until }) => [since, until ?? to]).filter((time) => time > from && time < to);
+  const cuts = [...new Set([from, ...times, to])].sort((one, other) => one - other);
+  /** @type {{ since: number, until: number, epoch?: Span, fault?: Span }[]} */
   const found = [];
-  for (const { told, since, until } of faults) {
+  cuts.slice(1).forEach((until, place) => {
+    const since = cuts[place];
+    const [epoch, fault] = [reigns, troubles].map((spans) => spans.findLast((span) => span.since <= since && (span.until ?? to) >= until));
     const last = found.at(-1);
-    const isNews = told.event.event !== "fault_changed"; // a second server that dies gets a label of its own
-    if (last && since <= last.until && !isNews) last.until = Math.max(last.until, until ?? now);
-    else {
-      const end = Math.max(until ?? now, last && since <= last.until ? last.until : 0);
-      if (last) last.until = Math.min(last.until, since);
-      found.push({ told, since, until: end });
-    }
-  }
-  return found;
+    if (last && last.epoch === epoch && last.fault === fault) last.until = until;
+    else found.push({ since, until, epoch, fault });
+  });
+  // A clock that was put ahead, or a violation of a rule, has no length.
+  return { stretches: found, instants: troubles.filter(({ since, until }) => since === until) };
 }

@@ -12,7 +12,8 @@ import { sortOf, total } from "./traffic.js";
 export const CLIENTS = "clients";
 const WIDTH_MIN = 36;
 const GAP = 0.5; // between two containers
-const AISLE = 1.8; // the least room between two kinds of containers
+const [BOX_MIN, BOX_MAX] = [8.5, 13]; // long names are shortened before the stage scrolls
+const AISLE = 1.2; // the least room between two kinds of containers
 const TITLE = 1.7; // above a group of containers
 
 /** Coreto's own cluster: the servers in an arc, so that a line can be drawn between any of them. @param {State} state @param {number} room @param {number} height @returns {Plan} */
@@ -40,8 +41,8 @@ function ownPlan(state, room, height) {
   return { width, height, boxes, frames: [] };
 }
 
-/** A tapped system: a column for each kind of container that it has. @param {State} state @param {number} room @param {number} height @returns {Plan} */
-function tappedPlan(state, room, height) {
+/** A tapped system: a column for each kind of container that it has. @param {State} state @param {number} room @param {number} height @param {number} widest of a box @returns {Plan} */
+function tappedPlan(state, room, height, widest = BOX_MAX) {
   const named = (/** @type {string} */ kind) => rolesOf(state).filter((role) => role.kind === kind).map(({ name }) => name);
   const columns = [["client"], ["broker", "proxy"], ["server"], ["reference", "unknown"]]
     .map((kinds) => kinds.map((kind) => ({ kind, names: named(kind) })).filter(({ names }) => names.length))
@@ -50,11 +51,12 @@ function tappedPlan(state, room, height) {
       const free = height / groups.length - TITLE - GAP;
       const tall = kind === "server" && names.length * (3.1 + GAP) <= free ? 3.1 : 1.8;
       const rows = Math.ceil(names.length / Math.ceil(names.length / Math.max(1, Math.floor(free / (tall + GAP)))));
-      const wide = Math.min(13, Math.max(kind === "server" ? 8.6 : 6.4, ...names.map((name) => 0.6 * name.length + (kind === "server" ? 2.6 : 1.2))));
+      const wide = Math.min(widest, Math.max(kind === "server" ? 8.6 : 6.4, ...names.map((name) => 0.6 * name.length + 1.2)));
       return { kind, names, rows, tall, wide, width: Math.ceil(names.length / rows) * (wide + GAP) + GAP, height: rows * (tall + GAP) + TITLE };
     }));
   const widths = columns.map((groups) => Math.max(...groups.map((group) => group.width)));
   const used = widths.reduce((sum, one) => sum + one, 0);
+  if (used + AISLE * (columns.length - 1) + 0.2 > room && widest > BOX_MIN) return tappedPlan(state, room, height, widest - 0.25);
   const aisle = Math.max(AISLE, (room - used) / (columns.length || 1));
   const margin = Math.max(0.1, (room - used - aisle * (columns.length - 1)) / 2);
   /** @type {Plan} */
@@ -72,17 +74,21 @@ function tappedPlan(state, room, height) {
 }
 
 /** @param {State} state @param {number} width @param {number} height the room for the stage */
-export const planOf = (state, width, height) => (state.isTapped ? tappedPlan : ownPlan)(state, width, height);
+export const planOf = (state, width, height) => (state.isTapped ? tappedPlan(state, width, height) : ownPlan(state, width, height));
 
 /**
- * A line for each pair of roles that exchange messages, with the sort of most of them.
+ * A line for each pair of roles that exchange messages or will when somebody writes, with the sort of most of them.
  * @param {State} state
  * @param {boolean} hasPlumbing whether heartbeats count; their losses always do
  */
 export function linesOf(state, hasPlumbing) {
   /** @type {Map<string, import("./types.js").Flow[]>} */
   const pairs = new Map();
-  for (const flow of Object.values(state.ways).filter(({ source, target }) => source !== target)) {
+  const isQuiet = (/** @type {import("./types.js").Flow} */ { source, target, kind }) =>
+    !hasPlumbing && [source, target].includes(CLIENTS) && sortOf(kind, state.isTapped) === "plumbing";
+  const idle = [[CLIENTS, "broker"], [CLIENTS, "proxy"], ...servers(state).filter(({ life }) => life === "up").map(({ name }) => ["proxy", name])];
+  for (const ends of state.isTapped ? [] : idle) pairs.set(ends.sort().join("\n"), []);
+  for (const flow of Object.values(state.ways).filter((one) => one.source !== one.target && !isQuiet(one))) {
     const key = [flow.source, flow.target].sort().join("\n");
     pairs.set(key, [...(pairs.get(key) ?? []), flow]);
   }

@@ -41,6 +41,7 @@
  * @property {string} kind
  * @property {string} user
  * @property {string} topic a channel, or the receiver of a direct message
+ * @property {number} time by the coordinator's clock; 0 if unknown
  */
 
 /**

@@ -18,13 +18,13 @@ const en = {
   rank: (/** @type {number} */ rank) => `rank ${rank}`,
   promisesFor: "promises for",
   rings: (/** @type {number} */ seconds) => `A ring is the time left to wait; full is ${seconds} s.`,
-  rule: (/** @type {number} */ majority, /** @type {number} */ voters) => `The highest rank runs, and needs ${majority} of ${voters}.`,
+  rule: (/** @type {number} */ majority, /** @type {number} */ voters) => `The highest rank runs, and needs ${majority} of ${voters}: any two majorities share a server.`,
   /** @type {Record<string, string>} */
   timers: { heartbeat: "suspects in", election: "starts a pre-vote in", pre_vote: "waits for answers for", promises: "gives up in" },
   coordinated: (/** @type {number} */ epoch) => `coordinated epoch ${epoch}`,
   reigns: (/** @type {string} */ name, /** @type {number} */ epoch, /** @type {string[]} */ promised) =>
     `${name} coordinates epoch ${epoch}${promised.length > 1 ? `, with the promises of ${listOf(promised)}` : ""}.`,
-  took: (/** @type {number} */ seconds) => `${decimal(seconds, 2)} s from the cause to the new coordinator`,
+  took: (/** @type {number} */ seconds) => `${decimal(seconds, 2)} s from the cause to the coordinator.`,
   events: "Why?",
   eventsTitle: "Everything that led here",
   /** What a server has just said, by event and outcome. @type {Sentences} */
@@ -76,11 +76,11 @@ const pt = {
   rank: (rank) => `rank ${rank}`,
   promisesFor: "promessas para",
   rings: (seconds) => `O anel é o tempo que falta; cheio, são ${seconds} s.`,
-  rule: (majority, voters) => `Concorre o maior rank, e precisa de ${majority} de ${voters}.`,
+  rule: (majority, voters) => `Concorre o maior rank, e precisa de ${majority} de ${voters}: duas maiorias sempre têm um servidor em comum.`,
   timers: { heartbeat: "suspeita em", election: "abre um pré-voto em", pre_vote: "espera respostas por", promises: "desiste em" },
   coordinated: (epoch) => `coordenou a época ${epoch}`,
   reigns: (name, epoch, promised) => `${name} coordena a época ${epoch}${promised.length > 1 ? `, com as promessas de ${listOf(promised)}` : ""}.`,
-  took: (seconds) => `${decimal(seconds, 2)} s da causa até o novo coordenador`,
+  took: (seconds) => `${decimal(seconds, 2)} s da causa até o coordenador.`,
   events: "Por quê?",
   eventsTitle: "Tudo o que levou até aqui",
   says: {

@@ -16,7 +16,7 @@ const en = {
   epoch: (/** @type {number} */ number) => `epoch ${number}`,
   health: { starting: "Starting", healthy: "Healthy", degraded: "Degraded", electing: "Electing", refused: "No majority", unsent: "No broker", over: "Finished" },
   /** @type {Record<string, string>} */
-  parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", down: "down", paused: "paused", "": "starting" },
+  parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", down: "down", cutOff: "cut off", paused: "paused", "": "starting" },
   status: {
     forming: "The cluster is starting: the servers are electing a coordinator.",
     over: "This run is over, and its cluster has stopped.",
@@ -70,7 +70,7 @@ const pt = {
   of: (count, all) => `${count} de ${all}`,
   epoch: (number) => `época ${number}`,
   health: { starting: "Iniciando", healthy: "Saudável", degraded: "Com falhas", electing: "Em eleição", refused: "Sem maioria", unsent: "Sem broker", over: "Terminou" },
-  parts: { coordinator: "coordenador", establishing: "eleito", candidate: "candidato", follower: "seguidor", learner: "aprendiz", down: "fora do ar", paused: "pausado", "": "iniciando" },
+  parts: { coordinator: "coordenador", establishing: "eleito", candidate: "candidato", follower: "seguidor", learner: "aprendiz", down: "fora do ar", cutOff: "isolado", paused: "pausado", "": "iniciando" },
   status: {
     forming: "O cluster está começando: os servidores estão elegendo um coordenador.",
     over: "A execução terminou, e o cluster dela parou.",

@@ -4,7 +4,7 @@ import { section } from "./catalogue.js";
 
 const en = {
   headlines: {
-    book: "By the book, a cause always has a smaller number than its effect.",
+    book: "By the book, a cause has a smaller number than its effect.",
     course: "In the course, only a send adds 1: a receipt can tie with its send.",
     wire: "These are the values that the messages really carried.",
   },
@@ -44,14 +44,14 @@ const en = {
   reverse: "The reverse is not true",
   smaller: (/** @type {string} */ name, /** @type {number} */ value, /** @type {number} */ than) => `The ${value} of ${name} is less than ${than}, but it cannot have caused this event.`,
   unrelated: (/** @type {string} */ name, /** @type {number} */ value) => `The ${value} of ${name} is concurrent with this event: numbers do not show that.`,
-  inLog: (/** @type {number} */ stamp) => `Coreto's own value is ${stamp}: its programs also count heartbeats.`,
+  inLog: (/** @type {number} */ stamp, /** @type {string} */ time) => `Stored as ${stamp}, because servers count their own messages too. Its time of day, ${time}, orders nothing.`,
   sandbox: { event: "own event", sendTo: (/** @type {string} */ from, /** @type {string} */ to) => `${from} sends to ${to}`, eventOf: (/** @type {string} */ name) => `An event of ${name}`, deliver: "deliver", undo: "Undo", types: "types" },
 };
 
 /** @type {typeof en} */
 const pt = {
   headlines: {
-    book: "Pelo livro, a causa sempre tem número menor que o efeito.",
+    book: "Pelo livro, a causa tem número menor que o efeito.",
     course: "Na disciplina, só o envio soma 1: receber pode empatar com enviar.",
     wire: "Estes são os valores que as mensagens levaram de verdade.",
   },
@@ -83,7 +83,7 @@ const pt = {
   reverse: "A recíproca não vale",
   smaller: (name, value, than) => `O ${value} de ${name} é menor que ${than}, mas não pode ter causado este evento.`,
   unrelated: (name, value) => `O ${value} de ${name} é concorrente com este evento: os números não mostram isso.`,
-  inLog: (stamp) => `O valor do próprio Coreto é ${stamp}: os programas também contam heartbeats.`,
+  inLog: (stamp, time) => `Guardada como ${stamp}, pois os servidores contam também as mensagens deles. A hora, ${time}, não ordena nada.`,
   sandbox: { event: "evento", sendTo: (from, to) => `${from} envia para ${to}`, eventOf: (name) => `Um evento de ${name}`, deliver: "entregar", undo: "Desfazer", types: "digita" },
 };
 

@@ -17,7 +17,7 @@ const en = {
   verdicts: {
     committed: ({ index, disks, voters, majority, user }) =>
       `Entry ${index} is ${disks < majority ? "committed" : `on ${disks} of ${voters} disks and committed`}${user ? `, so ${user} has the ✓` : ""}.`,
-    few: ({ index, disks, voters, user }) => `Entry ${index} is on ${disks} of ${voters} disks, no majority${user ? `, so ${user} has no ✓ yet` : ": it may still be lost"}.`,
+    few: ({ index, disks, voters, user }) => `Entry ${index} is on ${disks} of ${voters} disks, so ${user ? `${user} has no ✓ yet` : "it may still be lost"}.`,
     unheard: ({ index, disks, voters, owner }) => `Entry ${index} is on ${disks} of ${voters} disks, but ${owner} does not know that yet.`,
     old: ({ index, disks, voters }) => `Entry ${index} is on ${disks} of ${voters} disks, but waits for the noop of a newer epoch.`,
     stream: ({ index }) => `Entry ${index} waits until NATS has stored it.`,
@@ -27,7 +27,7 @@ const en = {
   kinds: {
     noop: "first entry",
     config: "voters",
-    open: "starts",
+    open: "broker starts",
     login: "logs in",
     channel: "new channel",
     change_channel: "edits channel",
@@ -51,7 +51,12 @@ const en = {
   older: "Older entries",
   newer: "Newer entries",
   follow: "follow a message",
-  legend: { epoch: (/** @type {number} */ number, /** @type {string} */ owner) => `epoch ${number}, under ${owner}`, open: "not committed", down: "disk of a server that is down" },
+  legend: {
+    epoch: (/** @type {number} */ number, /** @type {string} */ owner) => `epoch ${number}, under ${owner}`,
+    open: "not committed",
+    down: "disk of a server that is down",
+    refused: (/** @type {number} */ together, /** @type {number} */ majority) => `New messages are refused: a majority is ${majority}, and the largest group is ${together}.`,
+  },
   overview: {
     tab: "Overview",
     headline: (/** @type {number} */ count) => `A real chat on ${spelled("en", count)} ${count === 1 ? "server" : "servers"}, made for you to break.`,
@@ -78,7 +83,7 @@ const en = {
     because: {
       committed: "It is committed, so it has its ✓.",
       few: "That is no majority, so it has no ✓ yet.",
-      unheard: "A majority, but the coordinator has yet to hear of it.",
+      unheard: "The coordinator does not know that yet.",
       old: "It waits for the next coordinator's first entry.",
       stream: "It waits until NATS has stored it.",
       replaced: "It was lost before it had its ✓.",
@@ -94,7 +99,7 @@ const pt = {
   verdicts: {
     committed: ({ index, disks, voters, majority, user }) =>
       `A entrada ${index} está ${disks < majority ? "confirmada" : `em ${disks} de ${voters} discos, confirmada`}${user ? `: ${user} tem o ✓` : ""}.`,
-    few: ({ index, disks, voters, user }) => `A entrada ${index} está em ${disks} de ${voters} discos, sem maioria: ${user ? `${user} ainda não tem o ✓` : "ainda pode se perder"}.`,
+    few: ({ index, disks, voters, user }) => `A entrada ${index} está em ${disks} de ${voters} discos: ${user ? `${user} ainda não tem o ✓` : "ainda pode se perder"}.`,
     unheard: ({ index, disks, voters, owner }) => `A entrada ${index} está em ${disks} de ${voters} discos, mas ${owner} ainda não sabe disso.`,
     old: ({ index, disks, voters }) => `A entrada ${index} está em ${disks} de ${voters} discos, mas espera o noop de uma época mais nova.`,
     stream: ({ index }) => `A entrada ${index} espera o NATS guardá-la.`,
@@ -103,7 +108,7 @@ const pt = {
   kinds: {
     noop: "abre a época",
     config: "votantes",
-    open: "inicia",
+    open: "broker inicia",
     login: "faz login",
     channel: "novo canal",
     change_channel: "altera canal",
@@ -127,7 +132,12 @@ const pt = {
   older: "Entradas mais antigas",
   newer: "Entradas mais novas",
   follow: "seguir mensagem",
-  legend: { epoch: (number, owner) => `época ${number}, de ${owner}`, open: "não confirmada", down: "disco de servidor fora do ar" },
+  legend: {
+    epoch: (number, owner) => `época ${number}, de ${owner}`,
+    open: "não confirmada",
+    down: "disco de servidor fora do ar",
+    refused: (together, majority) => `Mensagens novas são recusadas: a maioria é ${majority}, e o maior grupo tem ${together}.`,
+  },
   overview: {
     tab: "Início",
     headline: (count) => `Um chat de verdade em ${spelled("pt", count)} ${count === 1 ? "servidor" : "servidores"}, feito para você quebrar.`,
@@ -152,7 +162,7 @@ const pt = {
     because: {
       committed: "Está confirmada, por isso tem o ✓.",
       few: "Não é maioria, por isso ainda não tem o ✓.",
-      unheard: "É maioria, mas o coordenador ainda não soube.",
+      unheard: "O coordenador ainda não sabe disso.",
       old: "Espera a primeira entrada do próximo coordenador.",
       stream: "Espera o NATS guardá-la.",
       replaced: "Perdeu-se antes de ganhar o ✓.",

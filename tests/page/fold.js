@@ -1,0 +1,45 @@
+// Reads frames, one a line, and prints what the page computes from them.
+
+import { readFileSync } from "node:fs";
+
+import { page } from "../../app/coreto/page/files/frame/app.js";
+import { statusSentence } from "../../app/coreto/page/files/frame/roles.js";
+import { storyAt } from "../../app/coreto/page/files/model/election.js";
+import { faultsInForce, health, quorum, servers } from "../../app/coreto/page/files/model/health.js";
+import { History } from "../../app/coreto/page/files/model/history.js";
+import { LANGUAGES, setLanguage } from "../../app/coreto/page/files/texts/catalogue.js";
+
+const frames = readFileSync(0, "utf-8").trim().split("\n").map((line) => JSON.parse(line));
+const history = new History();
+frames.forEach((frame) => history.add(frame));
+page.state = history.newest;
+
+const moments = frames.map(({ time }) => time - 0.05);
+const shown = (moment) => JSON.stringify(history.stateAt(moment));
+const forwards = moments.map(shown);
+const backwards = moments.toReversed().map(shown).toReversed();
+const eachServer = (valueOf) => Object.fromEntries(servers(page.state).map((one) => [one.name, valueOf(one)]));
+const story = storyAt(history, history.last);
+const { voters, together, enough } = quorum(page.state);
+
+function headline(lang) {
+  setLanguage(lang);
+  return [lang, statusSentence()];
+}
+
+console.log(
+  JSON.stringify({
+    coordinator: page.state.coordinator,
+    epoch: page.state.epoch,
+    lives: eachServer(({ life }) => life),
+    clocks: eachServer(({ clock }) => clock),
+    commits: eachServer(({ log }) => log?.commit),
+    quorum: { voters, together, enough },
+    health: health(page.state).level,
+    faults: faultsInForce(page.state).map(({ fault }) => fault),
+    headline: Object.fromEntries(LANGUAGES.map(headline)),
+    elected: moments.map((moment) => storyAt(history, moment)?.winner).filter(Boolean),
+    story: story && { winner: story.winner, events: story.told.map(({ event }) => [event.event, event.time]) },
+    sameBackwards: forwards.every((one, place) => one === backwards[place]),
+  }),
+);

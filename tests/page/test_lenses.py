@@ -1,0 +1,249 @@
+"""Each lens in a real browser: what is on the screen is recomputed, and compared with the journal."""
+
+import pytest
+from playwright.sync_api import expect
+
+from coreto.journal.events import ClockRound, Promised, RoleChanged
+from tests.support.lenses import (
+    TALK,
+    check_log,
+    exported,
+    go_to_end,
+    log_on_screen,
+    numbers,
+    press,
+    scripted,
+    tab,
+    tapped,
+)
+
+pytestmark = pytest.mark.timeout(300)
+SPACE = " "
+
+
+# Lamport.
+
+
+def events_on_screen(page):
+    return page.eval_on_selector_all(
+        ".event",
+        """(spots) => spots.map((spot) => ({
+            ...spot.dataset,
+            looks: [...spot.classList],
+            value: Number(spot.querySelector(".value").textContent),
+            note: spot.querySelector(".note").textContent,
+        }))""",
+    )
+
+
+def check_sums(events, *, by_the_book):
+    counters, carried = {}, {}
+    for event in events:
+        before = counters.get(event["who"], 0)
+        if "receive" in event["looks"]:
+            came = carried[event["message"]]
+            assert event["note"] == f"max({before},{came}){'+1' if by_the_book else ''}"
+            assert event["value"] == max(before, came) + by_the_book
+        else:
+            assert event["value"] == before + (by_the_book or "send" in event["looks"])
+            carried[event["message"]] = event["value"]
+        counters[event["who"]] = event["value"]
+
+
+def check_shading(events):
+    """Follow lanes and arrows, without any counter."""
+    pasts = []
+    for place, event in enumerate(events):
+        causes = [
+            earlier
+            for earlier, other in enumerate(events[:place])
+            if other["who"] == event["who"] or ("send" in other["looks"] and other["message"] == event["message"])
+        ]
+        pasts.append(set(causes).union(*(pasts[cause] for cause in causes)))
+    (chosen,) = [place for place, event in enumerate(events) if "selected" in event["looks"]]
+    for place, event in enumerate(events):
+        relation = "past" if place in pasts[chosen] else "future" if chosen in pasts[place] else "concurrent"
+        assert place == chosen or relation in event["looks"]
+
+
+def test_every_lamport_sum_and_the_shading_follow_from_the_lanes(browser, tmp_path):
+    with tab(browser, exported(scripted(3, TALK)[0], tmp_path)) as page:
+        press(page, "t")
+        events = events_on_screen(page)
+        receipts = [event["who"] for event in events if "receive" in event["looks"]]
+        assert receipts == ["bia", "ana", "caio", "ana", "caio", "bia"]
+        check_sums(events, by_the_book=True)
+        for place in range(len(events)):
+            page.locator(".event").nth(place).press("Enter")
+            check_shading(events_on_screen(page))
+        before, came, one, value = numbers(page.inner_text(".selected .sum"))
+        assert max(before, came) + one == value == events[-1]["value"]
+        page.get_by_role("button", name="Course").click()
+        check_sums(events_on_screen(page), by_the_book=False)
+        page.get_by_role("button", name="Programs").click()
+        assert {event["who"] for event in events_on_screen(page)} == {"broker", "s1", "s2", "s3"}
+        check_sums(events_on_screen(page), by_the_book=False)
+
+
+def test_message_in_the_sandbox_arrives_only_when_it_is_delivered(browser, tmp_path):
+    with tab(browser, exported(scripted(1)[0], tmp_path)) as page:
+        press(page, "t")
+        for name in ("Sandbox", "ana sends to bia", "An event of caio", "An event of caio", "caio sends to bia"):
+            page.get_by_role("button", name=name, exact=True).press("Enter")
+        assert [event["who"] for event in events_on_screen(page)] == ["ana", "caio", "caio", "caio"]
+        page.get_by_role("button", name="deliver m2").press("Enter")
+        expect(page.locator(".cards")).to_contain_text("The 1 of ana is less than 4")
+        page.get_by_role("button", name="deliver m1").press("Enter")
+        assert [event["value"] for event in events_on_screen(page)] == [1, 1, 2, 3, 4, 5]
+
+
+# Clocks.
+
+
+def seconds_of_day(text):
+    hours, minutes, seconds = numbers(text)
+    return 3600 * hours + 60 * minutes + seconds
+
+
+def round_on_screen(page):
+    """Check the table by its own rules. Return the counted servers, the average, and each correction."""
+    rows = {row.get_attribute("data-server"): row for row in page.locator(".round tbody tr").all()}
+    cells = {name: row.locator("td").all_inner_texts() for name, row in rows.items()}
+    (own,) = [seconds_of_day(reading) for reading, trip, *_ in cells.values() if trip == "its own"]
+    offsets = {name: numbers(row[2])[0] for name, row in cells.items()}
+    counted = [name for name, row in cells.items() if "yes" in row[3]]
+    average = numbers(page.inner_text(".average .result"))[0]
+    assert average == pytest.approx(sum(offsets[name] for name in counted) / len(counted), abs=0.00051)
+    for name, (reading, trip, _offset, _counted, correction) in cells.items():
+        assert offsets[name] == pytest.approx(seconds_of_day(reading) - sum(numbers(trip)) - own, abs=1e-6)
+        assert numbers(correction)[0] == pytest.approx(average - offsets[name], abs=1e-6)
+    return counted, average, {name: numbers(row[4])[0] for name, row in cells.items()}
+
+
+@pytest.mark.parametrize(
+    ("jumps", "liar", "third_step"),
+    [
+        ({"s1": 5, "s2": -0.2}, "s1", "s1 disagrees with the majority"),
+        ({"s3": 5}, "s3", "s3 disagrees with the majority"),
+        ({"s1": 5, "s2": 1}, None, "No majority is within 0.256 s, so all within 60 s count"),
+    ],
+    ids=["follower", "coordinator", "wide"],
+)
+def test_berkeley_round_adds_up_and_has_the_corrections_that_were_sent(browser, tmp_path, jumps, liar, third_step):
+    events, _ = scripted(3, *(f"clock {name} {seconds}" for name, seconds in jumps.items()), "run 11")
+    real = next(e for e in events if isinstance(e, ClockRound) and any(abs(c.adjustment) > 1 for c in e.clocks))
+    with tab(browser, exported(events, tmp_path)) as page:
+        go_to_end(page)
+        press(page, "c", SPACE)
+        assert page.locator(".round .offset").all_inner_texts() == ["", "", ""]
+        dials = {dial.get_attribute("data-server"): dial for dial in page.locator(".dial").all()}
+        ahead = {name: numbers(dial.locator(".ahead").text_content())[0] for name, dial in dials.items()}
+        assert ahead == pytest.approx({"s1": 0, "s2": 0, "s3": 0, **jumps}, abs=0.02)
+        press(page, SPACE, SPACE)
+        expect(page.locator("h1")).to_contain_text(third_step)
+        assert [dial.get_attribute("data-server") for dial in page.locator(".dial.liar").all()] == [liar] * bool(liar)
+        press(page, SPACE, SPACE)
+        counted, _, corrections = round_on_screen(page)
+        assert set(counted) == {"s1", "s2", "s3"} - {liar}
+        assert corrections == pytest.approx({clock.name: clock.adjustment for clock in real.clocks}, abs=0.002)
+        if liar:
+            page.get_by_role("switch", name="Count the liar too").check()
+            counted, average, _ = round_on_screen(page)
+            assert len(counted) == 3
+            assert average == pytest.approx(sum(clock.offset for clock in real.clocks) / 3, abs=0.002)
+
+
+# Election.
+
+
+@pytest.mark.parametrize("servers", [3, 9])
+def test_election_goes_through_five_phases_and_shows_the_promises_of_the_journal(browser, tmp_path, servers):
+    events, _ = scripted(servers, f"crash s{servers}", "run 5")
+    won = [event for event in events if isinstance(event, RoleChanged) and event.state == "establishing"][-1]
+    promised = {e.name for e in events[: events.index(won)] if isinstance(e, Promised) and e.epoch == won.epoch}
+    with tab(browser, exported(events, tmp_path)) as page:
+        press(page, SPACE)
+        expect(page.locator("h1")).to_contain_text(f"s{servers}")
+        for phase in ("Suspicion", "Pre-vote", "Promise", "First entry", "Announcement"):
+            press(page, SPACE)
+            expect(page.locator(".phases .now")).to_contain_text(phase)
+            assert page.locator(".voter .roof").count() == (phase in ("First entry", "Announcement"))
+            if phase == "Promise":
+                assert set(page.locator(".ballot.yes").all_inner_texts()) == promised | {won.name}
+                assert numbers(page.inner_text(".tally")) == [len(promised) + 1, servers]
+        ranks = [numbers(text)[0] for text in page.locator(".ring span").all_inner_texts()]
+        assert ranks == [*range(1, servers + 1)]
+
+
+def test_ring_of_a_follower_runs_out_when_it_suspects_the_coordinator(browser, tmp_path):
+    events, _ = scripted(3, "pause s3", "run 5")
+    first = next(event for event in events if event.__struct_config__.tag == "suspected")
+    with tab(browser, exported(events, tmp_path)) as page:
+        for early in (0.8, 0.3):
+            page.evaluate("(time) => (coreto.app.player.goTo(time), coreto.app.draw())", first.time - early)
+            wait = page.inner_text(f".voter[data-server={first.name}] .wait")
+            assert "suspects in" in wait
+            assert numbers(wait) == pytest.approx([early], abs=0.051)
+
+
+def test_election_without_a_majority_ends_with_that_conclusion(browser, tmp_path):
+    with tab(browser, exported(scripted(3, "crash s2", "crash s3", "run 90")[0], tmp_path)) as page:
+        go_to_end(page)
+        press(page, "e", SPACE, SPACE, SPACE)
+        expect(page.locator("h1")).to_have_text("s1 reaches only 1 of 3. Without 2, nobody can be elected.")
+        page.get_by_role("button", name="Why?").click()
+        lines = page.locator(".why li").all_inner_texts()
+        assert "s3" in lines[0]
+        assert numbers(lines[-1])[0] > 85
+
+
+# Log.
+
+
+def disks_of(stage):
+    return {
+        name: {at: batch.epoch.counter for batch in server.disk.batches for at in range(batch.first, batch.last + 1)}
+        for name, server in stage.servers.items()
+    }
+
+
+@pytest.mark.parametrize(
+    ("servers", "commands", "headline"),
+    [
+        (1, [], "is on 1 of 1 disks and committed, so ana has the ✓"),
+        (3, ["crash s3", "run 4", "publish bia geral a", "run 1"], "is on 2 of 3 disks and committed, so bia has"),
+        (5, ["partition s4 s5 | s1 s2 s3", "publish bia geral a", "run 0.5"], "is on 2 of 5 disks, so bia has no ✓"),
+        (9, ["crash s1", "publish bia geral a", "run 1"], "is on 8 of 9 disks and committed"),
+    ],
+)
+def test_log_shows_what_is_on_each_disk(browser, tmp_path, servers, commands, headline):
+    events, stage = scripted(servers, TALK, *commands)
+    with tab(browser, exported(events, tmp_path)) as page:
+        go_to_end(page)
+        press(page, "d")
+        expect(page.locator("h1")).to_contain_text(headline)
+        check_log(log_on_screen(page), disks_of(stage))
+
+
+# A tapped system.
+
+
+def test_tapped_system_of_25_containers_has_a_stage_an_election_and_its_own_lamport_values(browser, tmp_path):
+    with tab(browser, exported(tapped(clients=14, servers=9, has_reference=False), tmp_path)) as page:
+        assert page.locator("[data-tab]").all_inner_texts() == ["Overview", "Election", "Lamport", "Network"]
+        boxes = [node.bounding_box() for node in page.locator(".node").all()]
+        assert len(boxes) == 25
+        for place, one in enumerate(boxes):
+            for other in boxes[:place]:
+                assert abs(one["x"] - other["x"]) >= min(one["width"], other["width"]) or (
+                    abs(one["y"] - other["y"]) >= min(one["height"], other["height"])
+                )
+        assert page.locator(".group").all_inner_texts() == ["≈ clients", "≈ broker", "≈ proxy", "≈ servers"]
+        press(page, "e")
+        expect(page.locator("h1")).to_have_text("server-9 is down, and nobody has been announced since.")
+        go_to_end(page)
+        expect(page.locator("h1")).to_contain_text("names server-1 as coordinator")
+        press(page, "t")
+        assert [event["value"] for event in events_on_screen(page) if "send" in event["looks"]] == [3, 7, 4]
+        page.locator(".event.send").last.press("Enter")
+        expect(page.locator(".cards .selected")).to_contain_text("at least 7 already, so this value is too low")

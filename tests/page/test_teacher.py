@@ -1,0 +1,166 @@
+"""The page beside a real cluster, used as a teacher does."""
+
+import shutil
+import sqlite3
+import tempfile
+import time
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.browser import serious_accessibility_problems
+from tests.support.lenses import check_log, log_on_screen, press, tab
+from tests.support.pages import shown_cluster
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.timeout(400)
+SECONDS = 90
+
+
+@pytest.fixture(scope="module")
+def shown():
+    with shown_cluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def page(browser, shown):
+    with tab(browser, shown.address) as opened:
+        opened.wait_for_selector(".fault-key")
+        heal(opened)
+        yield opened
+
+
+def heal(page):
+    press(page, "End", "0")
+    page.wait_for_selector(".health.ok")
+
+
+def kill_coordinator(page):
+    page.locator(".fault-key", has_text="kill the coordinator").click()
+    page.wait_for_selector(".machine.down")
+
+
+def disks_of(cluster, scratch):
+    """Read each server's log from a copy of its files, because a running server locks them."""
+    disks = {}
+    for file in cluster.folder.glob("**/s[0-9]/server.db"):
+        copy = Path(tempfile.mkdtemp(dir=scratch))
+        for part in file.parent.glob("server.db*"):
+            shutil.copy(part, copy)
+        with closing(sqlite3.connect(copy / file.name)) as database:
+            batches = database.execute("SELECT first, count, counter FROM log").fetchall()
+        disks[file.parent.name] = {at: epoch for first, count, epoch in batches for at in range(first, first + count)}
+    assert len(disks) == 3
+    return disks
+
+
+def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_disks(page, shown, tmp_path):
+    assert "k=" not in page.url
+    page.get_by_label("Your name").fill("ana")
+    page.get_by_label("Your message").fill("<b>oi</b>")
+    press(page, "Enter")
+    expect(page.locator(".bubble")).to_have_text("ana<b>oi</b>")
+    expect(page.locator(".disk.has")).to_have_count(3)
+    expect(page.locator(".step.now")).to_contain_text("two of three disks")
+    press(page, " ")
+    expect(page.locator(".mode")).to_have_text("Held")
+    expect(page.locator(".outcome")).to_contain_text("no ✓ yet")
+    press(page, "1")
+    expect(page.locator(".page-notice")).to_contain_text("in the past")
+    press(page, "End")
+    kill_coordinator(page)
+    page.get_by_role("button", name="See how").click()
+    expect(page.locator("[data-tab][aria-current]")).to_have_text("Election")
+    expect(page.locator(".mode")).to_have_text("Held")
+    press(page, "End", "d")
+    wait_until(lambda: "error" not in shown.run("/login bia"), "bia logs in", SECONDS)
+    wait_until(lambda: "error" not in shown.run("/message ana segredo"), "bia writes", SECONDS)
+    expect(page.locator(".log-grid")).to_contain_text("direct message")
+    assert "segredo" not in page.inner_text("body")
+    deadline = time.monotonic() + SECONDS
+    while True:  # the page follows the disks by a moment, and a copy may catch a write
+        try:
+            check_log(log_on_screen(page), disks_of(shown, tmp_path))
+            break
+        except (AssertionError, sqlite3.DatabaseError):
+            if time.monotonic() > deadline:
+                raise
+            page.wait_for_timeout(200)
+    assert serious_accessibility_problems(page) == []
+
+
+def test_line_across_the_stage_cuts_the_network_and_a_role_has_a_menu(page):
+    press(page, "s")
+    box = page.locator("[data-role=s1]").bounding_box()
+    below = box["y"] + box["height"] + 20
+    page.mouse.move(box["x"] - 100, below)
+    page.mouse.down()
+    page.mouse.move(box["x"] + 400, below, steps=3)
+    page.mouse.up()
+    expect(page.locator("button.fault")).to_have_count(2)
+    expect(page.locator("[data-role=s1]")).to_contain_text("cut off")
+    page.locator("button.fault").first.press("Enter")
+    expect(page.locator("button.fault")).to_have_count(1)
+    heal(page)
+    page.locator("[data-role=s2]").press("Enter")
+    press(page, "p")
+    expect(page.locator("[data-role=s2]")).to_contain_text("paused")
+    heal(page)
+    page.get_by_role("button", name="Latest message").press("Enter")
+    expect(page.locator(".about")).to_contain_text("from ")
+    press(page, "m")
+    page.get_by_title("Block the messages from s1 to s2").press("Enter")
+    expect(page.locator(".links .broken", has_text="cut")).to_have_count(1)
+    assert serious_accessibility_problems(page) == []
+    press(page, "p")
+    expect(page.get_by_alt_text("Plots")).to_be_visible()
+    press(page, "l")
+    expect(page.get_by_alt_text("Lanes")).to_be_visible()
+    page.locator(".paper polyline").last.press("Enter")
+    expect(page.locator(".about")).to_be_visible()
+
+
+def test_figure_8_plays_in_the_lenses_with_and_without_its_rule_and_no_branch_is_stuck(page):
+    press(page, "g")
+    expect(page.get_by_role("button", name="Figure 8")).to_be_visible()
+    assert serious_accessibility_problems(page) == []
+    page.get_by_role("button", name="Figure 8").click()
+    page.get_by_role("button", name="(c) 4 of 5").click()
+    expect(page.locator("h1")).to_contain_text("Entry 3 is on 4 of 5 disks, but waits")
+    shown = log_on_screen(page)
+    assert (shown["commit"], shown["rows"]["s5"]) == (1, {"1": 1, "2": 2})
+    assert serious_accessibility_problems(page) == []
+    page.get_by_role("switch", name="Rule on").click()
+    expect(page.locator(".story")).to_contain_text("and commits it")
+    assert log_on_screen(page)["commit"] == 3
+    press(page, " ")
+    expect(page.locator(".verdict.invalid")).to_contain_text("must never happen")
+    page.get_by_role("switch", name="Rule on").click()
+    expect(page.locator(".story")).to_contain_text("That is legal")
+    page.get_by_role("button", name="(c) 4 of 5").click()
+    expect(page.locator(".story")).to_contain_text("does not commit")
+    page.get_by_text("Your move").click()
+    page.get_by_role("button", name="deliver: s1 → s3 append").click()
+    expect(page.get_by_role("button", name="write to disk: s3")).to_be_visible()
+    expect(page.locator(".story")).to_contain_text("You have left the script")
+    press(page, " ")
+    expect(page.locator(".commit")).to_have_text("committed up to 4")
+    page.get_by_role("button", name="PT", exact=True).click()
+    expect(page.locator(".chapters")).to_contain_text("(c) 4 de 5")
+    page.get_by_role("button", name="Sair").click()
+    expect(page.locator(".mode")).to_have_text("Ao vivo")
+
+
+@pytest.mark.full
+def test_scenario_plays_on_its_own_cluster_with_questions_and_a_verdict(page):
+    press(page, "g")
+    page.locator(".path li", has_text="Watch a scenario").locator("summary").click()
+    page.locator("button", has=page.get_by_text("The coordinator is killed", exact=True)).click()
+    page.get_by_role("button", name="Show the answer").first.click()
+    expect(page.locator(".answer")).to_be_visible()
+    expect(page.locator(".verdict.valid")).to_be_visible(timeout=200_000)
+    page.get_by_role("button", name="Back to our cluster").click()
+    page.wait_for_selector(".health.ok")
