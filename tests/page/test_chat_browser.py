@@ -1,6 +1,10 @@
 """The chat in a real browser: two phones and the teacher's desktop, on a real cluster."""
 
+import json
 import re
+from contextlib import closing
+from http.client import HTTPConnection
+from urllib.parse import urlsplit
 
 import pytest
 from playwright.sync_api import expect
@@ -8,6 +12,7 @@ from playwright.sync_api import expect
 from coreto import Client
 from tests.support.browser import serious_accessibility_problems
 from tests.support.classroom import LOW, PROJECTOR, Window, taught_cluster, windows
+from tests.support.pages import headers_of
 
 pytestmark = pytest.mark.timeout(600)
 HOSTILE = "<img src=x onerror=alert(1)> javascript:alert(2) data:text/html,x (https://example.org/a?b=1). #geral #none"
@@ -277,3 +282,17 @@ def test_tab_with_an_old_key_works_again_when_the_new_address_is_pasted(room, wi
     phone.page.evaluate("address => { location.href = address; }", phones + ").")
     phone.enter("gil")
     assert "#" not in phone.page.url
+
+
+def test_phone_cannot_moderate_and_a_message_that_is_sent_twice_is_stored_once(room):
+    cluster, phones = room
+    phone = cluster._replace(address=phones)
+    asked = {"lang": "en", "user": "hugo"}
+    phone.ask("/chat/enter", asked)
+    sent = [phone.ask("/chat/send", {**asked, "place": "geral", "text": "uma vez", "id": "1"}) for _ in range(2)]
+    assert sent[0] == sent[1]
+    page = phone.ask("/chat/history", {**asked, "place": "geral"})["messages"]
+    assert [one["index"] for one in page if one["text"] == "uma vez"] == [sent[0]["index"]]
+    with closing(HTTPConnection(urlsplit(phones).netloc, timeout=60)) as connection:
+        connection.request("POST", "/chat/moderate", json.dumps({**asked, "action": "close"}), headers_of(phones))
+        assert connection.getresponse().status == 403

@@ -40,8 +40,9 @@ def enter(seat: Seat, asked: Enter) -> Data:
     told = chat.login(asked.user)
     user = str(told["user"])
     if not any(place.joined and not place.place.startswith("@") for place in chat.places(user).places):
-        with suppress(RefusedError):  # it exists
-            chat.create_channel(HOME)
+        if HOME not in chat.channels():  # a refused request would be an entry in the log too
+            with suppress(RefusedError):  # somebody else was faster
+                chat.create_channel(HOME)
         with suppress(RefusedError):  # a user has this name, or the class is closed
             chat.mark_place(user, HOME, read=told["index"], joined=True)
     return {"user": user}
