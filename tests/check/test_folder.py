@@ -7,8 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from coreto.check.folder import check_folder, folder_lines
+from coreto.check.editions import read_edition
+from coreto.check.folder import ClassCheck, Plan
 from coreto.check.report import Job, Kind, Recipe
+from coreto.check.system.live import Setup
+from coreto.check.system.report import judge
+from coreto.check.tables import folder_lines
 from tests.check.specimens import WORDS, source
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(900)]
@@ -38,7 +42,7 @@ NOTES = {
     "08-memory": "512 MiB",
     "10-asks": "Qual é a senha?",
     "11-build": "did not build",
-    "12-empty": "has no check.toml",
+    "12-empty": "no check.toml",
 }
 
 
@@ -60,7 +64,9 @@ def submissions(tmp_path):
 
 
 def test_each_group_gets_its_own_results_and_writes_no_files_outside_its_folder(submissions):
-    groups = {group.name: group for group in check_folder(submissions, Job("client", Recipe(())), print)}
+    plan = Plan(job=Job("client", Recipe(())), setup=Setup(edition=read_edition("2025")))
+    check = ClassCheck(plan, submissions.parent / "results", lambda record, _folder: judge(record), print)
+    groups = {group.name: group for group in check.run(submissions)}
     print("\n".join(folder_lines(list(groups.values()))))
     wrong = {
         name: {rule for rule, what in group.results().items() if what == "wrong"} for name, group in groups.items()

@@ -69,6 +69,7 @@ EXAMPLES = {
     "check client": Example("check client -- node client.js {user}", "own cluster"),
     "check server": Example("check server -- python server.py {name} {port}", "own cluster"),
     "check reference": Example("check reference -- ./reference {port}", "own cluster"),
+    "check system": Example("check system project", "own cluster"),
     "check folder": Example("check folder submissions", "own cluster"),
     "check pairs": Example("check pairs submissions", "own cluster"),
     "check list": Example("check list", "alone"),

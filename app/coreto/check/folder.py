@@ -114,9 +114,8 @@ class ClassCheck:
         """Return the results of a group, whatever it handed in."""
         place = self._out / folder_name(hand_in.name)
         try:
-            settings = msgspec.json.encode(
-                [__version__, self._plan, stamp or fingerprint(hand_in.path)], order="sorted"
-            )
+            plan = msgspec.to_builtins(self._plan, str_keys=True, order="deterministic")
+            settings = msgspec.json.encode([__version__, plan, stamp or fingerprint(hand_in.path)])
             key = hashlib.sha256(settings).hexdigest()
             if not self._again and (saved := _read_saved(place / SAVED, key)):
                 return saved

@@ -16,6 +16,7 @@ TIME_WORDS = re.compile(r"clock|rel[oó]gio|time|hora|berkeley|tempo", re.IGNORE
 ELECTION_WORDS = re.compile(r"ele[ci]|coord|leader|l[ií]der|bully|vot[eo]", re.IGNORECASE)
 HEARTBEAT_WORDS = re.compile(r"heart|beat|^hb|ping|alive|batimento", re.IGNORECASE)
 
+_DATA_WORDS = re.compile(r"snap|state|estado|replic|hist|dump", re.IGNORECASE)
 _COORDINATOR_KEY = re.compile(r"coord|leader|l[ií]der|eleito|elected|winner|master", re.IGNORECASE)
 _FORMER_KEY = re.compile(r"old|prev|known|anterior|antigo|dead|fail", re.IGNORECASE)
 
@@ -190,6 +191,7 @@ class System(Seen):
             for said in requests
             if not said.is_called(ELECTION_WORDS)
             and not said.is_called(HEARTBEAT_WORDS)
+            and not said.is_called(_DATA_WORDS)
             and (reply := self.replies.get(said.number)) is not None
             and any(reply.is_time(leaf) for leaf in reply.leaves)
             and not any(leaf.is_listed for leaf in reply.leaves)

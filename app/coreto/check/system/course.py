@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from itertools import cycle, islice
 from typing import NamedTuple, Protocol
 
@@ -16,12 +17,12 @@ import msgpack
 
 from coreto.check.system import disks, marks
 from coreto.check.system.coordination import System
-from coreto.check.system.record import Act, Deed, Recording
+from coreto.check.system.record import Act, Deed, Recording, held
 from coreto.check.system.seen import Call, listed_in
 from coreto.compose.plan import VISITOR
 from coreto.texts import _
 
-SECONDS_MAX = 270.0
+SECONDS_MAX = 240.0
 """No wait goes on after this time since the first container started."""
 START_SECONDS, QUIET_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 15.0, 60.0, 45.0
 OUTAGE_SECONDS = 80.0
@@ -150,11 +151,15 @@ class Course:
     def _work_calmly(self) -> None:
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
         wanted = 3 * max([2, *((number or 0) + 1 for demand, number in intervals.items() if demand in self._demands)])
-        self._work(WORK_SECONDS, lambda: self._have_answered(self._seen.servers, wanted, 0.0))
+        since = self._stage.now()
+        self._work(WORK_SECONDS, lambda: self._have_answered(self._seen.servers, wanted, since))
+        sent = self._stage.now()
         self._ask_for_list()
         self._look(self._seen.servers)
         self._wait(BOTS_SECONDS, self._bots_have_cycled)
-        self._look_until(SETTLE_SECONDS, self._seen.servers, self._all_is_stored)
+        if not self._all_is_stored():
+            left = sent + SETTLE_SECONDS + POLL_SECONDS - self._stage.now()
+            self._look_until(max(left, 0.0), self._seen.servers, self._all_is_stored)
 
     def _victim(self) -> str:
         gone = {entry.name for entry in self._seen.exits}
@@ -183,7 +188,7 @@ class Course:
     def _cut(self) -> None:
         """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
         seen = self._seen
-        if "replication" not in self._demands or not seen.survivors or not seen.marks() or self._left() < 30:
+        if not self._replicates() or not seen.survivors or self._left() < WORK_SECONDS:
             return
         alone = seen.survivors[0]
         others = [*(set(seen.servers) - {alone}), *seen.having("proxy"), *seen.having("reference")]
@@ -224,13 +229,15 @@ class Course:
         sent = seen.marks(until=seen.calm_until)
         if "replication" in self._demands and sent:
             return self._hold(seen.servers, sent[len(sent) // 2 :])
-        held = frozenset[str]().union(*(look.holds() for look in self._record.looks))
         names = {call.user for call in seen.calls_for("login") if call.is_accepted and call.user}
-        return {call.mark for call in sent} | names <= held
+        return {call.mark for call in sent} | names <= held(self._record.looks)
+
+    def _replicates(self) -> bool:
+        return "replication" in self._demands and bool(self._seen.marks()) and self._all_is_stored()
 
     def _hold(self, servers: Iterable[str], calls: Sequence[Call]) -> bool:
-        last = {look.server: look for look in self._record.looks}
-        return all(server in last and {call.mark for call in calls} <= last[server].holds() for server in servers)
+        wanted = {call.mark for call in calls}
+        return all(wanted <= held(look for look in self._record.looks if look.server == one) for one in servers)
 
     def _outage_is_understood(self) -> bool:
         seen, since = self._seen, self._seen.time_of("kill")
@@ -245,14 +252,16 @@ class Course:
                 return False
         if "list" in self._demands and seen.listings and seen.removal is None:
             return False
-        going_on = [sum(call.time > since and bool(call.reply) for call in calls) > 2 for calls in seen.bots.values()]
+        going_on = [
+            sum(call.time > seen.died and bool(call.reply) for call in calls) > 2 for calls in seen.bots.values()
+        ]
         return has_waited or "availability" not in self._demands or all(going_on)
 
     def _has_caught_up(self) -> bool:
         seen = self._seen
         looks = [look for look in self._record.looks if look.server == seen.victim]
-        before = frozenset[str]().union(*(look.holds() for look in looks if look.time < seen.time_of("kill")))
-        missed = seen.marks(seen.time_of("kill"), seen.time_of("restart")) if "replication" in self._demands else []
+        before = held(look for look in looks if look.time < seen.time_of("kill"))
+        missed = seen.marks(seen.time_of("kill"), seen.time_of("restart")) if self._replicates() else []
         return before <= looks[-1].holds() and self._hold([seen.victim], missed)
 
     # Waiting, sending and looking.
@@ -358,15 +367,15 @@ class Course:
         wanted |= set(
             islice(dict.fromkeys(call.text for call in seen.calls_for("publish") if not call.mark), TEXTS_MAX)
         )
-        for member in self._record.members:
-            if member.name in servers:
-                time = self._stage.now()
-                files, is_whole = self._stage.files(member.name)
-                self._record.looks.append(disks.look(member, files, wanted - {""}, time, is_whole=is_whole))
+        members, time = [member for member in self._record.members if member.name in servers], self._stage.now()
+        with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:
+            read = list(readers.map(self._stage.files, (member.name for member in members)))
+        for member, (files, is_whole) in zip(members, read, strict=True):
+            self._record.looks.append(disks.look(member, files, wanted - {""}, time, is_whole=is_whole))
 
     def _look_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
         def step() -> None:
-            self._stage.sleep(seconds / 4)
+            self._stage.sleep(max(seconds / 3, POLL_SECONDS))
             self._look(servers)
 
         self._look(servers)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import tempfile
 import zlib
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Literal
 
@@ -71,6 +72,11 @@ class Look(msgspec.Struct, frozen=True):
 
     def holds(self) -> frozenset[str]:
         return frozenset().union(*(file.holds for file in self.files))
+
+
+def held(looks: Iterable[Look]) -> frozenset[str]:
+    """Return what any of these looks found. One look may catch a file half written."""
+    return frozenset[str]().union(*(look.holds() for look in looks))
 
 
 class Act(msgspec.Struct, frozen=True):

@@ -68,7 +68,7 @@ def _on_its_topic(seen: System, marked: list[Call], others: list[Call], topic: s
             _("The topic is {topic}, not the plain name.", topic=astray[0].wire.topic), lost[0].request, astray[0]
         )
     silent = [server for server, served in seen.served.items() if _lost_all(lost, [one.call for one in served], marked)]
-    if silent or (len(lost) >= min(CASES_MIN, 2 * len(seen.servers)) and not good):
+    if silent or (len(lost) >= max(2, min(CASES_MIN, 2 * len(seen.servers))) and not good):
         sentence = _("{names} accepted {count} messages, and did not publish them on their topic.",
                      names=names(silent or seen.servers), count=len(lost))  # fmt: skip
         return wrong(sentence, lost[0].request, lost[0].reply)
@@ -127,14 +127,14 @@ def displays(seen: System) -> Conclusion:
         got = {
             mark: said
             for said in seen.deliveries
-            if said.receiver == name and said.time < seen.calm_until - QUIET_SECONDS / 3
+            if said.receiver == name
             for mark in MARK.findall(said.body.decode("latin-1"))[:1]
         }
         log = seen.log(name)
         printed = {mark for entry in log for mark in MARK.findall(entry.text)}
         shown += [said for mark, said in got.items() if mark in printed]
         first = min((said.time for said in got.values()), default=0.0)
-        later = [entry for entry in log if entry.time > first + 2 * QUIET_SECONDS]
+        later = [entry for entry in log if entry.time > first + QUIET_SECONDS]
         # Output that waits in a buffer comes out in order: later lines prove that nothing is waiting.
         if len(got) >= 2 * CASES_MIN and not printed and len(later) >= CASES_MIN and len(log) < 5_000:
             sentence = _(

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from coreto.check.system.coordination import System
 from coreto.check.system.course import SETTLE_SECONDS
-from coreto.check.system.record import Look, Stored
+from coreto.check.system.record import Look, Stored, held
 from coreto.check.system.rule import CASES_MIN, Conclusion, names, ok, unsure, wrong
 from coreto.check.system.seen import MARK, NEVER, Call
 from coreto.texts import _
@@ -17,10 +17,6 @@ FILES_SHOWN = 6
 
 def looks(seen: System, server: str = "", since: float = 0.0, until: float = NEVER) -> list[Look]:
     return [look for look in seen.record.looks if server in ("", look.server) and since <= look.time < until]
-
-
-def held(some: Iterable[Look]) -> frozenset[str]:
-    return frozenset[str]().union(*(look.holds() for look in some))
 
 
 def _holders(seen: System, texts: Iterable[str], server: str = "") -> list[Stored]:
@@ -94,13 +90,24 @@ def stores_messages(seen: System) -> Conclusion:
     changed = _changed(seen)
     files = _holders(seen, (call.mark for call in sent))
     files = files or [file for file in _holders(seen, (call.text for call in own)) if file.path in changed]
-    if files:
-        return _forgets(seen, is_mark=True) or _is_kept(files)
     published = {mark for said in seen.posts for mark in MARK.findall(said.body.decode("latin-1"))}
     sent = [call for call in sent if call.mark in published]
+    if files:
+        return _forgets(seen, is_mark=True) or _loses(seen, sent) or _is_kept(files)
     if len(sent) < CASES_MIN:
         return unsure(_("No accepted request to publish was recognised."))
     return _nowhere(seen, _("None of {count} published messages is in a file of any server.", count=len(sent)), sent[0])
+
+
+def _loses(seen: System, sent: Sequence[Call]) -> Conclusion | None:
+    found = held(looks(seen))
+    lost = [call for call in sent if call.mark not in found]
+    if len(lost) < max(CASES_MIN, len(sent) / 4) or len(lost) == len(sent) or seen.act("stop") is None:
+        return None
+    sentence = _(
+        "{count} of {total} published messages are in no file of any server.", count=len(lost), total=len(sent)
+    )
+    return Conclusion("fragile", sentence, (lost[0].request,), _file_lines(seen))
 
 
 def _is_kept(files: Sequence[Stored]) -> Conclusion:
@@ -133,16 +140,16 @@ def _shared(seen: System) -> list[Stored]:
     """Return the data files that servers share. In a shared folder, each server may still have files of its own."""
     tokens = {call.mark for call in seen.marks()} or {call.user for call in seen.calls_for("login") if call.user}
     written = _changed(seen) if not seen.marks() else None
-    owners: dict[str, set[str]] = {}
-    for look in looks(seen):
-        for file in look.files:
-            if file.holds & tokens and (written is None or file.path in written):
-                owners.setdefault(file.place, set()).add(look.server)
-    common = {place for place, servers in owners.items() if len(servers) > 1}
-    sharers = {server for place in common for server in owners[place] if seen.answered(server)}
-    # With a file for each server, each mark is in all files, or in one of several.
-    alike = len({place for place in common if place.rpartition("/")[2]})
-    return [file for file in _holders(seen, tokens) if file.place in common] if 0 < alike < len(sharers) else []
+    files = [file for file in _holders(seen, tokens) if written is None or file.path in written]
+    mounts = {member.name: member.mounts.values() for member in seen.record.members if seen.answered(member.name)}
+    users = {
+        file.place: {
+            name for name, sources in mounts.items() if any(f"{file.place}/".startswith(f"{one}/") for one in sources)
+        }
+        for file in files
+    }
+    common = [file for file in files if len(users[file.place]) > 1]
+    return common if len(common) < len({name for file in common for name in users[file.place]}) else []
 
 
 def has_own_files(seen: System) -> Conclusion:
@@ -228,7 +235,7 @@ def catches_up(seen: System) -> Conclusion:
         return Conclusion("differs", sentence)
     restart = seen.time_of("restart")
     elsewhere = held(look for look in looks(seen) if look.server != seen.victim)
-    owed = [call for call in seen.marks(seen.time_of("kill") + 1, restart) if call.mark in elsewhere]
+    owed = [call for call in seen.marks(seen.died, restart) if call.mark in elsewhere]
     after = looks(seen, seen.victim, restart)
     if len(owed) < CASES_MIN or not after or not seen.answered(seen.victim, restart) or replicates(seen).result != "ok":
         return unsure(_("Too few of the check's messages were found in the files of {name}.", name=seen.victim))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from bisect import bisect
 from collections import defaultdict
 from collections.abc import Sequence
@@ -92,13 +93,18 @@ def _interval(seen: System, server: str, moments: Sequence[Said], wanted: int) -
     return None
 
 
+def _is_nameless(said: Said) -> bool:
+    """Whether a request cannot keep its sender on the list, because it is for something else and has no name."""
+    return bool(re.search("list|rank", said.wire.kind, re.IGNORECASE) or said.is_called(TIME_WORDS)) and not said.names
+
+
 def _heartbeats(seen: System, requests: list[Said]) -> list[Said]:
     """Return the requests that are called heartbeats, or else the most frequent kind that could be one."""
     if named := [said for said in requests if said.is_called(HEARTBEAT_WORDS)]:
         return named
     kinds = defaultdict(list)
     for said in requests[1:]:
-        if "envelope" not in seen.edition.demands or not said.wire.kind:
+        if not said.wire.kind or ("envelope" not in seen.edition.demands and not _is_nameless(said)):
             kinds[said.shape].append(said)
     return max(kinds.values(), key=len, default=[])
 
@@ -267,11 +273,13 @@ def stays_available(seen: System) -> Conclusion:
     since, until = seen.time_of("kill"), min(seen.time_of("restart"), seen.now)
     # A request that the server took to its grave was bad luck: the assignment asks no client to repeat it.
     unlucky = {
-        one.call.request.sender for one in seen.served[seen.victim] if not one.reply and one.request.time < since + 1
+        one.call.request.sender
+        for one in seen.served[seen.victim]
+        if not one.reply and one.request.time < seen.died + 1
     }
     gone = {entry.name for entry in seen.exits if entry.time < since}
     active = {name for name, calls in seen.bots.items() if calls[-1].time > since - QUIET_SECONDS} - unlucky - gone
-    going = {name for name in active if sum(bool(one.reply) and one.time > since for one in seen.bots[name]) > 1}
+    going = {name for name in active if sum(bool(one.reply) and one.time > seen.died for one in seen.bots[name]) > 1}
     exited = {entry.name: entry for entry in seen.exits if entry.name in active and entry.number and entry.time < until}
     stopped = (active - going) | set(exited)
     if stopped and until - since >= SETTLE_SECONDS:

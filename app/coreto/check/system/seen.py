@@ -129,6 +129,11 @@ class Seen:
     def calm_until(self) -> float:
         return min(self.time_of("kill"), self.time_of("stop"))
 
+    @cached_property
+    def died(self) -> float:
+        """When the killed server was dead for certain; on a busy computer, that is seconds after the command."""
+        return next((entry.time for entry in self._entries if entry.what == "killed"), self.time_of("kill"))
+
     def port_of(self, socket: str) -> tuple[str, int] | None:
         """Return the host and the port at which a socket of this type listens."""
         for name, host in self.hosts.items():
