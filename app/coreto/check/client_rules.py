@@ -163,7 +163,8 @@ def _rises(exchange: Exchange) -> Iterator[Finding]:
             )
             is_repeated = before.withheld and before.frames == after.frames
             yield Finding(sentence, (before, after), "clock", "differs" if is_repeated else None)
-    for earlier, later in _next_on_connection(calls):
+    # Only the first reply is certainly far ahead. Later, a client that ignores replies may hit their value by chance.
+    for earlier, later in list(_next_on_connection(calls))[:1]:
         sent = number_at(body_of(later.asked))
         if earlier.answer and sent is not None and sent == number_at(body_of(earlier.answer)):
             sentence = _("A reply had the clock value {value}, and so had your next request.", value=sent)
