@@ -54,4 +54,5 @@ def _on_disks(events: Sequence[Event], writer: ev.RoleChanged) -> list[tuple[str
 
 
 def _in_stream(events: Sequence[Event]) -> list[tuple[str, Event]]:
-    return [("stream", event) for event in events if isinstance(event, ev.Received) and event.peer == STREAM][:1]
+    read = [event for event in events if isinstance(event, ev.Received) and event.peer == STREAM]
+    return [("stream", event) for event in read[:1]]
