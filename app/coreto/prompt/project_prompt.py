@@ -80,7 +80,7 @@ def _script() -> Iterator[Iterator[str]]:
     source = sys.stdin
     if isinstance(source, io.TextIOWrapper):
         is_piped = not source.isatty() and isinstance(source.buffer, io.BufferedReader)
-        begin = source.buffer.peek(4) if is_piped else b""  # type: ignore[attr-defined]
+        begin = source.buffer.peek(4) if is_piped else b""
         source.reconfigure(errors="replace", encoding=encoding_of(begin) if begin else None)
     yield iter(source)
 
