@@ -437,11 +437,11 @@ def test_prompt_stops_without_waiting_for_an_answer(chat, person, monkeypatch, c
         chat.given_up.set()
 
     def stop():
-        monkeypatch.setattr(chat, "received", list)
+        monkeypatch.setattr(chat, "arrivals", list)
         raise StopRequested
 
     monkeypatch.setattr(chat, "give_up", give_up)
-    monkeypatch.setattr(chat, "received", stop)
+    monkeypatch.setattr(chat, "arrivals", stop)
     here.is_stopped()
     assert given_up == [True]
     gc.collect()

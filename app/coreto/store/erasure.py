@@ -93,7 +93,7 @@ def write_without(source: Path, target: Path, selects: Selects, progress: Progre
             if size >= WRITE_BYTES or batch.last == last.last:
                 tables = chat.tables.take_writes(batch.last, chat.applied, chat.digest)
                 meta = ("checkpoint", (chat.applied, chat.digest)), ("published", (chat.applied,))
-                new.persist(Persist(0, tuple(waiting), (*meta, ("promised", tuple(old.promised()))), tables))
+                new.persist(Persist(0, tuple(waiting), (*meta, ("promised", old.promised())), tables))
                 chat.tables.persisted(batch.last)
                 waiting, size = [], 0
                 progress(batch.last / last.last)
