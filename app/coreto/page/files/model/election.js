@@ -66,8 +66,8 @@ export function ballotOf(state) {
 }
 
 /** What a server waits for at a moment, and the seconds left of how many. @param {import("./types.js").Role} role @param {number} moment */
-export function timerOf({ timer, heard, life }, moment) {
-  if (!timer?.kind || life !== "up") return undefined;
+export function timerOf({ timer, heard, life, part }, moment) {
+  if (!timer?.kind || life !== "up" || part === "establishing") return undefined;
   const since = timer.kind === "heartbeat" ? Math.max(timer.time, heard) : timer.time;
   return { kind: timer.kind, seconds: timer.seconds, left: Math.min(timer.seconds, Math.max(0, since + timer.seconds - moment)) };
 }
