@@ -22,6 +22,7 @@ SOUND = Report(
     resent=7,
     virtual=20.0,
 )
+SHOW = "coreto simulate --seeds 1 --servers 3 --journal coreto-seed-1.jsonl"
 BROKEN = Report(1, 3, violation="two logs differ at 3.1 s", operations=50, codes={"ok": 50}, virtual=5.0)
 
 
@@ -38,7 +39,7 @@ def ran(monkeypatch):
     """Replace the runs by given reports, and skip the shrinking."""
 
     def ran(*reports):
-        monkeypatch.setattr("coreto.cli.simulate.run_seeds", lambda campaign: iter(reports))
+        monkeypatch.setattr("coreto.cli.simulate.run_seeds", lambda campaign, sink: iter(reports))
         monkeypatch.setattr("coreto.cli.simulate.keep", lambda report, folder, tell: folder / f"{report.seed}.json")
 
     return ran
@@ -53,7 +54,7 @@ def test_json_output_contains_a_line_for_each_violation_and_a_summary(ran, capsy
     assert simulate("--seeds", "0-1", "--json") == 1
     said = capsys.readouterr()
     violation, total = map(json.loads, said.out.splitlines())
-    assert violation == {"seed": 1, "violation": BROKEN.violation, "replay": str(tmp_path / "1.json")}
+    assert violation == {"seed": 1, "violation": BROKEN.violation, "replay": str(tmp_path / "1.json"), "show": SHOW}
     assert total.pop("seconds") >= 0
     assert total == {
         "seeds": [0, 1],
@@ -78,9 +79,10 @@ def test_text_output_lists_and_counts_the_violations(ran, capsys, tmp_path):
     ran(SOUND, BROKEN)
     assert simulate("--seeds", "0-1") == 1
     lines = capsys.readouterr().out.splitlines()
-    assert lines[:4] == [
+    assert lines[:5] == [
         "seeds 0 to 1, 3 servers",
         f"seed 1: {BROKEN.violation}",
+        f"  to see it in the browser: {SHOW}, then coreto open coreto-seed-1.jsonl",
         f"  to replay a shorter run with this failure: coreto simulate --replay {tmp_path / '1.json'}",
         "violations: 1",
     ]
