@@ -9,8 +9,9 @@ import argparse
 from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
+from typing import Literal
 
-from playwright.sync_api import Page
+from playwright.sync_api import Page, ViewportSize
 
 from tests.support.browser import chromium
 from tests.support.lenses import PHONE, PROJECTOR, press, tab
@@ -58,14 +59,15 @@ def _scenes(page: Page, cluster: ShownCluster) -> Iterator[str]:
 
 
 def _take(page: Page, name: str, folder: Path | None) -> None:
-    screens = product([PROJECTOR, PHONE], ["light", "dark"]) if folder else [(PROJECTOR, "light")]
-    for (screen, colours), lang in product(screens, ["pt", "en"]):
+    sizes = [ViewportSize(width=size["width"], height=size["height"]) for size in (PROJECTOR, PHONE)]
+    schemes: list[Literal["light", "dark"]] = ["light", "dark"] if folder else ["light"]
+    for screen, colours, lang in product(sizes if folder else sizes[:1], schemes, ["pt", "en"]):
         page.set_viewport_size(screen)
         page.emulate_media(color_scheme=colours)
         page.get_by_role("button", name=lang.upper(), exact=True).click()
         file = folder / f"{name}-{screen['width']}-{colours}-{lang}.png" if folder else DOCS / f"{name}.{lang}.png"
         page.screenshot(path=file, full_page=True)
-    page.set_viewport_size(PROJECTOR)
+    page.set_viewport_size(sizes[0])
 
 
 if __name__ == "__main__":

@@ -291,7 +291,7 @@ def with_own_times(events: Iterable[Event], after: float = 0.0) -> list[Event]:
     The page finds and orders events by their times, but in the simulator many events share one. The messages of a
     tapped system keep theirs, because their payloads are looked up by them.
     """
-    ordered = []
+    ordered: list[Event] = []
     for event in sorted(events, key=lambda event: event.time):
         if isinstance(event, Message) and event.pattern:
             ordered.append(event)
