@@ -1,0 +1,91 @@
+"""The page of a running project in a real browser, and the file that it exports."""
+
+import re
+import shutil
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.browser import serious_accessibility_problems
+from tests.support.engine import PROJECT, left_behind
+from tests.support.tapping import SECONDS, Tapping
+
+pytestmark = pytest.mark.timeout(900)
+HOSTILE = "<img src=x onerror=alert(1)>"
+
+
+def opened(browser, address, troubles):
+    page = browser.new_page(viewport={"width": 1280, "height": 720}, locale="en-US")
+    page.set_default_timeout(SECONDS * 1000)
+    page.on("pageerror", troubles.append)
+    page.on("dialog", troubles.append)
+    page.goto(address)
+    return page
+
+
+def button(place, name):
+    return place.get_by_role("button", name=name, exact=isinstance(name, str))
+
+
+def read_a_bot(page):
+    """Its log and its messages contain HTML and terminal codes, which must stay text."""
+    button(page, "Logs").click()
+    button(page.locator(".tap-names"), "bot-1").click()
+    log = page.locator(".tap-log")
+    page.get_by_role("searchbox").fill("<b>stored")
+    expect(log).to_contain_text("title\ufffd<b>stored</b> by")
+    page.get_by_role("searchbox").fill("onerror")
+    button(log, "→ broker: post").last.dispatch_event("click")
+    expect(page.locator(".tap-message")).to_contain_text(HOSTILE)
+    expect(page.locator(".tap-message")).to_contain_text("≈ Lamport value")
+    assert page.locator("main img, aside img, .tap-log b").count() == 0
+
+
+@pytest.mark.long
+def test_clicks_break_a_project_and_its_page_can_be_handed_in(engine, browser, tmp_path):
+    troubles = []
+    with Tapping(shutil.copytree(PROJECT, tmp_path / "project"), tmp_path) as tap:
+        address = tap.address()
+        (name,) = tap.runs()
+        # ZeroMQ drops an announcement that comes before the first subscription, so it is made again.
+        tap.wait_for("/messages bot-1 200", lambda rows: any(row["to"] == "proxy" for row in rows) or len(rows) > 20)
+        tap.ask("/restart alfa")
+        tap.wait_for("/election", lambda rows: any(row["coordinator"] == "alfa" for row in rows))
+        page = opened(browser, address, troubles)
+        expect(page.locator("h1")).to_contain_text("7 containers")
+        expect(page.locator(".tap-message")).to_contain_text("MessagePack, a publication on “servers”")
+
+        page.locator('[data-role="beta"]').click()
+        expect(page.locator(".tap-message")).to_contain_text("seems to have the role server")
+        button(page.locator(".role-menu"), re.compile("cut off")).click()
+        tap.wait_for("/faults", bool)
+        tap.ask("/heal")
+        tap.ask("/partition alfa | beta")
+        finding = button(page.locator(".tap-findings"), re.compile("announce themselves")).first
+        expect(finding).to_be_visible()
+        assert serious_accessibility_problems(page) == []
+
+        page.locator('[data-role="alfa"]').click()
+        button(page.locator(".role-menu"), re.compile("kill")).click()
+        expect(page.locator('[data-role="alfa"]')).to_have_class(re.compile("down"))
+        assert {row["name"]: row["state"] for row in tap.ask("/status")["rows"]}["alfa"] == "killed"
+        read_a_bot(page)
+        assert serious_accessibility_problems(page) == []
+
+        button(page, "Overview").click()
+        finding.click()
+        expect(page.locator('[data-role="alfa"]')).not_to_have_class(re.compile("down"))
+        with page.expect_download() as download:
+            button(page, "Save as HTML").click()
+        download.value.save_as(tmp_path / "run.html")
+        page.close()
+        tap.leave()
+    assert left_behind(engine, name) == []
+
+    page = opened(browser, (tmp_path / "run.html").as_uri(), troubles)
+    button(page, "Overview").click()
+    button(page.locator(".tap-findings"), re.compile("announce themselves")).first.click()
+    expect(page.locator(".tap-message")).to_contain_text('"elected"')
+    read_a_bot(page)
+    page.close()
+    assert troubles == []
