@@ -169,6 +169,7 @@ class Course:
 
     def _kill_and_restart(self, victim: str) -> None:
         self._tell(_("killing {name}", name=victim))
+        self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last look must come before the kill
         killed = self._stage.now()
         if not self._stage.do("kill", victim):
             return

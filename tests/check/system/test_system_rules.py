@@ -1,0 +1,122 @@
+"""Two collections of small systems: correct ones that differ in every way that the assignment allows, and ones that
+break one demand."""
+
+import msgspec
+import pytest
+
+from coreto.check.editions import read_edition
+from coreto.check.system.report import judge
+from tests.check.system.simulation import not_ok, recorded, small_edition
+
+OLD = {"edition": "2025", "servers": 3}
+
+
+@pytest.mark.parametrize(
+    ("habits", "how"),
+    [
+        ("", {}),
+        ("portuguese iso-times rank-0 lowest-wins gzip slow-start", {}),
+        ("protobuf ticks-on-receipt base64", {}),
+        ("ids one-text one-volume", {}),
+        ("polls", {"servers": 3, "part": 4}),
+        ("envelope", OLD),
+        ("envelope json no-clock no-reference", OLD | {"part": 2}),
+        ("no-proxy no-reference no-clock", {"part": 1}),
+        ("no-reference no-clock no-replication", {"part": 2}),
+        ("no-sync no-replication", {"part": 3}),
+    ],
+)
+def test_correct_system_follows_every_rule(habits, how):
+    assert not_ok(recorded(habits, **how)) == {}
+
+
+@pytest.mark.parametrize(
+    ("habits", "how", "rule"),
+    [
+        ("no-login", {"part": 1}, "P5"),
+        ("lists-no-channel", {"part": 1}, "P6"),
+        ("envelope lists-no-user", OLD | {"part": 1}, "P7"),
+        ("envelope server-flat", OLD | {"part": 1}, "P8"),
+        ("json", {"part": 1}, "P9"),
+        ("envelope json", OLD | {"part": 3}, "P9"),
+        ("server-no-timestamp", {"part": 1}, "P10"),
+        ("protobuf bot-no-timestamp", {"part": 1}, "P10"),
+        ("keeps-no-login", {"part": 1}, "P11"),
+        ("forgets no-catch-up", {"part": 1}, "P11"),
+        ("one-volume one-file", {"part": 2}, "P12"),
+        ("swapped-ports", {"part": 2}, "P13"),
+        ("drops-publish", {"part": 2}, "P14"),
+        ("topic-prefix", {"part": 2}, "P14"),
+        ("envelope drops-message", OLD | {"part": 2}, "P15"),
+        ("no-subscription", {"part": 2}, "P16"),
+        ("creates-nothing", {"part": 2}, "P18"),
+        ("hops", {"part": 2}, "P19"),
+        ("hurries", {"part": 2}, "P19"),
+        ("ends", {"part": 2}, "P19"),
+        ("keeps-no-publish", {"part": 2}, "P20"),
+        ("bot-no-clock", {"part": 3}, "P21"),
+        ("shares-a-tick", {"part": 3}, "P22"),
+        ("bot-deaf-clock", {"part": 3}, "P23"),
+        ("server-deaf-clock", {"part": 3}, "P23"),
+        ("one-rank", {"part": 3}, "P24"),
+        ("no-reference", {"part": 3}, "P24"),
+        ("no-heartbeat", {"part": 3}, "P26"),
+        ("rare-heartbeat", {"part": 3}, "P26"),
+        ("no-election", {"part": 4, "servers": 3}, "P28"),
+        ("no-replication", {}, "P31"),
+        ("gives-up broker-keeps-the-dead", {}, "P33"),
+        ("mute-server", {"part": 1}, "P4"),
+        ("", {"part": 1, "servers": 1}, "P3"),
+    ],
+)
+def test_system_with_one_defect_breaks_that_rule_and_no_other(habits, how, rule):
+    results = not_ok(recorded(habits, **how))
+    assert [number for number, result in results.items() if result == "wrong"] == [rule]
+
+
+def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_nor_announce():
+    results = not_ok(recorded("reference-elects", part=4, servers=3))
+    assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
+
+
+@pytest.mark.parametrize(
+    ("habits", "how", "expected"),
+    [
+        ("no-catch-up", {}, {"P32": "fragile"}),
+        ("no-volume", {"part": 1}, {"P11": "fragile"}),
+        ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
+        ("long-expiry", {"part": 3}, {"P25": "no verdict"}),
+    ],
+)
+def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, how, expected):
+    assert not_ok(recorded(habits, **how)) == expected
+
+
+def test_missing_part_names_its_first_cause_and_withholds_what_follows():
+    results = not_ok(recorded("no-reference", part=3))
+    assert results == {"P24": "wrong", "P25": "not reached", "P26": "not reached"}
+
+
+def test_wrong_verdict_has_its_demand_its_messages_and_their_moment():
+    verdict = next(one for one in judge(recorded("bot-deaf-clock", part=3)).verdicts if one.result == "wrong")
+    assert verdict.demand.startswith("Assignment 2026, part 3: A program that receives a message")
+    reply, request = verdict.messages
+    assert (reply.receiver, request.receiver) == (request.sender, "broker")
+    assert 0 < reply.time <= request.time == verdict.time
+
+
+def test_record_is_judged_again_for_an_earlier_part_but_not_for_a_later_one():
+    record = recorded("bot-deaf-clock", part=3)
+    assert set(judge(record, small_edition(part=2)).results().values()) == {"ok"}
+    later = judge(record, small_edition()).results()
+    assert {later[rule] for rule in ("P27", "P28", "P31", "P33")} == {"no verdict"}
+
+
+def test_missing_messages_prove_nothing_if_the_capture_is_incomplete():
+    record = msgspec.structs.replace(recorded("no-heartbeat", part=3), is_cut_short=True)
+    assert judge(record).results()["P26"] == "no verdict"
+
+
+def test_system_of_the_other_edition_gets_a_hint():
+    record = recorded("envelope", **OLD)
+    assert "--edition 2025" in " ".join(judge(record, read_edition("2026", 1)).remarks)
