@@ -65,7 +65,7 @@ def written() -> Iterator[tuple[str, str]]:
 
 def pages() -> list[Path]:
     """Every page for people."""
-    return [path for path in tracked() if path.suffix == ".md"]
+    return [path for path in tracked() if path.suffix == ".md" and not path.is_symlink()]
 
 
 def sections(name: str) -> set[str]:

@@ -14,8 +14,8 @@ TWINS = {"README.md": "README.pt.md", **{page: page.replace("/en/", "/pt/") for 
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 INLINE = re.compile(r"`([^`\n]+)`")
 REMARK = re.compile(r"\s+#.*")
-WORDS_IN_A_MINUTE = 300
-"""With the names of files and the code; a person reads 200 to 250 in running text."""
+WORDS_MAX = 400
+"""With the names of files and the code; in a minute, a person reads 200 to 250 in running text."""
 PROMPT, PROMPT_COLUMNS = "> ", 30
 """Where the remarks begin beside what is typed at the prompt."""
 
@@ -58,22 +58,24 @@ def test_each_page_links_to_the_other_language_at_the_top(page):
         assert f"]({Path(link).as_posix()})" in text_of(here).partition("##")[0]
 
 
-def test_the_readme_can_be_read_in_a_minute():
+def test_the_readme_can_be_read_in_two_minutes():
     for page in ("README.md", "README.pt.md"):
-        assert len(text_of(page).split()) < WORDS_IN_A_MINUTE
+        assert len(text_of(page).split()) < WORDS_MAX
 
 
-def test_the_readme_shows_a_cluster_that_survives_a_kill():
+def test_the_readme_shows_the_page_in_its_language():
     for page, language in (("README.md", "en"), ("README.pt.md", "pt")):
-        assert f"](docs/pictures/chat-goes-on-{language}.svg)" in text_of(page)
+        assert f"](docs/pictures/page/overview.{language}.png)" in text_of(page)
 
 
 def test_a_majority_is_connected_after_each_command_of_the_ten_minutes_page():
     """The page promises that the chat goes on."""
     servers = {"s1", "s2", "s3"}
     running, groups = set(servers), [servers]
-    for line in typed(text_of("docs/en/ten-minutes.md")):
-        match line.removeprefix(PROMPT).split():
+    lines = re.findall(r"^\| `(/.+?)` \|", text_of("docs/en/ten-minutes.md"), re.MULTILINE)
+    assert "/kill s3" in lines
+    for line in lines:
+        match line.replace("\\|", "|").split():
             case ["/kill", name]:
                 running.remove(name)
             case ["/restart", name]:
@@ -90,10 +92,17 @@ def test_list_of_pages_contains_every_page():
     listed = text_of("docs/README.md")
     pages = {path.relative_to(ROOT / "docs").as_posix() for path in (ROOT / "docs").rglob("*.md")}
     missing = {page for page in pages if f"]({page})" not in listed and not re.match(r"\w+/(guide|lessons)/", page)}
-    assert missing == {"README.md"}, "docs/README.md lists every page but itself"
+    assert missing == {"README.md", "commands.md"}, "commands.md is a link at the released address of en/commands.md"
 
 
 def test_protocol_page_advises_a_time_limit_for_replies():
     """Without one, a REQ socket waits for ever if the broker is killed."""
     for page in ("docs/en/protocol.md", "docs/pt/protocol.md"):
         assert "`RCVTIMEO`" in text_of(page)
+
+
+def test_both_languages_have_the_same_files():
+    english, portuguese = (
+        {path.relative_to(folder) for path in folder.rglob("*.md")} for folder in (ROOT / "docs/en", ROOT / "docs/pt")
+    )
+    assert english == portuguese

@@ -128,7 +128,8 @@ class Zmtp:
 
     def _read_short_messages(self, data: bytes, at: int) -> int:
         """Read whole messages of short frames, which is the usual case, with few steps."""
-        size, begin, frames = len(data), at, []
+        size, begin = len(data), at
+        frames: list[bytes] = []
         while at + 2 <= size and (flags := data[at]) <= _MORE and len(frames) < FRAMES_MAX - 1:
             end = at + 2 + data[at + 1]
             if end > size:

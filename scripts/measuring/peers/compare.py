@@ -70,7 +70,7 @@ def main() -> None:
         "--data", type=Path, help="folder on the measured disk (default: the system's for temporary files)"
     )
     parser.add_argument("--only", default="", help="words in the names of systems, with commas (default: all)")
-    parser.add_argument("--page", type=Path, help="write the page here, such as docs/bench.md")
+    parser.add_argument("--page", type=Path, help="write the tables to this Markdown file")
     options = parser.parse_args()
     chosen = [one for one in SYSTEMS if any(word in one.name.lower() for word in options.only.lower().split(","))]
     figures: Figures = {}
