@@ -37,7 +37,7 @@ class Group(msgspec.Struct, frozen=True):
 
     def has_run(self) -> bool:
         """Whether everything that was handed in could be run."""
-        troubles = [report.trouble for report in (*self.reports, *([self.system] if self.system else []))]
+        troubles = [report.trouble for report in self.reports] + ([self.system.trouble] if self.system else [])
         return self.is_whole and self.is_judged() and not any(troubles)
 
     def count(self, result: Result) -> int | None:

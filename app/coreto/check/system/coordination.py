@@ -67,7 +67,8 @@ class System(Seen):
         """Return the servers that a message names, other than as the coordinator."""
         leaves = [leaf for leaf in said.leaves if not _COORDINATOR_KEY.search(leaf.key)]
         keys = [key for leaf in leaves for key in leaf.path]
-        return {self.aliases[text] for text in (*keys, *(leaf.value for leaf in leaves)) if _is_in(text, self.aliases)}
+        texts = [*keys, *(leaf.value for leaf in leaves if isinstance(leaf.value, str))]
+        return {self.aliases[text] for text in texts if text in self.aliases}
 
     @cached_property
     def listings(self) -> list[tuple[Said, Said]]:

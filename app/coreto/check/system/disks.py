@@ -73,7 +73,8 @@ def _readings(raw: bytes) -> list[bytes]:
 
 def _gunzipped(raw: bytes) -> bytes:
     """A program that appends to a gzip file writes one member for each addition."""
-    pieces, left = [], UNPACKED_BYTES_MAX
+    pieces: list[bytes] = []
+    left = UNPACKED_BYTES_MAX
     with suppress(zlib.error):
         while raw and left > 0 and len(pieces) < FILES_MAX:
             reader = zlib.decompressobj(zlib.MAX_WBITS | 16)

@@ -73,7 +73,8 @@ def _later(value: object, then: float, seconds: float) -> Iterator[tuple[bytes, 
     elif isinstance(value, int | float) and (scale := scale_of(value, then)):
         new = type(value)(value + seconds * scale)
         ways: list[Callable[[float], bytes]] = [struct.Struct(code).pack for code in (">d", "<d", ">Q", "<Q", ">I")]
-        for way in (*ways, lambda number: _varint(int(number)), lambda number: repr(number).encode()):
+        ways += [lambda number: _varint(int(number)), lambda number: repr(number).encode()]
+        for way in ways:
             with suppress(struct.error):
                 yield way(value), way(new)
 

@@ -39,7 +39,7 @@ def publishes(seen: System) -> Conclusion:
         sentence = _(
             "The servers accepted {count} messages, but no publishing socket ever connected.", count=len(accepted)
         )
-        return doubt(seen) if seen.crashes and doubt(seen) else wrong(sentence, accepted[0].request, accepted[0].reply)
+        return (doubt(seen) if seen.crashes else None) or wrong(sentence, accepted[0].request, accepted[0].reply)
     return _on_its_topic(seen, [call for call in accepted if call.mark], accepted)
 
 

@@ -80,7 +80,7 @@ def _habit(cases: list[Pair], broken: list[Pair]) -> list[Pair]:
     """Return the broken cases of the first program and kind of message for which they are a habit."""
 
     def grouped(pairs: Iterable[Pair]) -> dict[object, list[Pair]]:
-        found = defaultdict(list)
+        found: dict[object, list[Pair]] = defaultdict(list)
         for pair in pairs:
             found[pair[1].sender, pair[1].pattern, pair[1].shape].append(pair)
         return found

@@ -31,7 +31,8 @@ def _no_reference(seen: System) -> Conclusion | None:
 def has_ranks(seen: System) -> Conclusion:
     if found := _no_reference(seen):
         return found
-    firsts, ranks = [], {}
+    firsts: list[Said] = []
+    ranks: dict[object, Said] = {}
     for server, requests in seen.to_reference.items():
         answered = [(said, seen.replies[said.number]) for said in requests if said.number in seen.replies]
         if not requests and seen.answered(server) and seen.now - seen.began > SILENCE_SECONDS:
