@@ -68,7 +68,7 @@ def test_clicks_break_a_project_and_its_page_can_be_handed_in(engine, browser, t
         page.locator('[data-role="alfa"]').click()
         button(page.locator(".role-menu"), re.compile("kill")).click()
         expect(page.locator('[data-role="alfa"]')).to_have_class(re.compile("down"))
-        assert {row["name"]: row["state"] for row in tap.ask("/status")["rows"]}["alfa"] == "killed"
+        tap.wait_for("/status", lambda rows: {row["name"]: row["state"] for row in rows}["alfa"] == "killed")
         read_a_bot(page)
         assert serious_accessibility_problems(page) == []
 
