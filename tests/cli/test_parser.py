@@ -129,8 +129,8 @@ def test_help_is_printed_in_both_languages(capsys, arguments):
 
 def test_help_lists_the_commands(capsys):
     helped = help_of(capsys)
-    for command in ("up", "schema", "simulate"):
-        assert f"\n    {command} " in helped
+    for command in ("up", "learn", "tap", "check"):
+        assert f"\n  {command} " in helped
 
 
 @pytest.mark.parametrize(
@@ -154,7 +154,7 @@ def test_usage_error_is_json_if_json_was_requested(capsys):
     assert "--no-such-flag" in json.loads(capsys.readouterr().out)["error"]
 
 
-PRINT_NO_DATA = {"broker", "open", "proxy", "pub", "reference", "server", "view"}
+PRINT_NO_DATA = {"broker", "help", "open", "proxy", "pub", "reference", "server", "view"}
 """Commands without --json: those that run a role, and those whose output is only for people."""
 ALWAYS_FOR_PROGRAMS = {"schema", "completion", "export"}
 """These print data in a format of their own: JSON, a shell script, or another program's format."""

@@ -1,5 +1,7 @@
 """The first lines that a new user sees."""
 
+from argparse import Namespace
+
 import pytest
 
 from coreto.cli.up import _welcome
@@ -20,7 +22,7 @@ COLUMNS = 79
 def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
     activate(lang)
     try:
-        lines = _welcome(INFO, processes=processes)
+        lines = _welcome(INFO, Namespace(processes=processes, ephemeral=False))
     finally:
         activate("en")
     assert len(lines) == 3
@@ -30,4 +32,6 @@ def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
 
 
 def test_welcome_text_suggests_to_kill_a_server_that_exists():
-    assert "/kill s1." in _welcome(INFO | {"servers": INFO["servers"][:1]}, processes=False)[2]
+    assert (
+        "/kill s1." in _welcome(INFO | {"servers": INFO["servers"][:1]}, Namespace(processes=False, ephemeral=False))[2]
+    )
