@@ -21,4 +21,6 @@ def run_completion(options: argparse.Namespace) -> int:
         if words & (FILES | FOLDERS):
             action.complete = shtab.FILE if words & FILES else shtab.DIRECTORY  # type: ignore[attr-defined]  # shtab reads it
     print(shtab.complete(parser, options.shell))
+    if options.shell == "bash":
+        print("compopt -o default coreto")  # file names also where we offer nothing, as in `check client -- ./cl`
     return DONE

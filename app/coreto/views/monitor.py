@@ -31,7 +31,7 @@ from coreto.journal.events import (
 from coreto.journal.traffic import CLIENTS
 from coreto.journal.words import INVARIANTS, SIMULATED, in_words
 from coreto.machines.clock import PPM
-from coreto.texts import N_, _
+from coreto.texts import N_
 
 REPORTED_MAX = 10
 """Maximum violations of one rule that are reported."""
@@ -92,8 +92,7 @@ class Monitor:
 def describe_violation(event: Violated) -> str:
     who, peer, kind = (*event.names, "", "", "")[:3]
     if event.rule == SIMULATED:
-        what = in_words(INVARIANTS, who)
-        return _("This must never happen: {what} ({detail}).", what=what, detail=event.message)
+        return f"{in_words(INVARIANTS, who)} ({event.message})."
     first, second = (*(f"{value:.6g}" for value in event.values), "", "")[:2]
     fields = {"who": who, "peer": peer, "kind": kind, "first": first, "second": second, "message": event.message}
     return in_words(SENTENCES, event.rule, **fields)

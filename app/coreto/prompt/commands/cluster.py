@@ -77,7 +77,8 @@ MESSAGE = "message"
 @command("/servers", N_("list the servers and their state"), "/servers", also="servidores")
 def _servers(session: ChatSession) -> Rows:
     view = session.seen_cluster()
-    return servers_table(session.chat.servers(), session.chat.survey(), view)
+    reports = session.chat.survey() if view.voters else []  # servers that others wrote have no such status
+    return servers_table(session.chat.servers(), reports, view)
 
 
 @command("/top", N_("compare the servers: log, entries per second, lag, clock"), "/top", also="comparar")
