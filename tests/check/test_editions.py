@@ -1,5 +1,9 @@
 """The built-in editions, and a teacher's own file."""
 
+import json
+import subprocess
+import sys
+
 import pytest
 
 from coreto.check.editions import BUILT_IN, EditionError, built_in_text, read_edition
@@ -47,23 +51,27 @@ def test_copy_of_a_built_in_file_is_the_same_edition(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("text", "cause"),
+    ("text", "line", "cause"),
     [
-        ("", "no demands"),
-        ('based_on = "1999"', "based_on must be"),
-        ('based_on = "2026"\nwithout = ["eleicao"]', "eleicao"),
-        ('based_on = "2026"\n[demands.tls]\npart = 1\ntext = "TLS"', "tls"),
-        ('based_on = "2026"\n[demands.proxy]\npart = 9', "part 9"),
-        ('based_on = "2026"\n[demands.proxy]\ntext.fr = "x"', "en and pt"),
-        ('based_on = "2026"\n[numbers]\nburst = -1', "burst"),
-        ('based_on = "2026"\n[numbers]\npause_seconds = nan', "pause_seconds"),
-        ('based_on = "2026"\n[numbers]\nbursts = 3', "bursts"),
-        ('based_on = "2026"\nformats = []', "formats"),
-        ("based_on = ", "line 1"),
+        ("", 1, "no demands"),
+        ('\nbased_on = "1999"', 2, "based_on must be"),
+        ('based_on = "2026"\nwithout = ["eleicao"]', 2, "eleicao"),
+        ('based_on = "2026"\nwithout = "proxy"', 2, "a list"),
+        ('based_on = "2026"\nwithuot = ["proxy"]', 2, "did you mean without"),
+        ('based_on = "2026"\n[demands.tls]\npart = 1\ntext = "TLS"', 2, "tls"),
+        ('based_on = "2026"\n[demands.proxy]\npart = 9', 3, "part 9"),
+        ('based_on = "2026"\n[demands.proxy]\ntext.fr = "x"', 3, "en and pt"),
+        ('based_on = "2026"\n[parts]\nsix = "x"', 3, "from 1 to 20"),
+        ('based_on = "2026"\n[numbers]\nburst = -1', 3, "burst"),
+        ('based_on = "2026"\n[numbers]\npause_seconds = nan', 3, "pause_seconds"),
+        ('based_on = "2026"\n[numbers]\npause_seconds = 0', 3, "pause_seconds"),
+        ('based_on = "2026"\n[numbers]\nbursts = 3', 3, "bursts.*did you mean burst"),
+        ('based_on = "2026"\nformats = []', 2, "formats"),
+        ("\nbased_on = ", 2, ""),
     ],
 )
-def test_own_file_that_cannot_be_meant_is_refused_with_its_cause(tmp_path, text, cause):
-    with pytest.raises(EditionError, match=cause):
+def test_own_file_that_cannot_be_meant_is_refused_with_its_line_and_cause(tmp_path, text, line, cause):
+    with pytest.raises(EditionError, match=rf"2027\.toml:{line}: .*{cause}"):
         read_edition(own(tmp_path, text))
 
 
@@ -72,3 +80,18 @@ def test_unknown_edition_or_part_is_refused_with_the_choices():
         read_edition("2024")
     with pytest.raises(EditionError, match="1, 2, 3, 4, 5"):
         read_edition("2026", 6)
+
+
+def listed(*words):
+    command = [sys.executable, "-m", "coreto", "check", "list", *words, "--lang", "en"]
+    return subprocess.run(command, capture_output=True, encoding="utf-8", check=True).stdout
+
+
+def test_list_has_the_rules_about_systems_with_the_demand_of_each_edition():
+    assert "  P17 Bots print what they receive" in listed()
+    rows = {row["rule"]: row for row in json.loads(listed("--json"))["rules"]}
+    assert {f"P{number}" for number in range(1, 34)} < set(rows)
+    assert set(rows["P27"]) == set(rows["C6"])
+    title, old, new = listed("p27").splitlines()
+    assert title == "P27  Servers ask the coordinator for the time"
+    assert (old.split(",")[0].strip(), new.split(",")[0].strip()) == ("Assignment 2025", "Assignment 2026")

@@ -18,7 +18,7 @@ from coreto.check.exchange import Message, body_of, topic_of
 from coreto.check.report import ALL_RULES, Report
 from coreto.check.rule import RESULTS, Result, Verdict
 from coreto.check.text_report import MARKS, report_lines, verdict_lines
-from coreto.texts import N_, _
+from coreto.texts import N_, _, language
 from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.texts.written import reason_of
 from coreto.wire.names import printable
@@ -237,7 +237,10 @@ def _graded(verdict: Verdict, report: Report, points: float) -> dict[str, Any]:
 def page(reports: list[tuple[str, Report]], before: str = "") -> str:
     """Return one HTML document with all reports. `before` is HTML to put above the reports."""
     parts = [part for group, report in reports for part in _section(group, report)]
-    head = f'<!doctype html><html><meta charset="utf-8"><title>coreto check</title><style>{STYLE}</style><body>'
+    head = (
+        f'<!doctype html><html lang="{language()}"><meta charset="utf-8"><title>coreto check</title>'
+        f"<style>{STYLE}</style><body>"
+    )
     return "\n".join([head, before, *parts, ""])
 
 

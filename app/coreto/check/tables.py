@@ -122,7 +122,7 @@ def _table(groups: Sequence[Group], *, has_links: bool = False) -> str:
     rules = _rules(groups)
     heads = [f'<th scope="col"><abbr title="{escape(_title(rule))}">{rule}</abbr>' for rule in rules]
     ends = [f'<th scope="col">{escape(head)}' for head in (_("wrong"), _("fragile"), _("no verdict"))]
-    rows = [f'<tr><th scope="col">{escape(_("group"))}{"".join(ends + heads)}']
+    rows = ['<tr><th scope="col">' + escape(_("group")) + "".join(ends + heads)]
     for group in groups:
         name, results = escape(group.name), group.results()
         link = f'<a href="{quote(group.page)}">{name}</a>' if has_links and group.page else name

@@ -8,11 +8,12 @@ import shlex
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
 from coreto.check.drawing import events_of
-from coreto.check.editions import Edition, EditionError, read_edition
+from coreto.check.editions import BUILT_IN, Edition, EditionError, read_edition
 from coreto.check.formats import FormatError, read_weights, report_data, write_files
 from coreto.check.limits import Limits
 from coreto.check.report import ALL_RULES, DEFAULT_EDITION, RULES, Job, Recipe, Report, exit_status
@@ -99,7 +100,10 @@ def _progress(options: argparse.Namespace) -> Callable[[str], None]:
 
 def run_list(options: argparse.Namespace) -> int:
     """Print all rules, or explain one of them."""
-    if options.rule and options.rule.upper() not in ALL_RULES:
+    from coreto.check.system.rules import SYSTEM_RULES
+
+    number = (options.rule or "").upper()
+    if number and number not in ALL_RULES and number not in SYSTEM_RULES:
         return fail(
             _("There is no rule {rule}: see `coreto check list`.", rule=options.rule), USAGE, as_json=options.json
         )
@@ -108,22 +112,52 @@ def run_list(options: argparse.Namespace) -> int:
     except SubmissionError as error:
         return fail(str(error), USAGE, as_json=options.json)
     due = [rule for rules in RULES.values() for rule in due_rules(rules, edition)]
-    shown = [ALL_RULES[options.rule.upper()]] if options.rule else [rule for rule in ALL_RULES.values() if rule in due]
+    shown = [rule for rule in ALL_RULES.values() if (rule.number == number if number else rule in due)]
+    of_systems = _system_rows(options, number)
     if options.json:
         rows = [
             {"rule": r.number, "title": _(r.title), "part": parts_of(r.demands, edition), "why": _(r.why),
              "do": _(r.do), "example": r.example, "result": r.result, "demands": _demands(r, edition)}
             for r in shown
         ]  # fmt: skip
-        write_lines(sys.stdout, [as_json({"rules": rows})])
-        return DONE
-    write_lines(sys.stdout, _explained(shown[0], edition) if options.rule else _listed(shown))
+        write_lines(sys.stdout, [as_json({"rules": [*rows, *of_systems]})])
+    elif not number:
+        write_lines(sys.stdout, _listed(shown, of_systems))
+    elif shown:
+        write_lines(sys.stdout, _explained(shown[0], edition))
+    else:
+        row = of_systems[0]
+        write_lines(sys.stdout, [f"{number}  {row['title']}", *(f"    {line}" for line in row["demands"])])
     return DONE
 
 
-def _listed(rules: list[Rule]) -> Iterator[str]:
-    for letter, heading in (("C", _("Clients")), ("S", _("Servers")), ("R", _("References"))):
-        if lines := [f"  {rule.number:<4}{_(rule.title)}" for rule in rules if rule.number.startswith(letter)]:
+def _system_rows(options: argparse.Namespace, number: str) -> list[dict[str, Any]]:
+    """Describe the rules about whole systems, or only the one with this number, with the keys of a program's rule."""
+    from coreto.check.system.rules import SYSTEM_RULES, rules_of
+
+    part = getattr(options, "part", None)
+    editions = [_edition(options)] if getattr(options, "edition", None) else [read_edition(n, part) for n in BUILT_IN]
+    rows = []
+    for rule in SYSTEM_RULES.values():
+        having = [edition for edition in editions if rule in rules_of(edition)]
+        if rule.number == number or (having and not number):
+            rows.append(
+                {"rule": rule.number, "title": _(rule.title), "why": "", "do": "", "example": "", "result": "wrong",
+                 "part": parts_of((rule.demand,), (having or editions)[-1]),
+                 "demands": [edition.cite(rule.demand) for edition in having]}
+            )  # fmt: skip
+    return rows
+
+
+def _listed(rules: list[Rule], of_systems: list[dict[str, Any]]) -> Iterator[str]:
+    titles = {rule.number: _(rule.title) for rule in rules} | {row["rule"]: row["title"] for row in of_systems}
+    for letter, heading in (
+        ("C", _("Clients")),
+        ("S", _("Servers")),
+        ("R", _("References")),
+        ("P", _("Whole systems")),
+    ):
+        if lines := [f"  {number:<4}{title}" for number, title in titles.items() if number.startswith(letter)]:
             yield from (heading, *lines, "")
     yield _("Why, how and an example: coreto check list C6")
 

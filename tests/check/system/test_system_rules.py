@@ -1,11 +1,15 @@
 """Two collections of small systems: correct ones that differ in every way that the assignment allows, and ones that
 break one demand."""
 
+import re
+
 import msgspec
 import pytest
 
 from coreto.check.editions import read_edition
+from coreto.check.group import Group
 from coreto.check.system.report import judge
+from coreto.check.tables import group_page
 from tests.check.system.simulation import not_ok, recorded, small_edition
 
 OLD = {"edition": "2025", "servers": 3}
@@ -49,6 +53,7 @@ def test_correct_system_follows_every_rule(habits, how):
         ("topic-prefix", {"part": 2}, "P14"),
         ("envelope drops-message", OLD | {"part": 2}, "P15"),
         ("no-subscription", {"part": 2}, "P16"),
+        ("prints-nothing", {"part": 2}, "P17"),
         ("creates-nothing", {"part": 2}, "P18"),
         ("hops", {"part": 2}, "P19"),
         ("hurries", {"part": 2}, "P19"),
@@ -62,6 +67,8 @@ def test_correct_system_follows_every_rule(habits, how):
         ("no-reference", {"part": 3}, "P24"),
         ("no-heartbeat", {"part": 3}, "P26"),
         ("rare-heartbeat", {"part": 3}, "P26"),
+        ("rare-sync", {"part": 4}, "P27"),
+        ("announces-once", {"part": 4, "servers": 3}, "P29"),
         ("no-election", {"part": 4, "servers": 3}, "P28"),
         ("no-replication", {}, "P31"),
         ("gives-up broker-keeps-the-dead", {}, "P33"),
@@ -86,10 +93,26 @@ def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_no
         ("no-volume", {"part": 1}, {"P11": "fragile"}),
         ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
         ("long-expiry", {"part": 3}, {"P25": "no verdict"}),
+        ("prints-no-mark", {"part": 2}, {"P17": "no verdict"}),
+        ("announces-once", {"part": 4}, dict.fromkeys(("P28", "P29"), "no verdict")),
     ],
 )
 def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, how, expected):
     assert not_ok(recorded(habits, **how)) == expected
+
+
+def test_report_says_what_a_cut_cost():
+    _death, cut = judge(recorded("")).beyond
+    accepted, lacking = map(int, re.findall(r"\b\d+\b", cut))
+    assert cut.startswith("Cut off from the other servers, s1 still accepted")
+    assert lacking == accepted > 0
+
+
+def test_page_of_a_group_names_its_language_and_what_a_cut_cost():
+    page = group_page(Group("g1", system=judge(recorded(""))))
+    assert '<html lang="en">' in page
+    assert "<h2>Beyond the assignment, and in no grade</h2>" in page
+    assert "Cut off from the other servers" in page
 
 
 def test_missing_part_names_its_first_cause_and_withholds_what_follows():

@@ -7,6 +7,7 @@ based on one that Coreto carries, and then contains only the differences.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator
 from importlib import resources
 from pathlib import Path
 from typing import Annotated, Any, Literal
@@ -14,7 +15,9 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from coreto.texts import LANGUAGES, _, language
-from coreto.texts.written import UnreadableError, read_file, read_toml
+from coreto.texts.toml_file import TomlError, TomlFile, read_toml_file
+from coreto.texts.toml_shape import Difference, differences
+from coreto.texts.toml_text import Key
 from coreto.wire.names import printable
 
 BUILT_IN = ("2025", "2026")
@@ -44,7 +47,7 @@ class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     subscriptions: Count | None = None
     burst: Count | None = None
     """Messages that a bot sends to a channel before it picks one again."""
-    pause_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] | None = None
+    pause_seconds: Annotated[float, msgspec.Meta(ge=0.001, le=60)] | None = None
     heartbeat_messages: Count | None = None
     sync_messages: Count | None = None
     xsub_port: Port | None = None
@@ -113,8 +116,10 @@ def read_edition(name: str, part: int | None = None) -> Edition:
             raise EditionError(
                 _("There is no edition {name}. Choose {known}, or give the path of a file.", name=name, known=known)
             )
-        edition = _checked(_merged(read_toml(read_file(path, BYTES_MAX)), path.stem))
-    except (OSError, UnreadableError, msgspec.ValidationError, _ContentError) as error:
+        edition = _own(read_toml_file(path, BYTES_MAX), path.stem)
+    except TomlError as error:
+        raise EditionError(str(error)) from None
+    except OSError as error:
         raise EditionError(_("{file} cannot be used: {reason}", file=path, reason=error)) from None
     return edition.up_to(part)
 
@@ -124,32 +129,45 @@ def built_in_text(name: str) -> str:
     return resources.files(__name__).joinpath(f"{name}.toml").read_text("utf-8")
 
 
-class _ContentError(Exception):
-    """Raised if a teacher's file is valid TOML but cannot be meant."""
-
-
 class _Base(msgspec.Struct):
     based_on: str | int | None = None
     without: tuple[str, ...] = ()
 
 
+class _Written(msgspec.Struct, kw_only=True):
+    """The keys of a teacher's file, together with those of the edition that it is based on."""
+
+    based_on: Any = None
+    without: Any = None
+    name: str
+    parts: dict[str, Text]
+    demands: dict[str, Demand]
+    formats: tuple[Format, ...] = ()
+    numbers: Numbers = Numbers()
+
+
 def _built_in(name: str) -> dict[str, Any]:
-    return read_toml(built_in_text(name))
+    return TomlFile(built_in_text(name), f"{name}.toml").values
 
 
-def _merged(own: dict[str, Any], name: str) -> dict[str, Any]:
+def _own(file: TomlFile, name: str) -> Edition:
     """Return a teacher's file on top of the edition that it is based on."""
-    base = msgspec.convert(own, _Base)
-    if base.based_on is not None and str(base.based_on) not in BUILT_IN:
-        raise _ContentError(_("based_on must be one of: {known}", known=", ".join(BUILT_IN)))
-    merged = {} if base.based_on is None else _built_in(str(base.based_on))
-    _known(base.without)
-    for demand in base.without:
-        merged.get("demands", {}).pop(demand, None)
-    changes = {key: value for key, value in own.items() if key not in _Base.__struct_fields__}
-    if not changes and base.based_on is None:
-        raise _ContentError(_("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))
-    return _overlaid(merged, changes | {"name": str(changes.get("name", name))})
+    own = file.values
+    base = {key: own[key] for key in _Base.__struct_fields__ if key in own}
+    file.refuse(differences(base, _Base))
+    based_on, without = base.get("based_on"), base.get("without", ())
+    if based_on is not None and str(based_on) not in BUILT_IN:
+        file.refuse([(("based_on",), _("based_on must be one of: {known}", known=", ".join(BUILT_IN)))])
+    file.refuse(_unknown((("without", place), demand) for place, demand in enumerate(without)))
+    data = {} if based_on is None else _built_in(str(based_on))
+    for demand in without:
+        data.get("demands", {}).pop(demand, None)
+    data = _overlaid(data, own | {"name": str(own.get("name", name))})
+    if not data.get("demands"):
+        file.refuse([((), _("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))])
+    file.refuse(differences(data, _Written))
+    file.refuse(_mistakes(data))
+    return msgspec.convert({key: data[key] for key in data if key not in base}, Edition, str_keys=True)
 
 
 def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
@@ -157,32 +175,33 @@ def _overlaid(base: dict[str, Any], changes: dict[str, Any]) -> dict[str, Any]:
     return base | changes | {key: _overlaid(base[key], changes[key]) for key in both}
 
 
-def _known(demands: tuple[str, ...]) -> None:
+def _unknown(demands: Iterable[tuple[Key, str]]) -> Iterator[Difference]:
     known = sorted({demand for name in BUILT_IN for demand in _built_in(name)["demands"]})
-    for demand in demands:
+    for key, demand in demands:
         if demand not in known:
-            raise _ContentError(
-                _("Coreto cannot check a demand named {name}. It knows: {known}", name=printable(demand),
-                  known=", ".join(known))
-            )  # fmt: skip
+            yield key, _("Coreto cannot check a demand named {name}. It knows: {known}", name=printable(demand),
+                         known=", ".join(known))  # fmt: skip
 
 
-def _checked(data: dict[str, Any]) -> Edition:
-    edition = msgspec.convert(data, Edition, str_keys=True)
-    _known(tuple(edition.demands))
-    if not edition.demands:
-        raise _ContentError(_("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))
-    if not edition.formats:
-        raise _ContentError(_("formats is empty"))
-    texts = [*edition.parts.values(), *(demand.text for demand in edition.demands.values())]
-    if any(isinstance(text, dict) and (not text or set(text) - set(LANGUAGES)) for text in texts):
-        raise _ContentError(_("a text must be a string, or a table with the keys en and pt"))
-    for name, demand in edition.demands.items():
-        if demand.part not in edition.parts:
-            raise _ContentError(
-                _("the demand {name} is in part {part}, which [parts] lacks", name=name, part=demand.part)
-            )
-    return edition
+def _mistakes(data: dict[str, Any]) -> Iterator[Difference]:
+    """Yield what cannot be meant in values of the right types."""
+    parts, demands = data["parts"], data["demands"]
+    yield from _unknown((("demands", name), name) for name in demands)
+    if data.get("formats") == []:
+        yield ("formats",), _("formats is empty")
+    numbers = [str(number) for number in range(1, PARTS_MAX + 1)]
+    for part in parts:
+        if part not in numbers:
+            yield ("parts", part), _("the key of a part is a number from 1 to {limit}", limit=PARTS_MAX)
+    texts: dict[Key, Text] = {("parts", part): text for part, text in parts.items()}
+    for name, demand in demands.items():
+        texts["demands", name, "text"] = demand["text"]
+        if str(part := demand["part"]) not in parts:
+            what = _("the demand {name} is in part {part}, which [parts] lacks", name=printable(name), part=part)
+            yield ("demands", name, "part"), what
+    for key, text in texts.items():
+        if isinstance(text, dict) and (not text or set(text) - set(LANGUAGES)):
+            yield key, _("a text must be a string, or a table with the keys en and pt")
 
 
 def _in_language(text: Text) -> str:

@@ -99,6 +99,8 @@ class Course:
         if victim := self._victim():
             self._kill_and_restart(victim)
         self._cut()
+        if "display" in self._demands and "envelope" not in self._demands:
+            self._wait(SETTLE_SECONDS, self._bots_had_time_to_print)
         self._look_last()
 
     # Steps.
@@ -153,6 +155,7 @@ class Course:
         wanted = 3 * max([2, *((number or 0) + 1 for demand, number in intervals.items() if demand in self._demands)])
         since = self._stage.now()
         self._work(WORK_SECONDS, lambda: self._have_answered(self._seen.servers, wanted, since))
+        self._work(QUIET_SECONDS, lambda: not self._has_one_long_interval())
         sent = self._stage.now()
         self._ask_for_list()
         self._look(self._seen.servers)
@@ -197,7 +200,9 @@ class Course:
         began = self._stage.now()
         if self._stage.do("cut", alone, sorted(others)):
             self._note("cut", alone, began)
-            self._work(CUT_SECONDS, lambda: self._have_answered([alone], 5, began))
+            self._stage.sleep(POLL_SECONDS)  # the report leaves out the first second, when the cut may not be complete
+            since = self._stage.now()
+            self._work(CUT_SECONDS, lambda: self._have_answered([alone], 5, since))
             self._stage.do("heal", alone)
             self._note("heal", alone)
             self._look_until(2 * CUT_SECONDS, seen.servers, lambda: self._hold(seen.servers, self._seen.marks(began)))
@@ -217,6 +222,16 @@ class Course:
         gone = {entry.name for entry in self._seen.exits}
         return all(len(self._seen.answered(server, since)) >= count for server in servers if server not in gone)
 
+    def _has_one_long_interval(self) -> bool:
+        """Whether a server let too many messages pass between its only two requests for the time. Once is no habit."""
+        seen, wanted = self._seen, self._numbers.sync_messages
+        if not wanted or "clock-sync" not in self._demands:
+            return False
+        coordinator = seen.coordinator()
+        requests = [said for said in seen.time_requests if said.receiver == coordinator]
+        gaps = [seen.gaps(server, (said for said in requests if said.author == server)) for server in seen.servers]
+        return any(len(own) == 1 and own[0] > wanted + 1 for own in gaps)
+
     def _bots_have_cycled(self) -> bool:
         if "bot-cycle" not in self._demands:
             return True
@@ -224,6 +239,14 @@ class Course:
         gone = {entry.name for entry in self._seen.exits}
         bots = [calls for name, calls in self._seen.bots.items() if name not in gone]
         return all(sum(call.purpose == "publish" for call in calls) >= wanted for calls in bots)
+
+    def _bots_had_time_to_print(self) -> bool:
+        """A bot may read its subscriptions only between two cycles."""
+        seen = self._seen
+        gone = {entry.name for entry in seen.exits}
+        silent = [name for name in seen.bots if name not in gone and not seen.marks_printed(name)]
+        firsts = [said.time for name in silent for said in islice(seen.marks_delivered(name).values(), 1)]
+        return all(self._stage.now() - first > SETTLE_SECONDS for first in firsts)
 
     def _all_is_stored(self) -> bool:
         seen = self._seen

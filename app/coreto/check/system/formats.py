@@ -92,13 +92,13 @@ def system_html(name: str, report: SystemReport, notes: Sequence[str] = ()) -> s
     if report.trouble:
         return "".join([*parts, _block(report.trouble_lines)])
     for part, verdicts in groupby(report.verdicts, lambda verdict: verdict.part):
-        parts += [f"<h2>{escape(part)}</h2>", *map(_verdict_html, verdicts)]
+        parts += [_heading(part), *map(_verdict_html, verdicts)]
     if report.beyond:
-        parts.append(f"<h2>{escape(_('Beyond the assignment, and in no grade'))}</h2>")
+        parts.append(_heading(_("Beyond the assignment, and in no grade")))
         parts += [f"<p>{escape(line)}</p>" for line in report.beyond]
     replay = _("To see every message, run this in the folder of this page. The times above count from its beginning.")
     parts += [
-        f"<h2>{escape(_('What happened'))}</h2>",
+        _heading(_("What happened")),
         _block([f"{_moment(time)}  {what}" for time, what in report.events]),
     ]
     parts += [f"<p>{escape(replay)}</p>", _block([f"coreto open {REPLAY}"])]
@@ -122,6 +122,10 @@ def _verdict_html(verdict: SystemVerdict) -> str:
     ]
     body = f"<p>{escape(verdict.cause)}</p><p><i>{escape(verdict.demand)}</i></p>{_block([*lines, *verdict.lines])}"
     return f"<details{is_open}><summary>{head}</summary>{body}</details>"
+
+
+def _heading(text: str) -> str:
+    return f"<h2>{escape(text)}</h2>"
 
 
 def _block(lines: Sequence[str]) -> str:

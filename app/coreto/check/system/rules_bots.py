@@ -124,14 +124,7 @@ def subscribes(seen: System) -> Conclusion:
 def displays(seen: System) -> Conclusion:
     shown = []
     for name in seen.bots:
-        got = {
-            mark: said
-            for said in seen.deliveries
-            if said.receiver == name
-            for mark in MARK.findall(said.body.decode("latin-1"))[:1]
-        }
-        log = seen.log(name)
-        printed = {mark for entry in log for mark in MARK.findall(entry.text)}
+        got, printed, log = seen.marks_delivered(name), seen.marks_printed(name), seen.log(name)
         shown += [said for mark, said in got.items() if mark in printed]
         first = min((said.time for said in got.values()), default=0.0)
         later = [entry for entry in log if entry.time > first + QUIET_SECONDS]
@@ -140,8 +133,17 @@ def displays(seen: System) -> Conclusion:
             sentence = _(
                 "{name} received {count} of the check's messages, and printed none.", name=name, count=len(got)
             )
-            return wrong(sentence, next(iter(got.values())), lines=last_lines(seen, name, seen.now, 3))
+            conclude = unsure if _prints_for_others(seen, name) else wrong
+            return conclude(sentence, next(iter(got.values())), lines=last_lines(seen, name, seen.now, 3))
     return checked(shown)
+
+
+def _prints_for_others(seen: System, name: str) -> bool:
+    """Whether a bot printed a text that only others sent. It may read slowly, or leave out its own user's messages,
+    which the check's copies can seem to be."""
+    own = {call.text for call in seen.bots[name]}
+    output = "\n".join(entry.text for entry in seen.log(name))
+    return any(text and text in output for text in {call.text for call in seen.calls_for("publish")} - own)
 
 
 def creates_channels(seen: System) -> Conclusion:

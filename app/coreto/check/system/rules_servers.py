@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from bisect import bisect
 from collections import defaultdict
 from collections.abc import Sequence
 from itertools import pairwise
@@ -11,7 +10,7 @@ from statistics import median
 
 from coreto.check.system.coordination import ELECTION_WORDS, HEARTBEAT_WORDS, TIME_WORDS, System
 from coreto.check.system.course import OUTAGE_SECONDS, QUIET_SECONDS, SETTLE_SECONDS
-from coreto.check.system.rule import Conclusion, checked, doubt, last_lines, names, ok, unsure, wrong
+from coreto.check.system.rule import CASES_MIN, Conclusion, checked, doubt, last_lines, names, ok, unsure, wrong
 from coreto.check.system.said import Said
 from coreto.check.system.seen import NEVER
 from coreto.texts import _
@@ -66,19 +65,11 @@ def keeps_list(seen: System) -> Conclusion:
     return unsure(sentence, *during[-1:])
 
 
-def _gaps(seen: System, server: str, moments: Sequence[Said], *, only_publications: bool = False) -> list[int]:
-    """Return how many clients' requests a server received between each two of these messages, before any fault."""
-    served = [one for one in seen.answered(server) if not only_publications or one.call.purpose == "publish"]
-    numbers = [one.request.number for one in served]
-    places = [bisect(numbers, said.number) for said in moments if said.time < seen.calm_until]
-    return [after - before for before, after in pairwise(places)]
-
-
 def _interval(seen: System, server: str, moments: Sequence[Said], wanted: int) -> Conclusion | None:
     """Return a conclusion if a server lets more than `wanted` messages pass. Groups disagree on which messages count,
     and on whether the last one does, so this counts the fewest."""
-    gaps = _gaps(seen, server, moments)
-    fewest = _gaps(seen, server, moments, only_publications=True) if seen.calls_for("publish") else gaps
+    gaps = seen.gaps(server, moments)
+    fewest = seen.gaps(server, moments, only_publications=True) if seen.calls_for("publish") else gaps
     full = [gap for gap in gaps if gap]
     if (
         len(full) >= 2
@@ -233,9 +224,33 @@ def announces(seen: System) -> Conclusion:
         return wrong(sentence, named[0].said)
     if not _no_election(seen) and is_heard and not late and _had_time(seen) and len(seen.survivors) == 1:
         return wrong(_("{name} died, and nothing was published on 'servers' after that.", name=seen.victim))
+    if not _no_election(seen) and is_heard and (sign := _unannounced_successor(seen)):
+        sentence = _("The survivors replaced {name}, but published nothing on 'servers' while it was down.",
+                     name=seen.victim)  # fmt: skip
+        return wrong(sentence, sign)
     if seen.announcements and not _no_election(seen):
         return unsure(_("No new coordinator was announced."), seen.announcements[-1].said)
     return checked([naming.said for naming in seen.announcements]) if seen.announcements else _no_announcement(seen)
+
+
+def _unannounced_successor(seen: System) -> Said | None:
+    """Return a request for the time that shows a new coordinator at work during an outage without any announcement.
+    What the dead server announces when it returns says nothing about the survivors."""
+    since, until = seen.time_of("kill"), min(seen.time_of("restart"), seen.now)
+    if not _had_time(seen) or any(since < said.time < until for said in seen.on_servers):
+        return None
+    # Servers that exchanged the time before the death show nothing by going on with it.
+    before = {(said.author, said.receiver) for said in seen.time_requests if said.time < since}
+    new = [
+        said
+        for said in seen.time_requests
+        if since < said.time < until
+        and said.sender == said.author
+        and said.number in seen.replies
+        and {said.author, said.receiver} <= set(seen.survivors)
+        and (said.author, said.receiver) not in before
+    ]
+    return new[0] if before and len(new) >= CASES_MIN and until - new[0].time > QUIET_SECONDS else None
 
 
 def _no_announcement(seen: System) -> Conclusion:

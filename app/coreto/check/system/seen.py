@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -200,6 +201,13 @@ class Seen:
     def answered(self, server: str, since: float = 0.0, until: float = NEVER) -> list[Served]:
         return [one for one in self.served.get(server, ()) if one.reply and since <= one.request.time < until]
 
+    def gaps(self, server: str, moments: Iterable[Said], *, only_publications: bool = False) -> list[int]:
+        """Return how many clients' requests a server received between each two of these messages, before any fault."""
+        served = [one for one in self.answered(server) if not only_publications or one.call.purpose == "publish"]
+        numbers = [one.request.number for one in served]
+        places = [bisect(numbers, said.number) for said in moments if said.time < self.calm_until]
+        return [after - before for before, after in pairwise(places)]
+
     def _purpose_by_name(self, said: Said) -> Purpose:
         purpose: Purpose = next((name for name, words in _PURPOSES if re.search(words, said.wire.kind.lower())), "")
         return "" if purpose == "direct" and "direct" not in self.edition.demands else purpose
@@ -240,6 +248,14 @@ class Seen:
     def deliveries(self) -> list[Said]:
         """Each publication as a subscriber received it."""
         return [said for said in self.messages if said.pattern == "publication" and said.wire.receiver_socket == "SUB"]
+
+    def marks_delivered(self, name: str) -> dict[str, Said]:
+        """Return the publications of the check's messages that reached a subscriber, by their marks."""
+        own = [said for said in self.deliveries if said.receiver == name]
+        return {mark: said for said in own for mark in MARK.findall(said.body.decode("latin-1"))[:1]}
+
+    def marks_printed(self, name: str) -> set[str]:
+        return {mark for entry in self.log(name) for mark in MARK.findall(entry.text)}
 
     @cached_property
     def posts(self) -> list[Said]:

@@ -261,7 +261,7 @@ class Bot(Program):
 
     def hear(self, topic, raw):
         message = self.unpack(raw)
-        if not self.has("prints-nothing"):
+        if not self.has("prints-nothing") and not (self.has("prints-no-mark") and message["message"].startswith("qz")):
             self.net.print(f"{topic}: {message['message']}")
 
     def request(self, op, **fields):
