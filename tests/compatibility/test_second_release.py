@@ -1,7 +1,7 @@
 """Today's program opens the files of commit 048bf916: `server.db` 6, journal 1, dialects, `check.toml` and settings.
 
-In the data folder, which `kill -9` left, bia created `lab`, gave it a topic and renamed it to `redes`; she created and
-deleted `velha`. The teacher hid one of her messages, and everything by caio, who is muted.
+In the data folder, which `kill -9` left, bia created `lab`, gave it a topic, joined it and renamed it to `redes`. She
+created and deleted `velha`. The teacher hid one of her messages, and everything by caio, who is muted.
 """
 
 import lzma
