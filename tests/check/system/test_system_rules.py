@@ -101,6 +101,11 @@ def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, 
     assert not_ok(recorded(habits, **how)) == expected
 
 
+def test_requests_for_the_time_that_begin_after_the_kill_get_no_verdict():
+    verdict = next(one for one in judge(recorded("late-sync", part=4)).verdicts if one.rule == "P27")
+    assert (verdict.result, "only after" in verdict.cause) == ("no verdict", True)
+
+
 def test_report_says_what_a_cut_cost():
     _death, cut = judge(recorded("")).beyond
     accepted, lacking = map(int, re.findall(r"\b\d+\b", cut))

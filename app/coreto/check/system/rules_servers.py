@@ -150,6 +150,8 @@ def asks_for_time(seen: System) -> Conclusion:
 def _never_asks(seen: System, wanted: int) -> Conclusion:
     announced = {naming.said for naming in seen.announcements}
     others = [said for said in seen.between if said not in announced and not said.is_called(ELECTION_WORDS)]
+    if seen.time_requests:
+        return unsure(_("The servers asked for the time only after the check had killed one."), seen.time_requests[0])
     by_topic = [said for said in others if said.is_called(TIME_WORDS)]
     if by_topic:
         return Conclusion("differs", _("The servers send messages about the time as publications."), by_topic[:2])

@@ -141,7 +141,7 @@ class Server(Program):
     role = "server"
 
     def start(self):
-        self.count, self.coordinator = 0, ""
+        self.count, self.coordinator, self.announcements = 0, "", 0
         self.path = ("/tmp/" if self.has("no-volume") else "/data/") + ("state" if self.has("one-file") else self.name)
         self.records = [] if self.has("forgets") else self.load()
         if not self.has("no-reference"):
@@ -190,6 +190,7 @@ class Server(Program):
         message = self.unpack(raw)
         if topic == "servers":
             self.coordinator = message["coordinator"]
+            self.announcements += 1
         elif topic == "copy":
             self.keep(message["records"][0])
 
@@ -236,10 +237,14 @@ class Server(Program):
             self.elect()
         elif self.has("polls"):
             self.poll()
-        elif self.coordinator != self.name and not self.has("no-sync"):
+        elif self.coordinator != self.name and not self.has("no-sync") and not self.is_late():
             reply = self.ask(self.coordinator, 5570, "clock")
             if not reply and not self.has("no-election"):
                 self.elect()
+
+    def is_late(self):
+        """With this habit, a server asks for the time only after the second announcement."""
+        return self.has("late-sync") and self.announcements < 2
 
     def poll(self):
         if self.coordinator == self.name:
