@@ -51,3 +51,9 @@ def held() -> tuple[int, Counter[str]]:
         except OSError:  # the handle that was used for this list
             continue
     return threading.active_count(), kinds
+
+
+def holds_no_more_than(before: tuple[int, Counter[str]]) -> bool:
+    """Less is possible too: a thread of an earlier test may still have been ending when `before` was taken."""
+    threads, files = held()
+    return threads <= before[0] and not files - before[1]

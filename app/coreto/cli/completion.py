@@ -12,6 +12,8 @@ from coreto.cli.statuses import DONE
 FILES = frozenset({"FILE", "PLACE"})
 FOLDERS = frozenset({"FOLDER", "SOURCE", "TARGET"})
 """The words in a metavar, such as NAME|FILE, that stand for a path."""
+BASH_FILES = "compopt -o default coreto"
+"""Completes file names also where nothing else is offered, as in `coreto check client -- ./cl`."""
 
 
 def run_completion(options: argparse.Namespace) -> int:
@@ -22,5 +24,5 @@ def run_completion(options: argparse.Namespace) -> int:
             action.complete = shtab.FILE if words & FILES else shtab.DIRECTORY  # type: ignore[attr-defined]  # shtab reads it
     print(shtab.complete(parser, options.shell))
     if options.shell == "bash":
-        print("compopt -o default coreto")  # file names also where we offer nothing, as in `check client -- ./cl`
+        print(BASH_FILES)
     return DONE
