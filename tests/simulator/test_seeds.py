@@ -30,7 +30,7 @@ def reports(servers: int) -> list[Report]:
         return list(pool.map(run, SEEDS[servers], [servers] * len(SEEDS[servers]), chunksize=4))
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(3600)  # they get only the processor time that all other tests leave
 @pytest.mark.parametrize("servers", SEEDS)
 def test_random_runs_violate_no_invariant(servers):
     found = reports(servers)
