@@ -4,11 +4,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coreto.texts.toml_text import parse, repaired
 from coreto.texts.written import (
     UnreadableError,
     open_as_utf8,
     read_file,
-    read_toml,
     script_lines,
     with_hyphens,
     without_quotes,
@@ -16,6 +16,10 @@ from coreto.texts.written import (
 
 TEXT = 'lang = "pt"\n# olá\n'
 MOST = 1_000
+
+
+def read_toml(text):
+    return parse(repaired(text))
 
 
 @pytest.mark.parametrize(

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
-from typing import Any, get_args
+from typing import TYPE_CHECKING, Any, get_args
 
 from msgspec.structs import replace
 
 from coreto.texts import _
-from coreto.texts.toml_file import MissingFileError, TomlError, TomlFile, read_toml_file
-from coreto.texts.toml_shape import Difference
 from coreto.wire.dialect import Dialect, DialectError, read_dialect
 from coreto.wire.publication import Publication, publication_maps
 from coreto.wire.schema import ALIASES
 from coreto.wire.services import READERS, AnyRequest
+
+if TYPE_CHECKING:
+    from coreto.texts.toml_shape import Difference
 
 SUFFIX = ".toml"
 BYTES_MAX = 65_536
@@ -39,6 +40,9 @@ def dialect_text(name: str) -> str:
 
 def find_dialect(wanted: str) -> dict[str, Any]:
     """Read a dialect, by name or from a file. Raise `DialectError` if the dialect cannot be used."""
+    # Most clusters have no dialect, and start faster without the reader.
+    from coreto.texts.toml_file import MissingFileError, TomlError, TomlFile, read_toml_file
+
     if wanted in dialect_names():
         return TomlFile(dialect_text(wanted), wanted).values
     try:

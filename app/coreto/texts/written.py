@@ -12,7 +12,7 @@ import os
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import BinaryIO
 
 from coreto.texts.catalogue import _
 
@@ -88,13 +88,6 @@ def encoding_of(begin: bytes) -> str:
     if b"\0" in begin[:2]:
         return "utf-16-be" if begin.startswith(b"\0") else "utf-16-le"
     return "utf-8"
-
-
-def read_toml(text: str) -> dict[str, Any]:
-    """Parse TOML without checking its keys; raise `UnreadableError`. For files, `toml_file` gives better errors."""
-    from coreto.texts.toml_text import parse, repaired
-
-    return parse(repaired(text))
 
 
 def with_home(path: str) -> str:
