@@ -140,6 +140,7 @@ def enter(cell: Cell, mentioned: Iterable[str]) -> None:
             _bind(folder, root / name)
     for path in _hidden_paths(mentioned):
         _show(path, root / path.relative_to("/"))
+    assert sys.platform == "linux", "only Linux has namespaces"
     os.chroot(root)
     os.chdir("/")
     for name, text in cell.files.items():

@@ -168,6 +168,8 @@ def process_table() -> Iterator[Process]:
             if len(words) > 21 and words[0] != b"Z":
                 yield Process(int(pid), int(words[1]), int(words[3]), int(words[21]) * page)
         return
+    if sys.platform == "win32":
+        return  # a job object limits the processes there
     listed = subprocess.run(["ps", "-axo", "pid=,ppid=,rss="], capture_output=True, text=True, check=False)
     for line in listed.stdout.splitlines():
         with contextlib.suppress(ValueError, OSError):

@@ -618,7 +618,7 @@ COMMANDS = (
             "completion:run_completion", (
         value("shell", None, None, N_("the shell that you use"), choices=("bash", "zsh", "fish", "powershell")),
     )),
-    Command("help", N_("list all commands, or explain one"), "overview:run_help", (
+    Command("help", N_("list all commands, or explain one"), "help:run_help", (
         value("words", "COMMAND", None, N_("the command to explain"), nargs="*"),
     )),
 )  # fmt: skip

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import argparse
 import shutil
 import textwrap
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from coreto.cli.commands import COMMANDS
-from coreto.cli.statuses import DONE
 from coreto.texts import N_, _
 
 COLUMNS_MIN, COLUMNS_MAX = 60, 120
@@ -57,13 +55,3 @@ def _rows(names: list[str]) -> Iterator[str]:
     for name in filter(helps.__contains__, names):
         head = f"{INDENT}{name:{longest}}{INDENT}"
         yield from textwrap.wrap(_(helps[name]), room, initial_indent=head, subsequent_indent=" " * len(head))
-
-
-def run_help(options: argparse.Namespace) -> int:
-    """List all commands, or explain one."""
-    from coreto.cli.parser import parse
-
-    if options.words:
-        parse([*options.words, "--help"])  # prints, and exits
-    print(overview(is_complete=True), end="")
-    return DONE

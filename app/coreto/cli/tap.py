@@ -4,34 +4,26 @@ from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
 
 from coreto.capture.files import read_capture, read_corrections, read_protos
-from coreto.capture.summary import Summary
 from coreto.capture.tap import Tap
 from coreto.cli.journals import header
-from coreto.cli.printing import CountingLine, columns, say, show_data
+from coreto.cli.printing import CountingLine, say
 from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.tap_summary import print_summary
 from coreto.journal.event import Event
 from coreto.journal.file import Header
 from coreto.journal.sink import Ring, Sink
-from coreto.journal.tapped_words import GUESSES, ROLE_NAMES
 from coreto.journal.traffic import Sent
-from coreto.journal.words import in_words, write_span
-from coreto.output.render import render
-from coreto.output.results import Column, Rows
-from coreto.output.visible import visible, write_lines
 from coreto.texts import _
 
 EVENTS_MAX, EVENTS_BYTES_MAX = 200_000, 64 << 20
 """How much of a capture a picture or a page gets; each message is two events."""
 COMPOSE_ENDINGS = (".yml", ".yaml")
-ANNOUNCEMENTS_SHOWN = 10
-FORMAT_NAMES = {"msgpack": "MessagePack", "json": "JSON", "protobuf": "Protobuf"}
-INFERRED = "≈"
 
 
 def run_tap(options: argparse.Namespace) -> int:
@@ -75,93 +67,3 @@ def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Head
     if shown < summary.messages:
         say(_("Only the last {shown} of the {count} messages are shown.", shown=shown, count=summary.messages))
     return msgspec.structs.replace(header("tap"), started=summary.began), events
-
-
-def print_summary(summary: Summary, as_json: bool) -> None:
-    if as_json:
-        show_data(msgspec.to_builtins(summary))
-    else:
-        write_lines(sys.stdout, map(visible, _lines(summary)))
-
-
-def _lines(summary: Summary) -> Iterator[str]:
-    if not summary.messages:
-        yield _("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets)
-    else:
-        yield _("Messages: {count}, in {time}.", count=summary.messages, time=write_span(summary.seconds))
-    if summary.hosts:
-        yield from render(_hosts(summary), columns(sys.stdout))
-    if summary.messages:
-        yield ""
-        yield from _guesses(summary)
-        yield from _announcements(summary)
-    if summary.messages or summary.findings:
-        yield ""
-        yield from _findings(summary)
-    if summary.problems:
-        yield ""
-        yield from summary.problems
-    if summary.messages:
-        yield ""
-        yield _("{sign} is inferred from the traffic. The table [tap] in check.toml corrects it.", sign=INFERRED)
-
-
-def _hosts(summary: Summary) -> Rows:
-    labels = {
-        "name": _("host"), "address": _("address"), "role": _("role"), "sockets": _("sockets"), "sent": _("sent"),
-        "received": _("received"),
-    }  # fmt: skip
-    order = list(ROLE_NAMES)
-    rows = tuple(
-        (
-            host.name, host.address, _marked(in_words(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
-            ", ".join(host.sockets), host.sent, host.received,
-        )
-        for host in sorted(summary.hosts, key=lambda host: (order.index(host.role), host.name))
-    )  # fmt: skip
-    return Rows("", tuple(Column(*column) for column in labels.items()), rows)
-
-
-def _marked(text: str, is_certain: bool) -> str:
-    return text if is_certain else f"{INFERRED} {text}"
-
-
-def _guesses(summary: Summary) -> Iterator[str]:
-    names = {**FORMAT_NAMES, "text": _("text"), "bytes": _("bytes in an unknown format")}
-    yield _("Format: {formats}", formats=", ".join(names[name] for name in summary.formats) or _("unknown"))
-    field = _marked(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
-    if others := [name for name in summary.lamport_fields if name != summary.lamport]:
-        field = _("{field}, in some messages {others}", field=field, others=", ".join(others))
-    yield _("Lamport field: {field} ({why})", field=field, why=in_words(GUESSES, summary.lamport_reason))
-    if summary.coordinator is None:
-        yield _("Coordinator: unknown (no announcement was seen)")
-    else:
-        yield _("Coordinator: {name} (by the latest announcement)", name=_marked(summary.coordinator, False))
-
-
-def _announcements(summary: Summary) -> Iterator[str]:
-    """List those that say something new."""
-    ones = summary.announcements
-    news = [
-        one
-        for before, one in zip([None, *ones], ones, strict=False)
-        if before is None or (before.sender, before.coordinator) != (one.sender, one.coordinator)
-    ]
-    for one in news[-ANNOUNCEMENTS_SHOWN:]:
-        if one.sender == one.coordinator:
-            words = _("{who} announces itself", who=one.sender)
-        else:
-            words = _("{who} names {coordinator}", who=one.sender, coordinator=one.coordinator)
-        yield f"  {_moment(one.time, summary)}  {words}"
-
-
-def _findings(summary: Summary) -> Iterator[str]:
-    yield _("Findings: {count}", count=len(summary.findings)) if summary.findings else _("Nothing stands out.")
-    for finding in summary.findings:
-        yield f"  {_moment(finding.time, summary)}  {_marked(finding.text, not finding.inferred)}"
-        yield from (f"      │ {line}" for line in finding.lines)
-
-
-def _moment(time: float, summary: Summary) -> str:
-    """Return the time as `--from` and `--to` take it."""
-    return f"+{max(time - summary.began, 0.0):.1f}s".rjust(8)

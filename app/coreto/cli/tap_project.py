@@ -16,7 +16,7 @@ from coreto.capture.tap import Tap
 from coreto.cli.journals import header, journal_to
 from coreto.cli.printing import CountingLine, columns, say, show_failure
 from coreto.cli.statuses import DONE, FAILED, CommandError
-from coreto.cli.tap import print_summary
+from coreto.cli.tap_summary import print_summary
 from coreto.compose.builds import BuildError, Progress
 from coreto.compose.engine import ComposeError, Engine
 from coreto.compose.plan import VISITOR, Limits

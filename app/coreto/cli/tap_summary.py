@@ -1,0 +1,111 @@
+"""Prints what the tap found in a capture or in a running project."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+
+import msgspec
+
+from coreto.capture.summary import Summary
+from coreto.cli.printing import columns, show_data
+from coreto.journal.tapped_words import GUESSES, ROLE_NAMES
+from coreto.journal.words import in_words, write_span
+from coreto.output.render import render
+from coreto.output.results import Column, Rows
+from coreto.output.visible import visible, write_lines
+from coreto.texts import _
+
+ANNOUNCEMENTS_SHOWN = 10
+FORMAT_NAMES = {"msgpack": "MessagePack", "json": "JSON", "protobuf": "Protobuf"}
+INFERRED = "≈"
+
+
+def print_summary(summary: Summary, as_json: bool) -> None:
+    if as_json:
+        show_data(msgspec.to_builtins(summary))
+    else:
+        write_lines(sys.stdout, map(visible, _lines(summary)))
+
+
+def _lines(summary: Summary) -> Iterator[str]:
+    if not summary.messages:
+        yield _("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets)
+    else:
+        yield _("Messages: {count}, in {time}.", count=summary.messages, time=write_span(summary.seconds))
+    if summary.hosts:
+        yield from render(_hosts(summary), columns(sys.stdout))
+    if summary.messages:
+        yield ""
+        yield from _guesses(summary)
+        yield from _announcements(summary)
+    if summary.messages or summary.findings:
+        yield ""
+        yield from _findings(summary)
+    if summary.problems:
+        yield ""
+        yield from summary.problems
+    if summary.messages:
+        yield ""
+        yield _("{sign} is inferred from the traffic. The table [tap] in check.toml corrects it.", sign=INFERRED)
+
+
+def _hosts(summary: Summary) -> Rows:
+    labels = {
+        "name": _("host"), "address": _("address"), "role": _("role"), "sockets": _("sockets"), "sent": _("sent"),
+        "received": _("received"),
+    }  # fmt: skip
+    order = list(ROLE_NAMES)
+    rows = tuple(
+        (
+            host.name, host.address, _marked(in_words(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
+            ", ".join(host.sockets), host.sent, host.received,
+        )
+        for host in sorted(summary.hosts, key=lambda host: (order.index(host.role), host.name))
+    )  # fmt: skip
+    return Rows("", tuple(Column(*column) for column in labels.items()), rows)
+
+
+def _marked(text: str, is_certain: bool) -> str:
+    return text if is_certain else f"{INFERRED} {text}"
+
+
+def _guesses(summary: Summary) -> Iterator[str]:
+    names = {**FORMAT_NAMES, "text": _("text"), "bytes": _("bytes in an unknown format")}
+    yield _("Format: {formats}", formats=", ".join(names[name] for name in summary.formats) or _("unknown"))
+    field = _marked(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
+    if others := [name for name in summary.lamport_fields if name != summary.lamport]:
+        field = _("{field}, in some messages {others}", field=field, others=", ".join(others))
+    yield _("Lamport field: {field} ({why})", field=field, why=in_words(GUESSES, summary.lamport_reason))
+    if summary.coordinator is None:
+        yield _("Coordinator: unknown (no announcement was seen)")
+    else:
+        yield _("Coordinator: {name} (by the latest announcement)", name=_marked(summary.coordinator, False))
+
+
+def _announcements(summary: Summary) -> Iterator[str]:
+    """List those that say something new."""
+    ones = summary.announcements
+    news = [
+        one
+        for before, one in zip([None, *ones], ones, strict=False)
+        if before is None or (before.sender, before.coordinator) != (one.sender, one.coordinator)
+    ]
+    for one in news[-ANNOUNCEMENTS_SHOWN:]:
+        if one.sender == one.coordinator:
+            words = _("{who} announces itself", who=one.sender)
+        else:
+            words = _("{who} names {coordinator}", who=one.sender, coordinator=one.coordinator)
+        yield f"  {_moment(one.time, summary)}  {words}"
+
+
+def _findings(summary: Summary) -> Iterator[str]:
+    yield _("Findings: {count}", count=len(summary.findings)) if summary.findings else _("Nothing stands out.")
+    for finding in summary.findings:
+        yield f"  {_moment(finding.time, summary)}  {_marked(finding.text, not finding.inferred)}"
+        yield from (f"      │ {line}" for line in finding.lines)
+
+
+def _moment(time: float, summary: Summary) -> str:
+    """Return the time as `--from` and `--to` take it."""
+    return f"+{max(time - summary.began, 0.0):.1f}s".rjust(8)
