@@ -140,7 +140,8 @@ def enter(cell: Cell, mentioned: Iterable[str]) -> None:
             _bind(folder, root / name)
     for path in _hidden_paths(mentioned):
         _show(path, root / path.relative_to("/"))
-    assert sys.platform == "linux", "only Linux has namespaces"
+    if sys.platform == "win32":
+        raise AssertionError("only Linux has namespaces")
     os.chroot(root)
     os.chdir("/")
     for name, text in cell.files.items():
