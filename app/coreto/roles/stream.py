@@ -130,6 +130,7 @@ class StreamLink:
     async def _live(self, inside: Socket) -> None:
         ours = {asyncio.create_task(self._work(inside)), asyncio.create_task(self._watch(inside))}
         await self._over.wait()
+        inside.close()  # the context cannot end while it is open, and the library may need seconds to stop
         # The library sometimes swallows a cancellation, and may leave tasks of its own.
         while left := {task for task in ours if not task.done()} or asyncio.all_tasks() - {asyncio.current_task()}:
             for task in left:
@@ -221,7 +222,7 @@ class StreamLink:
 
     async def _pass(self, inside: Socket, number: int, body: bytes) -> None:
         """Send something to the server's thread; wait while its queue is full."""
-        while True:
+        while not inside.closed:
             try:
                 inside.send_multipart([number.to_bytes(8), body], zmq.DONTWAIT)
             except zmq.Again:
