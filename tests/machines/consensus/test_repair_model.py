@@ -71,15 +71,17 @@ def flat(batches: list[Batch]) -> tuple[bytes, list[object], int]:
 @settings(max_examples=150)
 @given(st.data())
 def test_repair_restores_exactly_the_written_entries(data):
-    log = data.draw(logs(), "log")
+    log = data.draw(logs(), label="log")
     last = log[-1].last
-    firsts = data.draw(st.sets(st.sampled_from([batch.first for batch in log]), min_size=1), "damaged rows")
-    header = data.draw(st.booleans(), "h is intact")
-    commits = [last if not header else data.draw(st.integers(0, last), f"commit of {name}") for name in "ac"]
-    sizes = [data.draw(st.lists(st.integers(1, 7), min_size=1, max_size=4), f"division of {name}") for name in "ac"]
+    firsts = data.draw(st.sets(st.sampled_from([batch.first for batch in log]), min_size=1), label="damaged rows")
+    header = data.draw(st.booleans(), label="h is intact")
+    commits = [last if not header else data.draw(st.integers(0, last), label=f"commit of {name}") for name in "ac"]
+    sizes = [
+        data.draw(st.lists(st.integers(1, 7), min_size=1, max_size=4), label=f"division of {name}") for name in "ac"
+    ]
     patient = Patient(damaged(log, *firsts, header=header))
     peers = [Peer(name, divided(log, *size), commit) for name, size, commit in zip("ac", sizes, commits, strict=True)]
-    mend(patient, peers, data.draw(st.sets(st.integers(1, 30)), "lost answers"))
+    mend(patient, peers, data.draw(st.sets(st.integers(1, 30)), label="lost answers"))
     assert patient.repair.done
     assert flat(patient.disk.batches) == flat(log)
     assert patient.disk.damaged == {}
@@ -89,13 +91,13 @@ def test_repair_restores_exactly_the_written_entries(data):
 @given(st.data())
 def test_peer_with_different_uncommitted_entries_delays_a_repair_but_does_not_prevent_it(data):
     """Uncommitted entries never replace written ones, and are dropped if they cannot be verified."""
-    log = data.draw(logs(), "log")
-    commit = data.draw(st.integers(0, log[-1].last - 1), "committed everywhere")
-    own = divided(log, *data.draw(st.lists(st.integers(1, 5), min_size=1, max_size=4), "division"))
-    firsts = data.draw(st.sets(st.sampled_from([batch.first for batch in own]), min_size=1), "damaged rows")
+    log = data.draw(logs(), label="log")
+    commit = data.draw(st.integers(0, log[-1].last - 1), label="committed everywhere")
+    own = divided(log, *data.draw(st.lists(st.integers(1, 5), min_size=1, max_size=4), label="division"))
+    firsts = data.draw(st.sets(st.sampled_from([batch.first for batch in own]), min_size=1), label="damaged rows")
     shared = [batch for batch in divided(log, 1) if batch.last <= commit]
     chain = shared[-1].chain if shared else 0
-    length = data.draw(st.integers(1, 9), "length of its own end")
+    length = data.draw(st.integers(1, 9), label="length of its own end")
     other = shared + rows(epoch(9, "c"), length, first=commit + 1, chain=chain, text="w")
     patient = Patient(damaged(own, *firsts))
     right = Peer("c", divided(log, 3), commit)
@@ -109,18 +111,18 @@ def test_peer_with_different_uncommitted_entries_delays_a_repair_but_does_not_pr
 @given(st.data())
 def test_repair_of_a_diverged_log_keeps_every_committed_entry(data):
     """Our suffix was never committed, and the damage is before, inside or across it."""
-    log = data.draw(logs(), "log")
-    shared = data.draw(st.integers(0, log[-1].last), "shared entries")
+    log = data.draw(logs(), label="log")
+    shared = data.draw(st.integers(0, log[-1].last), label="shared entries")
     common = [batch for batch in divided(log, 1) if batch.last <= shared]
     chain = common[-1].chain if common else 0
-    mine = data.draw(st.integers(1, 9), "length of our own end")
-    sizes = data.draw(st.lists(st.integers(1, 5), min_size=1, max_size=4), "division")
+    mine = data.draw(st.integers(1, 9), label="length of our own end")
+    sizes = data.draw(st.lists(st.integers(1, 5), min_size=1, max_size=4), label="division")
     own = divided([*common, *rows(epoch(8), mine, first=shared + 1, chain=chain, text="v")], *sizes)
-    length = data.draw(st.integers(1, 12), "length of what is committed")
+    length = data.draw(st.integers(1, 12), label="length of what is committed")
     right = common + rows(epoch(9, "c"), length, first=shared + 1, chain=chain, text="w")
-    firsts = data.draw(st.sets(st.sampled_from([batch.first for batch in own]), min_size=1), "damaged rows")
-    patient = Patient(damaged(own, *firsts, header=data.draw(st.booleans(), "h is intact")))
-    ends = [right[-1].last, data.draw(st.integers(shared, right[-1].last), "commit of c")]
+    firsts = data.draw(st.sets(st.sampled_from([batch.first for batch in own]), min_size=1), label="damaged rows")
+    patient = Patient(damaged(own, *firsts, header=data.draw(st.booleans(), label="h is intact")))
+    ends = [right[-1].last, data.draw(st.integers(shared, right[-1].last), label="commit of c")]
     peers = [Peer(name, divided(right, 3), commit) for name, commit in zip("ac", ends, strict=True)]
     mend(patient, peers, set())
     if right[-1].last >= max(batch.last for batch in own if batch.first in firsts):
