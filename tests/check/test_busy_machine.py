@@ -1,11 +1,15 @@
 """On a busy machine programs have more time, and a failure counts only if it comes again."""
 
+import pytest
+
 from coreto.check.course import TRIES, Step, take_steps
-from coreto.check.pace import Patience
-from coreto.check.recorder import Recorder
+from coreto.check.exchange import Ended, Message
+from coreto.check.pace import Patience, TooSlowError
+from coreto.check.recorder import Recorder, StuckError
 from coreto.check.report import RULES, Job, Recipe
 from coreto.check.rule import judge
 from coreto.lab.scenarios.stage import StallMeter
+from coreto.wire.codec import encode
 from tests.support.waiting import wait_until
 
 STALL = 10.0
@@ -44,3 +48,29 @@ def test_failed_check_is_not_repeated_on_an_idle_machine():
 def test_failed_check_is_repeated_on_a_busy_machine():
     assert failing(1, busy=True) == (2, "ok")
     assert failing(TRIES, busy=True) == (TRIES, "wrong")
+
+
+def too_busy(_recorder):
+    raise TooSlowError("busy")
+
+
+def out_of_memory(recorder):
+    recorder.note(Ended(time=0.0, program="reference", reason="512 MiB", is_ours=True))
+
+
+@pytest.mark.parametrize("trouble", [too_busy, out_of_memory])
+@pytest.mark.parametrize("troubled_rules", [{"R3"}, {"R2"}], ids=["its own step", "an earlier step"])
+def test_rule_whose_step_was_cut_short_is_not_ok(trouble, troubled_rules):
+    """A reference that hangs on garbage passed R3 whenever the machine was too busy to wait for the missing reply."""
+    recorder, job = Recorder(StallMeter()), Job("reference", Recipe(()))
+
+    def register():
+        for clock, sent in ((1, False), (2, True)):
+            frames = (encode({"service": "rank", "data": {"rank": 1, "timestamp": 1.0, "clock": clock}}, "msgpack"),)
+            recorder.note(Message(time=0.0, program="reference", hop="server", sent=sent, frames=frames))
+
+    steps = [Step(register), Step(lambda: trouble(recorder), troubled_rules), Step(lambda: None, {"R3"})]
+    with pytest.raises(StuckError):
+        take_steps(job, steps, recorder)
+    results = {one.rule: one.result for one in judge(RULES["reference"], recorder.exchange(), job.edition)}
+    assert (results["R3"], results["R4"]) == ("no verdict", "ok")

@@ -97,6 +97,7 @@ class Asker:
         self.is_waiting = False
         if len(self.latest) == 1:
             return None
+        self.is_fresh = False
         reply = content_of(self.latest[1].frames[-1])
         clock = number_at(reply)
         self.clock = max(self.clock, clock if clock is not None and clock < 2**31 else 0)

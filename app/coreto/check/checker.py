@@ -97,10 +97,7 @@ def run_check(job: Job, folder: Path, make_hand: MakeHand = None) -> Report:
         if job.kind != "build":
             with _room(job, folder, recorder) as room:
                 _COURSES[job.kind](room, make_hand)
-    except TooSlowError:
-        recorder.drop_step()
-        recorder.act("stuck", why=_("The machine was too busy."))
-    except StuckError as error:
+    except (StuckError, TooSlowError) as error:
         recorder.act("stuck", why=str(error))
     except (*EXPLAINED, TooLargeError, CommandError, EnclosureError) as error:
         trouble = str(error)

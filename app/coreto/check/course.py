@@ -1,6 +1,7 @@
 """The steps of a check.
 
-If a rule fails while the computer is busy, the step is repeated, and only the last attempt counts.
+If a rule fails while the computer is busy, the step is repeated, and only the last attempt counts. If the check
+ends early through no fault of the program, no rule with a step left to take is called ok.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from typing import NamedTuple
 
+from coreto.check.pace import TooSlowError
 from coreto.check.recorder import Recorder, StuckError
 from coreto.check.report import RULES, Job, needed
 from coreto.check.rule import judge
@@ -21,6 +23,10 @@ JUMP = 1000
 """The Lamport clocks of the checker's own clients are this far ahead. This shows whose clock a program follows."""
 
 
+class _OurFaultError(Exception):
+    """Raised if the check's own limits or environment have ended a program."""
+
+
 class Step(NamedTuple):
     """One step of a check."""
 
@@ -32,19 +38,29 @@ class Step(NamedTuple):
 
 def take_steps(job: Job, steps: Iterable[Step], recorder: Recorder) -> None:
     """Run the steps that the job's rules need. Raise `StuckError` if the check cannot go on."""
-    wanted = needed(job)
-    for step in steps:
-        concerned = tuple(wanted.intersection(step.rules))
-        if step.rules and not concerned:
-            continue
-        for attempts_left in reversed(range(step.tries)):
-            _take(step, recorder)
-            if not attempts_left or not concerned or not recorder.was_busy:
-                break
-            verdicts = judge(RULES[job.kind], recorder.exchange(), job.edition, concerned)
-            if not {verdict.result for verdict in verdicts} & {"wrong", "fragile", "no verdict"}:
-                break
+    remaining = iter(steps)
+    for step in remaining:
+        try:
+            _take_until_certain(job, step, recorder)
+        except (TooSlowError, _OurFaultError) as error:
             recorder.drop_step()
+            untried = {rule for one in (step, *remaining) for rule in one.rules}
+            recorder.act("untried", rules=",".join(sorted(untried)))
+            raise StuckError(str(error)) from None
+
+
+def _take_until_certain(job: Job, step: Step, recorder: Recorder) -> None:
+    concerned = tuple(needed(job).intersection(step.rules))
+    if step.rules and not concerned:
+        return
+    for attempts_left in reversed(range(step.tries)):
+        _take(step, recorder)
+        if not attempts_left or not concerned or not recorder.was_busy:
+            break
+        verdicts = judge(RULES[job.kind], recorder.exchange(), job.edition, concerned)
+        if not {verdict.result for verdict in verdicts} & {"wrong", "fragile", "no verdict"}:
+            break
+        recorder.drop_step()
 
 
 def _take(step: Step, recorder: Recorder) -> None:
@@ -56,5 +72,4 @@ def _take(step: Step, recorder: Recorder) -> None:
     finally:
         ours = next((ended for ended in recorder.exchange().ends(began) if ended.is_ours), None)
         if ours is not None:
-            recorder.drop_step()
-            raise StuckError(_("The program exited: {reason}", reason=ours.reason))
+            raise _OurFaultError(_("The program exited: {reason}", reason=ours.reason))

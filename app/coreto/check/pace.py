@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from coreto.check.limits import process_files
 from coreto.lab.scenarios.stage import Deadline, StallMeter
+from coreto.texts import _
 
 LOOK_SECONDS = 0.25
 """Seconds between two measurements of the threads."""
@@ -31,7 +32,7 @@ class Patience(Deadline):
         if self.elapsed - (self._meter.extension - self._extension_before) > self._seconds:
             return True
         if self.elapsed > 4 * self._seconds + EXTENSION_MAX:
-            raise TooSlowError
+            raise TooSlowError(_("The machine was too busy."))
         return False
 
 

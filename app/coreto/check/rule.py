@@ -144,6 +144,8 @@ def _verdict(rule: Rule, exchange: Exchange, edition: Edition, failed: set[str])
         if rule.after and not exchange.acts(rule.after):
             raise NotSeenError
         finding = _worst(rule, exchange, edition)
+        if finding is None and any(number in act.words["rules"].split(",") for act in exchange.acts("untried")):
+            return Verdict(number, "no verdict", _why_not_seen(exchange), part=part), False
     except NotSeenError as error:
         return Verdict(number, "no verdict", str(error) or _why_not_seen(exchange) or _(rule.unseen), part=part), True
     if finding is None:
