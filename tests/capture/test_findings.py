@@ -54,6 +54,38 @@ def test_request_that_is_under_way_when_the_capture_ends_is_no_finding(system):
     assert findings(system) == []
 
 
+def test_request_that_a_server_takes_down_with_it_says_so(system):
+    system.request("ana", "beta", "history", answered=False)
+    system.kill("beta")
+    system.wire.wait(5)
+    system.request("bia", "alfa", "list")
+    assert findings(system) == ["ana got no reply to its request “history”: beta went down or closed the connection."]
+
+
+def test_asker_that_gives_up_does_not_blame_the_connection_on_the_server():
+    wire = Wire()
+    near, _far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
+    near.send(b"", msgpack.packb({"op": "list"}))
+    near.close()
+    wire.wait(5)
+    wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
+    (found,) = tapped(wire, names=NAMES).summary().findings
+    assert found.text == "ana got no reply from alfa to its request “list”."
+
+
+@pytest.mark.parametrize(("seconds", "codes"), [(6, []), (25, ["unanswered"])])
+def test_last_request_in_a_slow_system_gets_as_long_as_the_others(seconds, codes):
+    wire = Wire()
+    near, far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
+    near.send(b"", b"first")
+    wire.wait(10)
+    far.send(b"", b"done")
+    near.send(b"", b"second")
+    wire.wait(seconds)
+    wire.connect(CLIENTS["bia"], "REQ", SERVERS["alfa"], "REP")
+    assert [found.code for found in tapped(wire).summary().findings] == codes
+
+
 def test_late_reply_withdraws_the_finding():
     wire, events = Wire(), []
     tap = Tap(events.append)
@@ -130,11 +162,14 @@ def test_two_running_servers_that_announce_themselves(system):
     system.chat().announce("beta")
     system.chat().announce("alfa")
     assert findings(system.chat(20)) == [
-        "Two servers announce themselves as coordinator: beta did so while alfa was still running."
+        "Two servers announce themselves as coordinator: beta did so while alfa was still running, and alfa was not "
+        "seen to give way."
     ]
 
 
-@pytest.mark.parametrize("how", ["killed", "restarted", "names the other", "asks for the time", "silent"])
+@pytest.mark.parametrize(
+    "how", ["killed", "restarted", "names the other", "clock", "sync", "asks the broker", "silent"]
+)
 def test_coordinator_that_is_gone_or_gives_way_is_no_rival(system, how):
     system.announce("alfa")
     system.chat(20)
@@ -147,9 +182,13 @@ def test_coordinator_that_is_gone_or_gives_way_is_no_rival(system, how):
     system.announce("beta")
     if how == "names the other":
         system.announce("alfa", "beta")
-    if how == "asks for the time":
+    if how in ("clock", "sync"):
         near, far = system.wire.connect(SERVERS["alfa"], "REQ", SERVERS["beta"], "REP", 6000)
-        near.send(b"", msgpack.packb({"op": "clock"}))
+        near.send(b"", msgpack.packb({"op": how}))
+        far.send(b"", msgpack.packb({"ok": True}))
+    if how == "asks the broker":
+        near, far = system.wire.connect(SERVERS["alfa"], "REQ", BROKER, "ROUTER")
+        near.send(b"", msgpack.packb({"op": "hello", "data": {"coordinator": "beta"}}))
         far.send(b"", msgpack.packb({"ok": True}))
     assert findings(system.chat(20)) == []
 
@@ -166,11 +205,27 @@ def test_no_heartbeat_of_anybody_is_reported_only_after_long():
     assert len(findings(system.chat(170, beating=[]))) == 2
 
 
-def test_name_that_never_resolves_is_reported_once(system):
-    for name in ("pubsub.lab.example", "pubsub", "late", "broker"):
-        system.wire.dns(SERVERS["alfa"], name)
+@pytest.mark.parametrize("answered", [True, False])
+def test_name_that_never_resolves_is_reported_once(system, answered):
+    system.wire.dns(SERVERS["alfa"], "starting", answered=answered)
+    for _again in range(3):
+        for name in ("pubsub.lab.example", "pubsub", "late", "broker"):
+            system.wire.dns(SERVERS["alfa"], name, answered=answered)
+        system.wire.wait(6)
     system.wire.dns(SERVERS["alfa"], "late", "10.0.0.99")
     assert findings(system) == ["alfa looks for the host name “pubsub”, which does not resolve."]
+
+
+def test_live_tap_reports_an_unknown_name_at_once_but_not_that_of_a_replica():
+    wire, tap = Wire(), Tap(names={SERVERS["alfa"]: "bot"})
+    for name in ("bot", "server-1"):
+        tap.started(name, BEGAN)
+    tap.logged("bot", "Error: getaddrinfo ENOTFOUND server", BEGAN)
+    wire.dns(SERVERS["alfa"], "pubsub")
+    tap.feed(pcap(wire.packets))
+    assert [found.text for found in tap.summary().findings] == [
+        "bot looks for the host name “pubsub”, which does not resolve."
+    ]
 
 
 def test_port_that_refuses_connections_for_long_until_it_accepts_one(system):

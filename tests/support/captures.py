@@ -186,8 +186,12 @@ class Wire:
         far.write(handshake(its_socket))
         return near, far
 
-    def dns(self, asker, name, address=None):
+    def dns(self, asker, name, address=None, *, answered=True):
         question = b"".join(bytes([len(label)]) + label.encode() for label in name.split(".")) + b"\0\0\1\0\1"
+        asking = struct.pack("!6H", 1, 0x0100, 1, 0, 0, 0) + question
+        self.packets.append(Packet(self.now, (asker, 33_000), ("10.0.0.53", 53), 0, 0, 0, asking, is_udp=True))
+        if not answered:
+            return
         answer = b"\xc0\x0c\0\1\0\1\0\0\0\x3c\0\4" + ipaddress.ip_address(address).packed if address else b""
         data = struct.pack("!6H", 1, 0x8180 if address else 0x8183, 1, bool(address), 0, 0) + question + answer
         self.packets.append(Packet(self.now, ("10.0.0.53", 53), (asker, 33_000), 0, 0, 0, data, is_udp=True))

@@ -1,4 +1,4 @@
-"""Reads DNS answers (RFC 1035 §4.1): they give hosts their names, and show names that do not resolve."""
+"""Reads DNS messages (RFC 1035 §4.1): they give hosts their names, and show names that do not resolve."""
 
 from __future__ import annotations
 
@@ -7,25 +7,27 @@ from struct import unpack_from
 from typing import NamedTuple
 
 _A, _AAAA = 1, 28
+_IS_ANSWER = 0x8000
 _ADDRESS_BYTES = {_A: 4, _AAAA: 16}
 _FAILURES = (2, 3, 5)
 """Server failure, no such name, refused. Docker answers with the first for a network without a way out."""
 
 
-class Answer(NamedTuple):
-    """The answer to a question about the address of `name`."""
+class Lookup(NamedTuple):
+    """A question about the address of `name`, or its answer."""
 
     name: str
     addresses: list[bytes]
     failed: bool
+    is_question: bool
 
 
-def read_answer(data: bytes) -> Answer | None:
+def read_lookup(data: bytes) -> Lookup | None:
     """Return None for any other DNS message, and for a damaged one."""
     try:
         flags, questions, records = unpack_from("!2xHHH", data)
         labels, at = _name(data, 12)
-        if not flags & 0x8000 or questions != 1 or not labels or unpack_from("!H", data, at)[0] not in _ADDRESS_BYTES:
+        if questions != 1 or not labels or unpack_from("!H", data, at)[0] not in _ADDRESS_BYTES:
             return None
         at += 4
         addresses = []
@@ -37,7 +39,10 @@ def read_answer(data: bytes) -> Answer | None:
                 addresses.append(data[at - length : at])
     except (StructError, IndexError):
         return None
-    return Answer(b".".join(labels).decode("ascii", "replace"), addresses, flags & 15 in _FAILURES)
+    name = b".".join(labels).decode("ascii", "replace")
+    if flags & _IS_ANSWER:
+        return Lookup(name, addresses, flags & 15 in _FAILURES, is_question=False)
+    return Lookup(name, [], failed=False, is_question=True)
 
 
 def _name(data: bytes, at: int) -> tuple[list[bytes], int]:

@@ -14,6 +14,7 @@ from coreto.capture.conversations import Side
 from coreto.capture.coordinator import Announcement
 from coreto.capture.hosts import Hosts
 from coreto.capture.message import Host, WireMessage
+from coreto.capture.payloads import leaves
 from coreto.journal.tapped import Found
 
 FINDINGS_MAX = 200
@@ -22,6 +23,8 @@ CASES_MAX = 20
 WATCHED_MAX, WATCHED_BYTES_MAX = 10_000, 8 << 20
 REPLY_SECONDS = 3.0
 """A request counts as unanswered after this long."""
+SLOW_FACTOR, SLOW_MEMORY_SECONDS, REPLY_SECONDS_MAX = 2, 60.0, 30.0
+"""In a slow system it gets twice as long as the slowest reply of the last minute took, up to this maximum."""
 LAST_REPLY_SECONDS, SLOWER = 0.5, 10
 """At the end of a capture it does so earlier, if it has waited `SLOWER` times as long as any other request."""
 PASS_SECONDS = 1.0
@@ -36,7 +39,8 @@ SILENT_SECONDS, SILENT_REPLIES, BEATS_OF_OTHERS = 35.0, 30, 3
 """A heartbeat is due after this much time and work, or when another server has sent several with no more of both."""
 
 _HEARTBEAT = re.compile(r"(?i)heart|beat|batimento|alive|^hb|ping")
-_ASKS_TIME = re.compile(r"(?i)clock|time|rel[oó]gio|hora|berkeley")
+_ASKS_TIME = re.compile(r"(?i)clock|time|rel[oó]gio|hora|berkeley|sync|sincron")
+_NAMES_COORDINATOR = re.compile(r"(?i)coord|leader|l[ií]der")
 _GUESSED = ("clock_fell", "clock_ignored", "two_coordinators", "no_heartbeat")
 
 Key = tuple[str, tuple[Host, ...], str]
@@ -123,6 +127,8 @@ class Watch:
         self._looked_at = 0
         """The number of the latest request that was old enough to be judged."""
         self._slowest = 0.0
+        self._slow: deque[tuple[float, float]] = deque(maxlen=CASES_MAX)
+        """The time and the duration of the latest slow replies."""
         self._publications: deque[WireMessage] = deque()
         self._publications_bytes = 0
         self._asked: dict[tuple[Host, Host], tuple[float, int]] = {}
@@ -137,9 +143,14 @@ class Watch:
 
     def on_message(self, message: WireMessage) -> None:
         if message.request is not None:
-            self._slowest = max(self._slowest, message.time - message.request.time)
+            took = message.time - message.request.time
+            self._slowest = max(self._slowest, took)
+            if took * SLOW_FACTOR > REPLY_SECONDS:
+                self._slow.append((message.time, took))
             if self._unanswered:
                 self._excuse(message.request)
+        if self._rivals and message.origin is None and message.pattern == "request":
+            self._look_for_yielding(message)
         if message.origin is not None:
             if self._unanswered:
                 self._excuse(message.origin)
@@ -192,14 +203,24 @@ class Watch:
 
     def _on_request(self, message: WireMessage) -> None:
         sender, receiver, kind = message.sender, message.receiver, message.payload.kind
-        own, other = self._claims.get(sender), self._claims.get(receiver)
-        if own and other and other.time > own.time and _ASKS_TIME.search(kind):
-            self._yield(sender)
         first, count = self._asked.get((sender, receiver), (message.time, 0))
         self._asked[sender, receiver] = first, count + 1
         is_later = count >= START_REQUESTS or message.time - first > START_SECONDS
         if (is_later and receiver.role == "reference") or (kind and _HEARTBEAT.search(kind)):
             self._beats[sender] += 1
+
+    def _look_for_yielding(self, request: WireMessage) -> None:
+        """A server has given way if it asks a later coordinator for the time, or calls it the coordinator."""
+        if (own := self._claims.get(request.sender)) is None:
+            return
+        asked = [request.receiver] if _ASKS_TIME.search(request.payload.kind) else []
+        named = [
+            self._hosts.find(str(value), request.sender)
+            for key, value in leaves(request.value)
+            if type(value) in (str, int) and _NAMES_COORDINATOR.search(key)
+        ]
+        if any(host in (*asked, *named) and claim.time > own.time for host, claim in self._claims.items()):
+            self._yield(request.sender)
 
     def _yield(self, host: Host) -> None:
         """Note that a host accepts another one as coordinator."""
@@ -216,6 +237,8 @@ class Watch:
 
     def look(self, now: float, waiting: Iterable[tuple[WireMessage, Side]], *, is_over: bool = False) -> None:
         patience = min(max(LAST_REPLY_SECONDS, SLOWER * self._slowest), REPLY_SECONDS) if is_over else REPLY_SECONDS
+        slow = max((took for time, took in self._slow if now - time < SLOW_MEMORY_SECONDS), default=0.0)
+        patience = max(patience, min(SLOW_FACTOR * slow, REPLY_SECONDS_MAX))
         for request, side in waiting:
             if now - request.time < patience:
                 break
@@ -233,7 +256,8 @@ class Watch:
         is_due = is_due or (request.origin is not None and not request.origin.answered)
         if is_due and not request.passed and side.is_whole and not self._has_unread(request.receiver):
             key = ("unanswered", (request.author, request.receiver), request.kind)
-            self._findings.add(key, request.time, request.id, kind=request.kind or request.id)
+            cause = {"cause": "closed"} if side.back.stream.closes else {}
+            self._findings.add(key, request.time, request.id, (), kind=request.kind or request.id, **cause)
             if len(self._unanswered) < WATCHED_MAX:
                 self._unanswered[request.number] = key
 

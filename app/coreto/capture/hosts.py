@@ -129,7 +129,7 @@ class Hosts:
             host.alias = _alias(host, self.all)
         told = self._corrections.roles
         for host in self.all if told else ():
-            if (name := next((name for name in _names_of(host) if name in told), None)) is not None:
+            if (name := next((name for name in names_of(host) if name in told), None)) is not None:
                 host.role, host.reason = told[name], "corrected"
         for host in self.all if told else ():
             host.alias = host.alias or _alias(host, self.all)
@@ -154,7 +154,7 @@ class Hosts:
         self.is_stale = True
 
     def unused_corrections(self) -> list[str]:
-        known = {name for host in self.all for name in _names_of(host)}
+        known = {name for host in self.all for name in names_of(host)}
         return [name for name in self._corrections.roles if name not in known]
 
     def _rename(self, host: Host, name: str) -> None:
@@ -162,8 +162,8 @@ class Hosts:
         host.name, self._by_name[name] = name, host
 
 
-def _names_of(host: Host) -> list[str]:
-    """Return the names by which a correction may mean a host, the most specific first."""
+def names_of(host: Host) -> list[str]:
+    """Return the names by which a correction or another host may mean a host, the most specific first."""
     return [name for name in (host.name, host.address, host.alias, _REPLICA.sub("", host.name)) if name]
 
 

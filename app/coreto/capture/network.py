@@ -1,4 +1,4 @@
-"""Finds the TCP segment or the DNS answer in a packet: link headers, IPv4 (RFC 791) and IPv6 (RFC 8200)."""
+"""Finds the TCP segment or the DNS message in a packet: link headers, IPv4 (RFC 791) and IPv6 (RFC 8200)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Way = tuple[bytes, int, bytes, int]
 """The address and port of the sender, and those of the receiver."""
 OnSegment = Callable[[float, Way, int, int, int, bytes], None]
 """Gets the time, the way, the sequence number, the acknowledgment number, the flags and the data."""
-OnAnswer = Callable[[float, bytes, bytes], None]
+OnLookup = Callable[[float, bytes, bytes], None]
 """Gets the time, the address of the host that asked, and the DNS message."""
 
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
@@ -45,12 +45,12 @@ def write_address(address: bytes) -> str:
 class Network:
     """Passes on what packets carry, and counts in `unread` those that it cannot read."""
 
-    def __init__(self, on_segment: OnSegment, on_answer: OnAnswer, unread: Counter[str]) -> None:
+    def __init__(self, on_segment: OnSegment, on_lookup: OnLookup, unread: Counter[str]) -> None:
         self.now = 0.0
         """The time of the latest packet."""
         self.began = 0.0
         self._on_segment = on_segment
-        self._on_answer = on_answer
+        self._on_lookup = on_lookup
         self._unread = unread
 
     def take(self, time: float, link: int, packet: bytes) -> None:
@@ -114,4 +114,6 @@ class Network:
         elif protocol == _FRAGMENT:
             self._unread["fragment"] += 1
         elif protocol == _UDP and data.startswith(_DNS_PORT):
-            self._on_answer(time, target, data[8:])
+            self._on_lookup(time, target, data[8:])
+        elif protocol == _UDP and data.startswith(_DNS_PORT, 2):
+            self._on_lookup(time, source, data[8:])

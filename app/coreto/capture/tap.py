@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Hashable, Mapping
 
 from coreto.capture.conversations import Conversations, Side
 from coreto.capture.coordinator import Announcement, Coordinators
 from coreto.capture.corrections import Corrections
-from coreto.capture.dns import read_answer
+from coreto.capture.dns import read_lookup
 from coreto.capture.findings import Findings, Watch
-from coreto.capture.hosts import NAMES_MAX, Hosts
+from coreto.capture.hosts import Hosts
 from coreto.capture.journaling import OUTSIDE, Journaling
 from coreto.capture.lamport import Lamport
+from coreto.capture.lookups import Lookups
 from coreto.capture.message import Host, WireMessage
 from coreto.capture.network import Network, write_address
 from coreto.capture.packets import Packets
@@ -43,11 +43,6 @@ ANNOUNCEMENTS_MAX = 1000
 LINE_CHARACTERS_MAX, LAST_LINES = 2000, 10
 FORMAT_SHARE = 0.02
 """Protobuf in a smaller share of the messages, beside more that stay bytes, is chance."""
-
-_UNRESOLVED = re.compile(
-    r"(?:ENOTFOUND|EAI_AGAIN|UnknownHostException:|Could not resolve host:?|Failed to resolve) '?([\w.-]{1,253})"
-    r"|lookup ([\w.-]{1,253})(?: on \S+)?: (?:no such host|server misbehaving)"
-)
 
 
 class Tap:
@@ -79,7 +74,7 @@ class Tap:
         self._unread: Counter[str] = Counter()
         self._conversations = Conversations(self._hosts, Protobuf(protos), corrections.format, self, self._packet_time)
         self._connections = Connections(self._conversations)
-        self._network = Network(self._connections.take, self._on_answer, self._unread)
+        self._network = Network(self._connections.take, self._on_lookup, self._unread)
         self._sources: dict[Hashable, Packets] = {}
         self._coordinators = Coordinators(self._hosts, corrections)
         self._announcements: deque[Announcement] = deque(maxlen=ANNOUNCEMENTS_MAX)
@@ -88,8 +83,7 @@ class Tap:
         self._formats: Counter[str] = Counter()
         self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
         self._down: set[Host] = set()
-        self._resolved: set[str] = set()
-        self._failed: dict[str, dict[Host, str]] = {}
+        self._lookups = Lookups(self._findings, self._hosts)
         self._with_unread: set[Host] | None = None
         self._looked = 0.0
         self._now = 0.0
@@ -115,7 +109,7 @@ class Tap:
             self._look(now)
 
     def started(self, name: str, time: float) -> None:
-        host = self._hosts.called(name)
+        host, self._lookups.is_live = self._hosts.called(name), True
         self._update(time)
         if host in self._down:
             self._down.remove(host)
@@ -126,8 +120,7 @@ class Tap:
         text = text[:LINE_CHARACTERS_MAX].encode("utf-8", "replace").decode()
         self._lines[host].append(text)
         self._note(Logged(role=host.role, name=name, text=text), name, time)
-        if found := _UNRESOLVED.search(text):
-            self.unresolved(name, found[1] or found[2], time)
+        self._lookups.on_line(host, text, time)
 
     def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
         """Note the end of a container; `killed`: on purpose."""
@@ -144,7 +137,7 @@ class Tap:
 
     def unresolved(self, name: str, wanted: str, time: float) -> None:
         """Note that the host `name` looked in vain for the address of `wanted`."""
-        self._unresolved(self._hosts.called(name), wanted, time)
+        self._lookups.add(self._hosts.called(name), wanted, time)
 
     def finish(self) -> None:
         """End the input."""
@@ -259,33 +252,11 @@ class Tap:
     def _on_name(self, address: str, name: str) -> None:
         self._hosts.name(address, name, is_hint=True)
 
-    def _on_answer(self, time: float, asker: bytes, data: bytes) -> None:
-        answer = read_answer(data)
-        if answer is None:
-            return
-        label = answer.name.partition(".")[0].lower()
-        if len(answer.addresses) == 1:
-            self._on_name(write_address(answer.addresses[0]), answer.name)
-        if answer.addresses and len(self._resolved) < NAMES_MAX:
-            self._resolved.add(label)
-            for host in self._failed.pop(label, ()):
-                self._findings.withdraw(("unresolved", (host,), label))
-        elif answer.failed and ("." not in answer.name or self._hosts.known(write_address(asker))):
-            self._unresolved(self._hosts.at(write_address(asker)), answer.name, time)
-
-    def _unresolved(self, host: Host, wanted: str, time: float) -> None:
-        """Resolvers also try the name with each search domain, so only its first label counts."""
-        label = wanted.partition(".")[0].lower()
-        key = ("unresolved", (host,), label)
-        # The name of a container resolves only while it runs, which is no news.
-        is_container = any(label == other.name.lower() for other in self._hosts.all)
-        if label in self._resolved or is_container or len(self._failed) >= NAMES_MAX:
-            return
-        names = self._failed.setdefault(label, {})
-        if host not in names or len(wanted) < len(names[host]):
-            names[host] = wanted
-            self._findings.withdraw(key)
-            self._findings.add(key, time, wanted=wanted[:253])
+    def _on_lookup(self, time: float, asker: bytes, data: bytes) -> None:
+        if (lookup := read_lookup(data)) is not None:
+            if len(lookup.addresses) == 1:
+                self._on_name(write_address(lookup.addresses[0]), lookup.name)
+            self._lookups.on_lookup(write_address(asker), lookup, time)
 
     # Inference.
 

@@ -48,8 +48,8 @@ class Listener(Protocol):
 class Stream:
     """One direction of a connection."""
 
-    __slots__ = ("_held", "_held_bytes", "_next", "acknowledged", "back", "connects", "first", "is_ended", "kept",
-                 "number", "way", "zmtp")  # fmt: skip
+    __slots__ = ("_held", "_held_bytes", "_next", "acknowledged", "back", "closes", "connects", "first", "is_ended",
+                 "kept", "number", "way", "zmtp")  # fmt: skip
     back: Stream
     """The other direction."""
 
@@ -59,6 +59,8 @@ class Stream:
         """The number of the connection; the same in both directions."""
         self.connects: bool | None = None
         """Whether the sender opened the connection; None if the capture does not show it."""
+        self.closes = False
+        """Whether the sender was the first to close the connection."""
         self.is_ended = False
         self.first: int | None = None
         """The sequence number of the first byte."""
@@ -177,6 +179,7 @@ class Connections:
         if flags & _ENDS and not stream.is_ended:
             if flags & RST and stream.first is None and stream.back.connects:
                 self._listener.on_refused(stream.back.way)
+            stream.closes = True
             self._end(stream)
 
     def streams(self) -> list[Stream]:

@@ -43,13 +43,15 @@ FINDINGS = {
         "{after}."
     ),
     "two_coordinators": N_(
-        "Two servers announce themselves as coordinator: {peer} did so while {host} was still running."
+        "Two servers announce themselves as coordinator: {peer} did so while {host} was still running, and {host} was "
+        "not seen to give way."
     ),
     "no_heartbeat": N_("{host} never sent a heartbeat to {peer}."),
     "unresolved": N_("{host} looks for the host name “{wanted}”, which does not resolve."),
     "refused": N_("{host} tries to connect to port {port} of {peer}, where nothing listens."),
     "exited": N_("{host} exited with status {status}."),
 }
+_CLOSED = N_("{host} got no reply to its request “{kind}”: {peer} went down or closed the connection.")
 _PLACEHOLDERS = ("host", "peer", "kind", "topic", "before", "after", "wanted", "port", "status")
 
 
@@ -58,7 +60,8 @@ def describe_finding(found: Found) -> str:
     if found.finding not in FINDINGS:
         return found.finding
     fields = found.fields | dict(zip(("host", "peer"), found.names, strict=False))
-    sentence = _(FINDINGS[found.finding], **{name: fields.get(name, "?") for name in _PLACEHOLDERS})
+    text = _CLOSED if fields.get("cause") == "closed" else FINDINGS[found.finding]
+    sentence = _(text, **{name: fields.get(name, "?") for name in _PLACEHOLDERS})
     if found.count > 1:
         sentence = _("{finding} ({count} times)", finding=sentence.removesuffix("."), count=found.count) + "."
     return sentence if found.on else _("No longer true: {finding}", finding=sentence)
