@@ -19,7 +19,7 @@ from typing import NamedTuple
 import msgspec
 
 from coreto.check.enclosure import enclosing_command
-from coreto.check.report import ALL_RULES, Job, Kind, Recipe, Report
+from coreto.check.report import ALL_RULES, CheckReport, Job, Kind, Recipe
 from coreto.check.runner import run_enclosed
 
 RECORDED = Path(__file__).parent / "recorded"
@@ -117,7 +117,7 @@ def expected(name: str) -> dict[str, str]:
     return {name: ALL_RULES[name].result} if name in ALL_RULES else {}
 
 
-def check(kind: Kind, name: str, only: tuple[str, ...] = ()) -> Report:
+def check(kind: Kind, name: str, only: tuple[str, ...] = ()) -> CheckReport:
     """Check a specimen."""
     with tempfile.TemporaryDirectory(prefix="specimen-") as folder:
         (Path(folder) / "program.py").write_text(source(kind, name), "utf-8")
@@ -137,7 +137,7 @@ class Case(NamedTuple):
     def __str__(self) -> str:
         return f"{self.kind}-{self.name}" + ("-alone" if self.is_alone else "")
 
-    def check(self) -> Report:
+    def check(self) -> CheckReport:
         return check(self.kind, self.name, (self.name,) if self.is_alone else ())
 
 
@@ -146,7 +146,7 @@ def cases_of(*kinds: Kind) -> list[Case]:
     return whole + [case._replace(is_alone=True) for case in whole if case.name in ALL_RULES]
 
 
-def failures(report: Report) -> dict[str, str]:
+def failures(report: CheckReport) -> dict[str, str]:
     """Return the rules that a program does not keep."""
     if report.trouble:
         return {"trouble": report.trouble}

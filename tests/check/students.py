@@ -12,7 +12,7 @@ import pytest
 
 from coreto.check.editions import read_edition
 from coreto.check.enclosure import enclosing_command
-from coreto.check.report import Job, Kind, Recipe, Report
+from coreto.check.report import CheckReport, Job, Kind, Recipe
 from coreto.check.runner import run_enclosed
 from tests.check.specimens import AT_ONCE, PATIENCE
 from tests.support.tools import missing, require
@@ -36,7 +36,7 @@ class Student(NamedTuple):
     def __str__(self) -> str:
         return f"{self.kind}-{self.habits.replace(' ', '+')}-{self.edition}-{self.part}"
 
-    def check(self) -> Report:
+    def check(self) -> CheckReport:
         edition, only = read_edition(self.edition, self.part), tuple(self.only.split())
         program = recipe(self.kind, self.habits)
         return run_enclosed(Job(self.kind, program, only=only, edition=edition, patience=self.patience))
@@ -52,7 +52,9 @@ def require_enclosure() -> None:
         missing("namespaces")
 
 
-def checks_of(request: pytest.FixtureRequest, check: Callable[[Any], Report]) -> Iterator[dict[str, Future[Report]]]:
+def checks_of(
+    request: pytest.FixtureRequest, check: Callable[[Any], CheckReport]
+) -> Iterator[dict[str, Future[CheckReport]]]:
     """Start the check of each selected test of a file that has the parameter `case`. The checks mostly wait."""
     items = [item for item in request.session.items if item.path == request.path and hasattr(item, "callspec")]
     cases = [item.callspec.params["case"] for item in items if "case" in item.callspec.params]
@@ -61,7 +63,7 @@ def checks_of(request: pytest.FixtureRequest, check: Callable[[Any], Report]) ->
         workers.shutdown(cancel_futures=True)
 
 
-def story(report: Report) -> str:
+def story(report: CheckReport) -> str:
     """Return what helps to understand an unexpected result."""
     sentences = [f"{one.rule} {one.result}: {one.sentence}" for one in report.verdicts if one.result != "ok"]
     return "\n".join([report.trouble, *sentences, report.exchange.printed()[-1500:]])

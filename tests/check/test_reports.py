@@ -7,7 +7,7 @@ import pytest
 
 from coreto.check.drawing import draw_failure, events_of
 from coreto.check.formats import FormatError, gradescope, junit, page, points, read_weights, report_data, table_csv
-from coreto.check.report import Report, exit_status
+from coreto.check.report import CheckReport, exit_status
 from coreto.check.text_report import report_lines
 from coreto.journal.traffic import Sent
 from tests.check.recordings import good, judged
@@ -20,7 +20,9 @@ def report():
     exchange = BROKEN["C6"]()
     command = "coreto check client -- node client.js {user}"
     verdicts = judged("client", exchange)
-    return Report("client", 7, verdicts, exchange, in_force=("512 MiB",), seconds=11.0, began=1.7e9, command=command)
+    return CheckReport(
+        "client", 7, verdicts, exchange, in_force=("512 MiB",), seconds=11.0, began=1.7e9, command=command
+    )
 
 
 def test_report_of_a_broken_rule_contains_an_explanation_and_the_command_to_retry(report):
@@ -56,7 +58,7 @@ def test_junit_report_shows_a_broken_rule_as_a_failure(report):
 
 def test_gradescope_report_contains_no_score_if_there_is_no_verdict():
     exchange = good("client")
-    silent = Report("client", 1, judged("client", type(exchange)()), command="coreto check client")
+    silent = CheckReport("client", 1, judged("client", type(exchange)()), command="coreto check client")
     results = json.loads(gradescope(silent, {"C1": 2.0}))
     assert [("score" in test, test["max_score"]) for test in results["tests"]] == [(False, 2.0)]
     assert (results["score"], "incomplete" in results["output"]) == (0, True)
@@ -67,13 +69,16 @@ def test_what_was_not_judged_gets_no_points_and_exit_status_3(report):
     assert points({"C1": "ok", "C6": "wrong", "C7": "no verdict"}, weights) == 2
     assert points({"C1": "ok", "C6": "no verdict"}, weights) is None
     assert points({}, weights) is None
-    broken, good_one = Report("client", 1, trouble="no build"), Report("client", 1, judged("client", good("client")))
+    broken, good_one = (
+        CheckReport("client", 1, trouble="no build"),
+        CheckReport("client", 1, judged("client", good("client"))),
+    )
     cases = ([], [broken], [good_one, broken], [report, broken], [good_one])
     assert [exit_status(reports) for reports in cases] == [3, 3, 3, 1, 0]
 
 
 def test_junit_is_well_formed_whatever_a_program_printed():
-    reports = [("a\x00<", Report("client", 1, trouble='\x1b[2J "\x01" & \ud83d'))]
+    reports = [("a\x00<", CheckReport("client", 1, trouble='\x1b[2J "\x01" & \ud83d'))]
     suite = ElementTree.fromstring(junit(reports))[0]
     assert (suite.get("errors"), suite[0][0].get("message")) == ("1", '?[2J "?" & ?')
 

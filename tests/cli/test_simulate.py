@@ -6,12 +6,12 @@ import pytest
 
 from coreto.cli.parser import parse
 from coreto.cli.simulate import run_simulate
-from coreto.simulator.run import Report
+from coreto.simulator.run import SeedReport
 from coreto.texts import activate
 from tests.cli.test_progress import Terminal
 from tests.support.program import run
 
-SOUND = Report(
+SOUND = SeedReport(
     0,
     3,
     operations=200,
@@ -23,7 +23,7 @@ SOUND = Report(
     virtual=20.0,
 )
 SHOW = "coreto simulate --seeds 1 --servers 3 --journal coreto-seed-1.jsonl"
-BROKEN = Report(1, 3, violation="two logs differ at 3.1 s", operations=50, codes={"ok": 50}, virtual=5.0)
+BROKEN = SeedReport(1, 3, violation="two logs differ at 3.1 s", operations=50, codes={"ok": 50}, virtual=5.0)
 
 
 @pytest.fixture(autouse=True)

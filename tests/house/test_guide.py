@@ -5,12 +5,12 @@ from xml.sax.saxutils import escape
 
 import pytest
 
-from coreto.cli.scenario import PromptHand
+from coreto.cli.scenario import PromptRunner
 from coreto.lab.scenarios.reading import names, read
 from tests.support.scenario_pages import FOLDER, WORDS, pages
 from tests.support.scenario_pictures import BYTES_MAX, PICTURES, picture_path
 
-HAND = PromptHand()
+RUNNER = PromptRunner()
 PAGES = pages()
 LINK = re.compile(r"\]\(([^)]+)\)")
 
@@ -36,7 +36,7 @@ def test_every_link_of_a_page_leads_to_a_file(path):
 def test_every_scenario_has_its_picture_in_both_languages(name, language):
     document = picture_path(name, language).read_text("utf-8")
     assert len(document.encode()) <= BYTES_MAX
-    assert f"<title>{escape(read(name, HAND).title.in_language(language))}</title>" in document
+    assert f"<title>{escape(read(name, RUNNER).title.in_language(language))}</title>" in document
 
 
 def test_every_picture_belongs_to_a_scenario():

@@ -12,7 +12,7 @@ from coreto.faults.roles import Kill
 from coreto.journal.events import Announced, Received
 from coreto.launcher import joined, reporting
 from coreto.launcher.joined import JoinedServers
-from coreto.launcher.reporting import MESSAGES_EACH, OtherClock, Report, Reporting
+from coreto.launcher.reporting import MESSAGES_EACH, EventBatch, OtherClock, Reporting
 from coreto.launcher.requests import Events, InForce
 from coreto.net.frames import DELIMITER
 from coreto.net.orders import PutFaults, read_order, write_order
@@ -189,7 +189,7 @@ def test_report_repeated_after_a_long_interruption_is_recorded_once(context, add
     monkeypatch.setattr(joined, "REPORT_TIMEOUT", 0.1)
     journal, heard = listen()
     raw = msgspec.Raw(msgspec.json.encode(announced(1)))
-    report = msgspec.json.encode(Report(NAME, "life", 1, is_running=True, lines=[raw]))
+    report = msgspec.json.encode(EventBatch(NAME, "life", 1, is_running=True, lines=[raw]))
     with connected_socket(context, zmq.DEALER, address, patient=True, name=OURS.name_connection(address)) as server:
         server.send(report)
         wait_until(lambda: heard.events and journal.find(NAME) is None, "it came, and was silent for too long")

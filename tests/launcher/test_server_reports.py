@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.launcher.own_life import PATIENCE_GROWTH, PATIENCE_SECONDS, OwnLife
+from coreto.launcher.server_messages import PATIENCE_GROWTH, PATIENCE_SECONDS, ServerMessages
 
 THREE = ["s1", "s2", "s3"]
 MINUTE = 60
@@ -15,7 +15,7 @@ def status(voters=THREE, *, coordinator="s3", epoch=5, quorum=True, missing=0):
 
 @pytest.fixture
 def life():
-    return OwnLife("s4", [5604, 6604])
+    return ServerMessages("s4", [5604, 6604])
 
 
 def test_learner_reports_that_it_can_be_closed_without_stopping_the_cluster(life):

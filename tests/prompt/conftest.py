@@ -14,7 +14,7 @@ from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.client.listed import Listed
 from coreto.client.membership import Members
 from coreto.client.places import ActiveUser, PlacesState, PlaceState
-from coreto.client.survey import Look, Report
+from coreto.client.survey import Look, SurveyedServer
 from coreto.faults.fault import Request
 from coreto.faults.in_force import FaultsInForce, RoleState
 from coreto.journal.event import Event
@@ -291,7 +291,7 @@ class FakeChat:
         status = {"voters": ["s1", "s2", "s3"], "epoch": 4, "last": 9, "commit": 9, "applied": 9, "clock": 5}
         roles = {"s3": "coordinator"}
         return [
-            Report(name, rank, {**status, "role": roles.get(name, "follower")}, 0.003, 0.001, float(self.count))
+            SurveyedServer(name, rank, {**status, "role": roles.get(name, "follower")}, 0.003, 0.001, float(self.count))
             for rank, name in enumerate(self.alive, 1)
         ]
 

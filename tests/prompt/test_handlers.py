@@ -8,7 +8,7 @@ import pytest
 
 from coreto.client.errors import RefusedError, TimedOutError, UnreachableError
 from coreto.client.inbox import ChannelChange
-from coreto.client.survey import Report
+from coreto.client.survey import SurveyedServer
 from coreto.output.data import data_of
 from coreto.output.render import render
 from coreto.prompt.errors import ChatError
@@ -244,7 +244,7 @@ def test_status_shows_the_cluster_and_updates_the_status_line(run, session, chat
 
 
 def test_status_with_braces_in_a_key_is_shown_unchanged(run, chat, monkeypatch):
-    monkeypatch.setattr(chat, "survey", lambda: [Report("s1", 1, {"{evil}": {"a": 1}})])
+    monkeypatch.setattr(chat, "survey", lambda: [SurveyedServer("s1", 1, {"{evil}": {"a": 1}})])
     assert run("/status s1") == "Status of s1\n  {evil}  a=1"
 
 

@@ -5,7 +5,7 @@ import pytest
 from coreto.client.errors import RefusedError
 from coreto.client.listed import Listed
 from coreto.client.membership import Members
-from coreto.client.survey import Look, Report
+from coreto.client.survey import Look, SurveyedServer
 from coreto.output.data import data_of
 from coreto.prompt.cluster_tables import member_rows, removed, risk_of, server_rows, status_facts
 from coreto.prompt.cluster_view import view_of
@@ -13,7 +13,9 @@ from coreto.prompt.execute import execute
 
 
 def report(name, role, **status):
-    return Report(name, int(name[1:]), {"role": role, "last": 9, "epoch": 4, "commit": 9, **status}, 0.0, 0.001, 1.0)
+    return SurveyedServer(
+        name, int(name[1:]), {"role": role, "last": 9, "epoch": 4, "commit": 9, **status}, 0.0, 0.001, 1.0
+    )
 
 
 def test_members_are_listed_as_voters_or_learners(session):

@@ -6,7 +6,7 @@ from multiprocessing import get_context
 
 import pytest
 
-from coreto.simulator.run import Report, run
+from coreto.simulator.run import SeedReport, run
 
 pytestmark = pytest.mark.long
 
@@ -24,7 +24,7 @@ def give_way() -> None:
         os.nice(NICE)
 
 
-def reports(servers: int) -> list[Report]:
+def reports(servers: int) -> list[SeedReport]:
     """Run the seeds in several processes."""
     with ProcessPoolExecutor(os.cpu_count(), get_context("spawn"), give_way) as pool:
         return list(pool.map(run, SEEDS[servers], [servers] * len(SEEDS[servers]), chunksize=4))

@@ -9,7 +9,7 @@ import textwrap
 from collections.abc import Mapping
 from pathlib import Path
 
-from coreto.cli.scenario import PromptHand
+from coreto.cli.scenario import PromptRunner
 from coreto.lab.scenarios.model import Scenario, Step
 from coreto.lab.scenarios.patterns import pattern_text
 from coreto.lab.scenarios.reading import names, read
@@ -104,7 +104,7 @@ def pages() -> dict[Path, str]:
     for language in WORDS:
         activate(language)
         try:
-            scenarios = {name: read(name, PromptHand()) for name in names()}
+            scenarios = {name: read(name, PromptRunner()) for name in names()}
             found[FOLDER / language / "guide" / INDEX] = _index(scenarios, language)
             for name, scenario in scenarios.items():
                 found[FOLDER / language / "guide" / f"{name}.md"] = _page(name, scenario, language)

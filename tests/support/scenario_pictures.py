@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from coreto.cli.journals import journal_to
-from coreto.cli.scenario import PromptHand
+from coreto.cli.scenario import PromptRunner
 from coreto.journal.event import Event
 from coreto.journal.file import read_journal
-from coreto.lab.scenarios.evidence import Report
+from coreto.lab.scenarios.evidence import ScenarioReport
 from coreto.lab.scenarios.model import Scenario
 from coreto.lab.scenarios.reading import names, read
 from coreto.lab.scenarios.run import RunOptions, draw, run_scenario
@@ -33,7 +33,7 @@ def picture_path(name: str, language: str) -> Path:
 
 def make(name: str) -> None:
     """Run a scenario, and draw its picture in both languages; raise `SystemExit` if the verdict is wrong."""
-    scenario = read(name, PromptHand())
+    scenario = read(name, PromptRunner())
     report, events = _run(name, scenario)
     if report.verdict != scenario.expect.verdict:
         raise SystemExit(f"{name}: {report.verdict}, and its picture would not tell its story; run it again")
@@ -50,11 +50,11 @@ def make(name: str) -> None:
         path.write_text(document, "utf-8")
 
 
-def _run(name: str, scenario: Scenario) -> tuple[Report, Sequence[Event]]:
+def _run(name: str, scenario: Scenario) -> tuple[ScenarioReport, Sequence[Event]]:
     with tempfile.TemporaryDirectory(prefix="coreto-guide-") as folder:
         journal = Path(folder) / "journal.jsonl"
         with journal_to(str(journal), "scenario") as sink:
-            report = run_scenario(scenario, RunOptions(name, "en", PromptHand(), lambda _line: None, sink))
+            report = run_scenario(scenario, RunOptions(name, "en", PromptRunner(), lambda _line: None, sink))
         return report, read_journal(journal)[1]
 
 

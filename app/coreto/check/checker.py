@@ -19,21 +19,21 @@ from coreto.check.client_course import ClientCourse, RealCluster, world_of
 from coreto.check.copies import TooLargeError
 from coreto.check.course import take_steps
 from coreto.check.enclosure import EnclosureError, restrict_process
-from coreto.check.hands import Hand, TypingHand
 from coreto.check.launching import Launcher, built
 from coreto.check.network import Network, Packet, Role, listening_ports
+from coreto.check.operators import Operator, TypingOperator
 from coreto.check.pace import TooSlowError, make_meter
 from coreto.check.program import Program
 from coreto.check.recorder import Recorder, StuckError
 from coreto.check.reference_course import ReferenceCourse
-from coreto.check.report import RULES, Job, Recipe, Report
+from coreto.check.report import RULES, CheckReport, Job, Recipe
 from coreto.check.rule import judge
 from coreto.check.server_copies import START_SECONDS, ServerCopies, Wiring
 from coreto.check.server_course import ServerCourse
 from coreto.check.server_group import Group
 from coreto.check.shell import CommandError
 from coreto.check.surroundings import PortForwarder, StandInBroker, StandInProxy, StandInReference
-from coreto.check.taps import Meddling, PublicationTap, RequestTap
+from coreto.check.taps import Interference, PublicationTap, RequestTap
 from coreto.check.typist import Typist
 from coreto.check.words import propose
 from coreto.journal.sink import nowhere
@@ -53,7 +53,7 @@ OTHER_PORTS_MAX = 8
 ADDRESS_NAMES = ("{broker}", "{proxy}", "{proxy_sub}", "{reference}", "{host}", "{port}")
 """A server whose command has one of these is meant to run on the checker's host."""
 
-MakeHand = Callable[[Recorder], Hand] | None
+MakeOperator = Callable[[Recorder], Operator] | None
 
 
 class Room(NamedTuple):
@@ -80,13 +80,13 @@ class Room(NamedTuple):
         return f"tcp://{LOOPBACK}:{self.base + offset}"
 
 
-def run_check(job: Job, folder: Path, make_hand: MakeHand = None) -> Report:
+def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> CheckReport:
     """Run a check and return the report. `folder` is for the files of the programs.
 
-    `make_hand` creates the object that operates the client under test; by default, a `TypingHand`.
+    `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`.
     """
     began, meter = time.monotonic(), make_meter(enclosed=job.enclosed)
-    report = Report(job.kind, job.seed, began=time.time())
+    report = CheckReport(job.kind, job.seed, began=time.time())
     meter.start()
     recorder = Recorder(meter, job.patience, keeps_output=job.kind in ("client", "pair"))
     trouble, in_force = "", list[str]()
@@ -96,7 +96,7 @@ def run_check(job: Job, folder: Path, make_hand: MakeHand = None) -> Report:
         job = msgspec.structs.replace(job, program=built(job.program, job, folder / "built", meter), server=server)
         if job.kind != "build":
             with _room(job, folder, recorder) as room:
-                _COURSES[job.kind](room, make_hand)
+                _COURSES[job.kind](room, make_operator)
     except (StuckError, TooSlowError) as error:
         recorder.act("stuck", why=str(error))
     except (*EXPLAINED, TooLargeError, CommandError, EnclosureError) as error:
@@ -111,7 +111,7 @@ def run_check(job: Job, folder: Path, make_hand: MakeHand = None) -> Report:
         exchange=exchange,
         dialect=propose(exchange),
         trouble=trouble,
-        in_force=tuple(in_force) if make_hand is None else (),
+        in_force=tuple(in_force) if make_operator is None else (),
         seconds=round(time.monotonic() - began, 1),
         stalled=round(meter.seconds, 1),
     )
@@ -171,27 +171,27 @@ def _answer_any_port(room: Room, role: Role, target: Callable[[str], int]) -> No
 _FOR_CLIENTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
 
 
-def _check_client(room: Room, make_hand: MakeHand) -> None:
+def _check_client(room: Room, make_operator: MakeOperator) -> None:
     stage = room.exits.enter_context(Stage(ClusterPart(servers=1), room.job.language, nowhere))
     info = stage.cluster.info()
     xpub = str(info["proxy"])
     host, _colon, port = xpub.rpartition(":")
     xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
-    meddling = Meddling(room.job.dialect)
-    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), xpub, room.recorder, meddling))
+    interference = Interference(room.job.dialect)
+    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), xpub, room.recorder, interference))
     _answer_any_port(room, "broker", lambda _source: room.base + ports.BROKER)
-    _lead_client(room, RealCluster(str(info["broker"]), xsub), meddling, make_hand)
+    _lead_client(room, RealCluster(str(info["broker"]), xsub), interference, make_operator)
 
 
-def _lead_client(room: Room, cluster: RealCluster, meddling: Meddling, make_hand: MakeHand) -> None:
+def _lead_client(room: Room, cluster: RealCluster, interference: Interference, make_operator: MakeOperator) -> None:
     job, recorder, words = room.job, room.recorder, _placeholders(room, 1, _FOR_CLIENTS)
-    _run(room, RequestTap(room.context, room.binds(ports.BROKER), cluster.broker, recorder, meddling))
+    _run(room, RequestTap(room.context, room.binds(ports.BROKER), cluster.broker, recorder, interference))
 
     def start() -> tuple[Program, Typist]:
         return room.launcher.start(job.program, "client", "client", words), Typist(job.program.type, words)
 
-    hand = make_hand(recorder) if make_hand else TypingHand(start, recorder)
-    course = ClientCourse(room.context, cluster, recorder, meddling, hand, job)
+    operator = make_operator(recorder) if make_operator else TypingOperator(start, recorder)
+    course = ClientCourse(room.context, cluster, recorder, interference, operator, job)
     room.exits.callback(course.close)
     take_steps(job, course.steps(), recorder)
 
@@ -239,7 +239,7 @@ def _manner(job: Job) -> Manner:
     return Manner("msgpack" if "format" in job.edition.demands else "json")
 
 
-def _check_server(room: Room, _make_hand: MakeHand) -> None:
+def _check_server(room: Room, _make_operator: MakeOperator) -> None:
     job, recorder = room.job, room.recorder
     count = job.copies if "rank" in job.edition.demands else 1
     reference = _serve_others(room, ports.XPUB)
@@ -256,25 +256,25 @@ _BESIDE_CLIENTS = {**_FOR_SERVERS, "proxy_sub": ports.VIEWS["msgpack"]}
 """Ports for a server that is checked with a client."""
 
 
-def _check_pair(room: Room, _make_hand: MakeHand) -> None:
+def _check_pair(room: Room, _make_operator: MakeOperator) -> None:
     server, recorder, xpub = room.job.server, room.recorder, _BESIDE_CLIENTS["proxy_sub"]
     assert server is not None
     recorder.act("pair")
     _serve_others(room, xpub)
-    meddling = Meddling(translates=False)
-    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), room.address(xpub), recorder, meddling))
+    interference = Interference(translates=False)
+    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), room.address(xpub), recorder, interference))
     front = room.address(ports.BACKEND)
     broker = StandInBroker(room.context, front, 1, recorder)
     room.exits.callback(broker.close)
     copies = _server_copies(room, server, 1, broker.ports, _wiring(room, server, broker, _BESIDE_CLIENTS))
     copies.start(1)
-    _lead_client(room, RealCluster(front, room.address(ports.XSUB)), meddling, None)
+    _lead_client(room, RealCluster(front, room.address(ports.XSUB)), interference, None)
 
 
 # References.
 
 
-def _check_reference(room: Room, _make_hand: MakeHand) -> None:
+def _check_reference(room: Room, _make_operator: MakeOperator) -> None:
     job, recorder = room.job, room.recorder
     usual = [room.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)]
     line = Asker(room.context.socket(zmq.DEALER), "server", "reference", recorder)
@@ -302,7 +302,7 @@ def _check_reference(room: Room, _make_hand: MakeHand) -> None:
     take_steps(job, ReferenceCourse(Caller(line, recorder, start), recorder).steps(), recorder)
 
 
-_COURSES: dict[str, Callable[[Room, MakeHand], None]] = {
+_COURSES: dict[str, Callable[[Room, MakeOperator], None]] = {
     "client": _check_client,
     "server": _check_server,
     "reference": _check_reference,

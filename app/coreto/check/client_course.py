@@ -1,7 +1,7 @@
 """The steps for checking a client.
 
 Theory of operation. The client is connected to a real cluster through taps, which record each message (see `taps`). A
-`Hand` operates the client. Each step ends as soon as the expected messages are in the record. The rules judge the
+`Operator` operates the client. Each step ends as soon as the expected messages are in the record. The rules judge the
 client afterwards.
 
 If a client does not get on, the cause may be the words of our replies or publications. The checker then starts it again
@@ -24,10 +24,10 @@ from coreto.check.asker import Asker
 from coreto.check.client_rules import ROUNDS_TO_ONE_MAX, bot_rounds
 from coreto.check.course import GARBAGE, JUMP, Step
 from coreto.check.exchange import Act, Call, Exchange, Message, body_of, is_covered, meaning_of
-from coreto.check.hands import COMPLAINT, Hand
+from coreto.check.operators import COMPLAINT, Operator
 from coreto.check.recorder import Recorder, StuckError
 from coreto.check.report import Job
-from coreto.check.taps import Meddling
+from coreto.check.taps import Interference
 from coreto.check.typist import Goal
 from coreto.check.words import JOINING, REPLY_DIALECTS, WRITES, Values, name_keys, other_publications, outcome_of
 from coreto.client.direct import publish_direct
@@ -93,20 +93,26 @@ class ClientCourse:
     """The steps of one check."""
 
     def __init__(
-        self, context: Context, cluster: RealCluster, recorder: Recorder, meddling: Meddling, hand: Hand, job: Job
+        self,
+        context: Context,
+        cluster: RealCluster,
+        recorder: Recorder,
+        interference: Interference,
+        operator: Operator,
+        job: Job,
     ) -> None:
         self._context = context
         self._cluster = cluster
         self._recorder = recorder
-        self._meddling = meddling
-        self._hand = hand
+        self._interference = interference
+        self._operator = operator
         self._job = job
         self._chance = random.Random(job.seed)
         self._world = world_of(job.seed)
         socket = connected_socket(context, zmq.DEALER, cluster.broker, patient=True)
         self._others = Asker(socket, "broker", "", recorder)
         self._count = 0
-        self._may_retry = hand.is_tireless and meddling.translates
+        self._may_retry = operator.is_tireless and interference.translates
         self._publishes = "publish" in job.edition.demands
         self._is_bot = False
 
@@ -142,14 +148,17 @@ class ClientCourse:
             raise StuckError(_("The server does not answer the requests of the assignment."))
         is_working = self._enter()
         if not (is_working and self._is_subscribed()) and self._may_retry and (answered := self._answered()):
-            evidence, why = tuple(filter(None, answered[-1 if not self._hand.is_alive else 0])), self._hand.excuse()
-            if not is_working and not self._hand.is_alive:
+            evidence, why = (
+                tuple(filter(None, answered[-1 if not self._operator.is_alive else 0])),
+                self._operator.excuse(),
+            )
+            if not is_working and not self._operator.is_alive:
                 self._recorder.act("exited on reply", evidence, why=why)
             is_working = self._try_other_replies(evidence) or (is_working and self._enter())
             if not is_working:
                 raise StuckError(why)
         if not is_working:
-            raise StuckError(self._hand.excuse())
+            raise StuckError(self._operator.excuse())
         if self._is_bot:
             burst = str(self._job.edition.numbers.burst or 0)
             self._recorder.act("bot", channels=",".join(CHANNELS), burst=burst)
@@ -157,33 +166,33 @@ class ClientCourse:
 
     def _enter(self) -> bool:
         """Start the client and make it send its first message; return whether it does."""
-        recorder, hand = self._recorder, self._hand
+        recorder, operator = self._recorder, self._operator
         self._start()
-        if not hand.pursue("login", "", self._has_begun, recorder.at_least(START_SECONDS)):
+        if not operator.pursue("login", "", self._has_begun, recorder.at_least(START_SECONDS)):
             return False
         if not self._publishes:
-            hand.settle()
-            return hand.is_alive and len(self._answered("login")) == 1
-        if hand.offers("join"):
+            operator.settle()
+            return operator.is_alive and len(self._answered("login")) == 1
+        if operator.offers("join"):
             since, channel = recorder.now, self._world.channel
-            hand.pursue("join", "", lambda seen: set(seen.topics()) - {self._user(), "servers"}, SHOWN_SECONDS * 2)
-            hand.settle()
+            operator.pursue("join", "", lambda seen: set(seen.topics()) - {self._user(), "servers"}, SHOWN_SECONDS * 2)
+            operator.settle()
             seen = recorder.exchange()
-            if not hand.is_tireless or channel in " ".join(seen.typed()[-2:]):
+            if not operator.is_tireless or channel in " ".join(seen.typed()[-2:]):
                 recorder.act("joined", channel=channel, printed=seen.printed(since)[:1000])
         written = self._writes_after(recorder.exchange().started)
-        hand.pursue("write", self._text(), lambda seen: written(seen) or self._repeats_login(),
+        operator.pursue("write", self._text(), lambda seen: written(seen) or self._repeats_login(),
                     recorder.at_least(BOT_SECONDS))  # fmt: skip
         seen = recorder.exchange()
         writes = self._answered(*WRITES)
-        self._is_bot = hand.is_tireless and bool(writes) and not any(_is_typed(call, seen) for call in writes)
+        self._is_bot = operator.is_tireless and bool(writes) and not any(_is_typed(call, seen) for call in writes)
         return written(seen)
 
     def _start(self) -> None:
-        self._hand.stop()
-        self._meddling.life += 1
+        self._operator.stop()
+        self._interference.life += 1
         self._recorder.act("started")
-        self._hand.start()
+        self._operator.start()
 
     def _has_begun(self, _seen: Exchange) -> bool:
         return bool(self._answered("login", *WRITES))
@@ -201,29 +210,31 @@ class ClientCourse:
 
     def _try_other_replies(self, evidence: tuple[Message, ...]) -> bool:
         """Start the client with replies in other words until it works; return whether it does."""
-        usual, answers = self._meddling.dialect, self._answered("channel")
+        usual, answers = self._interference.dialect, self._answered("channel")
         is_refused = any(call.answer and outcome_of(body_of(call.answer)) is False for call in answers)
-        has_complained = not self._hand.is_alive or not self._answered(*WRITES) or self._complains(self._answered()[0])
+        has_complained = (
+            not self._operator.is_alive or not self._answered(*WRITES) or self._complains(self._answered()[0])
+        )
         for values in ([JOINING] if is_refused else []) + list(REPLY_DIALECTS if has_complained else ()):
             self._speak(values, JOINING if is_refused else {})
             if self._enter() and self._is_subscribed():
                 name = "joins by creating" if values is JOINING else "other replies"
                 self._recorder.act(name, evidence, dialect=json.dumps(values))
                 return True
-            self._meddling.dialect = usual
+            self._interference.dialect = usual
         return False
 
     def _speak(self, *values: Values) -> None:
-        known = msgspec.json.decode(msgspec.json.encode(self._meddling.dialect))
-        self._meddling.dialect = read_dialect([known, *values])
+        known = msgspec.json.decode(msgspec.json.encode(self._interference.dialect))
+        self._interference.dialect = read_dialect([known, *values])
 
     def _complains(self, call: Call) -> bool:
         printed = self._recorder.exchange().printed(call.asked.time)
         return COMPLAINT.search(printed) is not None
 
     def _revive(self) -> None:
-        if not self._hand.is_alive and not (self._enter() and self._is_subscribed()):
-            raise StuckError(self._hand.excuse())
+        if not self._operator.is_alive and not (self._enter() and self._is_subscribed()):
+            raise StuckError(self._operator.excuse())
 
     # What the client does.
 
@@ -233,29 +244,29 @@ class ClientCourse:
         goals |= {"direct": WRITES, "write": WRITES} if self._publishes else {}
         for goal, services in goals.items():
             self._revive()
-            if goal == "write" or self._hand.offers(goal):
+            if goal == "write" or self._operator.offers(goal):
                 text = self._token() if goal == "create" else self._text()
-                self._hand.pursue(goal, text, self._writes_after(self._recorder.now, services), GOAL_SECONDS)
-                self._hand.settle()
-                if not self._hand.is_alive and goal in ("users", "channels", "create"):
+                self._operator.pursue(goal, text, self._writes_after(self._recorder.now, services), GOAL_SECONDS)
+                self._operator.settle()
+                if not self._operator.is_alive and goal in ("users", "channels", "create"):
                     evidence = tuple(filter(None, self._answered()[-1]))
-                    self._recorder.act("exited on reply", evidence, why=self._hand.excuse())
+                    self._recorder.act("exited on reply", evidence, why=self._operator.excuse())
 
     def _try_other_statuses(self) -> None:
         """Find out whether the client reports a message as refused because it expects another word than `OK`."""
 
         def complains() -> bool:
             self._write()
-            self._hand.settle()
+            self._operator.settle()
             return all(map(self._complains, self._answered("publish")[-1:]))
 
         if not self._may_retry or not self._publishes or not complains() or not self._answered("publish"):
             return
-        usual, evidence = self._meddling.dialect, tuple(filter(None, self._answered("publish")[-1]))
+        usual, evidence = self._interference.dialect, tuple(filter(None, self._answered("publish")[-1]))
         for values in REPLY_DIALECTS:
             self._speak(values)
             is_content = not complains()
-            self._meddling.dialect = usual
+            self._interference.dialect = usual
             if is_content and complains():
                 status = values["replies"].get("status")
                 wanted = {"replies": {"status": {"OK": status["OK"]}}} if status else values
@@ -265,7 +276,7 @@ class ClientCourse:
 
     def _write(self) -> bool:
         self._revive()
-        return self._hand.pursue("write", self._text(), self._writes_after(self._recorder.now), GOAL_SECONDS)
+        return self._operator.pursue("write", self._text(), self._writes_after(self._recorder.now), GOAL_SECONDS)
 
     def _watch_bot(self) -> None:
         """Watch a bot until it has finished some rounds, however long its messages take."""
@@ -280,21 +291,23 @@ class ClientCourse:
             ):
                 break
         seen = self._recorder.exchange()
-        ended = "" if self._hand.is_alive else self._hand.excuse()
+        ended = "" if self._operator.is_alive else self._operator.excuse()
         self._recorder.act("bot watched", tuple(seen.messages("broker", sent=False)[-1:]), ended=ended,
                            since=str(seen.started))  # fmt: skip
 
     def _await_bot(self) -> bool:
         """Wait for the next message of a bot; return whether there is one."""
         written = self._writes_after(self._recorder.now)
-        self._recorder.wait(self._recorder.at_least(BOT_SECONDS), lambda seen: written(seen) or not self._hand.is_alive)
+        self._recorder.wait(
+            self._recorder.at_least(BOT_SECONDS), lambda seen: written(seen) or not self._operator.is_alive
+        )
         return written(self._recorder.exchange())
 
     def _offer_no_channel(self) -> None:
         """Start a bot with an empty list of channels, so that it sends the request that creates one, if it has that."""
-        self._meddling.hides_channels = True
+        self._interference.hides_channels = True
         self._start()
-        if self._hand.pursue("login", "", lambda _seen: self._answered("channels"), GOAL_SECONDS * 2):
+        if self._operator.pursue("login", "", lambda _seen: self._answered("channels"), GOAL_SECONDS * 2):
             self._recorder.wait(SHOWN_SECONDS, lambda _seen: self._answered("channel", *WRITES))
 
     # Messages from other users.
@@ -305,28 +318,28 @@ class ClientCourse:
             return
         for _message in range(GREETINGS_MAX):
             act = self._publish("said")
-            if self._hand.look(act, SHOWN_SECONDS):
-                self._hand.settle()
+            if self._operator.look(act, SHOWN_SECONDS):
+                self._operator.settle()
                 return
         self._write()  # a client with one thread may show messages only after an input
-        if self._may_retry and not self._hand.look(act, SHOWN_SECONDS / 2):
+        if self._may_retry and not self._operator.look(act, SHOWN_SECONDS / 2):
             self._try_other_publications(act)
-            self._meddling.only = b""
+            self._interference.only = b""
 
     def _try_other_publications(self, act: Act) -> None:
         for number in range(len(list(other_publications(self._sample())))):
-            self._meddling.only = b"nothing yet"  # the client's own first message would come back in our format
-            if not self._hand.is_alive or self._recorder.exchange().printed(act.time).strip():
+            self._interference.only = b"nothing yet"  # the client's own first message would come back in our format
+            if not self._operator.is_alive or self._recorder.exchange().printed(act.time).strip():
                 self._enter()  # the thread that reads publications may have died
                 self._is_subscribed()
-                self._hand.settle()
+                self._operator.settle()
             sample = self._sample()
-            self._meddling.only = sample.message.encode()
+            self._interference.only = sample.message.encode()
             dialect, frames = list(other_publications(sample))[number]
             act = self._recorder.act("tried", user=sample.user, token=sample.message)
             self._publish_raw(frames)
-            if self._hand.look(act, SHOWN_SECONDS / 2):
-                self._hand.settle()
+            if self._operator.look(act, SHOWN_SECONDS / 2):
+                self._operator.settle()
                 found = name_keys(dialect, sample, self._recorder.exchange().printed(act.time))
                 self._recorder.act("understood", dialect=json.dumps(found), format=found["publications"]["format"])
                 self._speak(found)
@@ -345,7 +358,7 @@ class ClientCourse:
 
     def _publish_and_look(self, name: str) -> bool:
         """Send a message as another user; return whether the client shows it."""
-        return self._hand.look(self._publish(name), SHOWN_SECONDS)
+        return self._operator.look(self._publish(name), SHOWN_SECONDS)
 
     def _publish(self, name: str) -> Act:
         self._revive()
@@ -365,11 +378,11 @@ class ClientCourse:
 
     def _lead_clock(self) -> None:
         """Publish a Lamport value that is ahead of all replies. Once the client has shown it, make the client write."""
-        if not (self._hand.is_alive and self._recorder.exchange().topics() if self._is_bot else self._hears()):
+        if not (self._operator.is_alive and self._recorder.exchange().topics() if self._is_bot else self._hears()):
             return
-        self._meddling.lead = self._peek().encode()
+        self._interference.lead = self._peek().encode()
         act = self._publish("lead")
-        if self._hand.look(act, SHOWN_SECONDS):
+        if self._operator.look(act, SHOWN_SECONDS):
             self._recorder.pause(SHOWN_SECONDS / 5)  # a client may print first, and set its clock afterwards
             for _message in range(2):  # a bot may have stamped its first message before the publication arrived
                 since = self._recorder.now
@@ -397,14 +410,14 @@ class ClientCourse:
         in the sequence numbers."""
         if not self._hears():
             return
-        self._meddling.repeat = self._peek().encode()
+        self._interference.repeat = self._peek().encode()
         repeated = self._publish("repeated")
         self._publish_and_look("after repeat")
-        self._hand.look(repeated, SHOWN_SECONDS / 2)
-        self._meddling.drop = self._peek().encode()
+        self._operator.look(repeated, SHOWN_SECONDS / 2)
+        self._interference.drop = self._peek().encode()
         dropped = self._publish("dropped")
         self._publish_and_look("after drop")
-        self._hand.look(dropped, SHOWN_SECONDS / 2)
+        self._operator.look(dropped, SHOWN_SECONDS / 2)
 
     def _publish_garbage(self) -> None:
         if not self._hears():
@@ -412,10 +425,10 @@ class ClientCourse:
         self._revive()
         self._recorder.act("garbage")
         self._publish_raw((self._topic().encode(), GARBAGE))
-        self._hand.settle()
-        if self._hand.is_alive:
+        self._operator.settle()
+        if self._operator.is_alive:
             self._publish_and_look("after garbage")
-        self._recorder.act("garbage over", ended="" if self._hand.is_alive else self._hand.excuse())
+        self._recorder.act("garbage over", ended="" if self._operator.is_alive else self._operator.excuse())
 
     def _publish_raw(self, frames: Frames) -> None:
         with contextlib.suppress(ClientError):
@@ -425,32 +438,32 @@ class ClientCourse:
 
     def _refuse(self) -> None:
         self._revive()
-        self._hand.settle()
+        self._operator.settle()
         reason, text = _("The channel is closed for today."), self._text()
-        self._meddling.refuse_next = reason
+        self._interference.refuse_next = reason
         since = self._recorder.now
-        is_refused = self._hand.pursue("write", text, self._writes_after(since), GOAL_SECONDS)
-        self._meddling.refuse_next = ""
+        is_refused = self._operator.pursue("write", text, self._writes_after(since), GOAL_SECONDS)
+        self._interference.refuse_next = ""
         if is_refused:
             evidence = next(tuple(filter(None, call)) for call in self._answered(*WRITES) if call.asked.time >= since)
-            self._hand.read_complaint(reason)
-            self._hand.settle()
-            ended = "" if self._hand.is_alive else self._hand.excuse()
+            self._operator.read_complaint(reason)
+            self._operator.settle()
+            ended = "" if self._operator.is_alive else self._operator.excuse()
             self._recorder.act("refused", evidence, text=text, reason=reason, ended=ended)
 
     def _withhold_reply(self) -> None:
-        if self._is_bot and not self._hand.is_alive:
+        if self._is_bot and not self._operator.is_alive:
             return
         self._revive()
-        self._meddling.keep_next = True
+        self._interference.keep_next = True
         if self._await_bot() if self._is_bot else self._write():
-            self._recorder.wait(REPLY_WAIT_SECONDS, lambda seen: _sends_again(seen) or not self._hand.is_alive)
+            self._recorder.wait(REPLY_WAIT_SECONDS, lambda seen: _sends_again(seen) or not self._operator.is_alive)
             seen = self._recorder.exchange()
-            if not self._is_bot and self._hand.is_alive and not _sends_again(seen):
+            if not self._is_bot and self._operator.is_alive and not _sends_again(seen):
                 self._write()  # the client may have given up, and have returned to its prompt
-            ended = "" if self._hand.is_alive else self._hand.excuse()
+            ended = "" if self._operator.is_alive else self._operator.excuse()
             self._recorder.act("silence", seconds=str(int(REPLY_WAIT_SECONDS)), ended=ended)
-        self._meddling.keep_next = False
+        self._interference.keep_next = False
 
     # Names and messages.
 

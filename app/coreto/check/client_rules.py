@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import groupby, pairwise
 
 from coreto.check.exchange import Call, Exchange, Message, body_of, is_covered, meaning_of, number_at
-from coreto.check.hands import COMPLAINT
+from coreto.check.operators import COMPLAINT
 from coreto.check.rule import Finding, NotDueError, NotSeenError, Rule
 from coreto.check.screen_rules import C10, C11, C12, C13, C14, C15
 from coreto.check.words import FIELDS, WRITES, outcome_of

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from coreto.check.exchange import Ended, Message, body_of, number_at
-from coreto.check.report import Report
+from coreto.check.report import CheckReport
 from coreto.check.rule import Verdict
 from coreto.journal.event import Event
 from coreto.journal.events import RoleEnded
@@ -25,12 +25,12 @@ AROUND_SECONDS = 0.02
 EVENTS_MAX = 40
 
 
-def events_of(report: Report) -> list[Event]:
+def events_of(report: CheckReport) -> list[Event]:
     """Return the events to draw: each message sent or received, and each unexpected exit of a program."""
     return list(_events(report))
 
 
-def draw_failure(report: Report, verdict: Verdict, title: str) -> str:
+def draw_failure(report: CheckReport, verdict: Verdict, title: str) -> str:
     """Draw a space-time diagram of the messages around a failure, and return it as SVG. If the failure has no messages,
     return an empty string."""
     if not verdict.evidence:
@@ -40,7 +40,7 @@ def draw_failure(report: Report, verdict: Verdict, title: str) -> str:
     return draw_svg(events_of(report), Wish(window=window, most=EVENTS_MAX), title)
 
 
-def _events(report: Report) -> Iterator[Event]:
+def _events(report: CheckReport) -> Iterator[Event]:
     for number, happening in enumerate(report.exchange.happenings):
         moment = report.began + happening.time
         if isinstance(happening, Message):

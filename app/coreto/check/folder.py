@@ -24,7 +24,7 @@ from coreto.check.archives import ArchiveError, archive_ending, unpack
 from coreto.check.enclosure import enclosing_command
 from coreto.check.group import Group
 from coreto.check.hand_ins import RESULTS_MARKER, HandIn, Project, find_hand_ins, fingerprint, listed, open_project
-from coreto.check.report import Job, Report
+from coreto.check.report import CheckReport, Job
 from coreto.check.runner import run_enclosed
 from coreto.check.submission import FILE, Sort, SubmissionError, read_submission
 from coreto.check.system.live import Setup, StoppedError, record_system
@@ -145,7 +145,7 @@ class ClassCheck:
         notes = [*problems, *_reasons(reports, system), *project.notes]
         return Group(hand_in.name, tuple(reports), tuple(notes), system, page, is_whole=not problems)
 
-    def _check_programs(self, project: Project) -> tuple[list[Report], list[str]]:
+    def _check_programs(self, project: Project) -> tuple[list[CheckReport], list[str]]:
         try:
             submission = read_submission(project.programs) if project.programs else None
         except SubmissionError as error:
@@ -206,7 +206,7 @@ def _read_saved(path: Path, key: str) -> Group | None:
     return saved.group if saved.key == key and saved.group.has_run() else None
 
 
-def _reasons(reports: Sequence[Report], system: SystemReport | None) -> list[str]:
+def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> list[str]:
     """Return the first reason for which each program, and the system, lacks verdicts."""
     notes = []
     for report in reports:

@@ -15,7 +15,7 @@ import msgspec
 
 from coreto.check.drawing import draw_failure
 from coreto.check.exchange import Message, body_of, topic_of
-from coreto.check.report import ALL_RULES, Report
+from coreto.check.report import ALL_RULES, CheckReport
 from coreto.check.rule import RESULTS, Result, Verdict
 from coreto.check.text_report import MARKS, report_lines, verdict_lines
 from coreto.texts import N_, _, language
@@ -41,7 +41,7 @@ class FormatError(Exception):
     """Raised if a report cannot be written."""
 
 
-def write_files(report: Report, options: argparse.Namespace, tell: Callable[[str], None]) -> None:
+def write_files(report: CheckReport, options: argparse.Namespace, tell: Callable[[str], None]) -> None:
     """Write every requested file; raise `FormatError` if one of them cannot be written."""
     makers: dict[str, Callable[[], str]] = {
         "junit": lambda: junit([("", report)]),
@@ -65,7 +65,7 @@ def write_file(path: Path, text: str, tell: Callable[[str], None]) -> None:
 # JSON.
 
 
-def report_data(report: Report) -> dict[str, Any]:
+def report_data(report: CheckReport) -> dict[str, Any]:
     return {
         "kind": report.kind,
         "seed": report.seed,
@@ -146,7 +146,7 @@ def xml_text(text: str) -> str:
     return escape(_NOT_XML.sub("?", text))
 
 
-def junit(reports: list[tuple[str, Report]]) -> str:
+def junit(reports: list[tuple[str, CheckReport]]) -> str:
     """Return reports as JUnit XML, each with the name of its group.
 
     A broken rule becomes a failure. A rule without a verdict becomes an error.
@@ -165,7 +165,7 @@ def junit(reports: list[tuple[str, Report]]) -> str:
     return "\n".join([*lines, "</testsuites>", ""])
 
 
-def _case(verdict: Verdict, report: Report, suite: str) -> str:
+def _case(verdict: Verdict, report: CheckReport, suite: str) -> str:
     title = xml_text(f"{verdict.rule} {_(ALL_RULES[verdict.rule].title)}")
     tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
     words = xml_text("\n".join(verdict_lines(verdict, report))) if verdict.result not in ("ok", "not reached") else ""
@@ -208,7 +208,7 @@ def points(results: Mapping[str, Result], weights: Mapping[str, float]) -> float
     return sum(weights[rule] for rule, result in counted.items() if PASSED.get(result))
 
 
-def gradescope(report: Report, weights: Mapping[str, float]) -> str:
+def gradescope(report: CheckReport, weights: Mapping[str, float]) -> str:
     """Return a report in the format of Gradescope's results.json.
 
     A rule without a verdict gets no score. Gradescope rejects such a file unless it has a total, so the total is that
@@ -223,7 +223,7 @@ def gradescope(report: Report, weights: Mapping[str, float]) -> str:
     return msgspec.json.format(msgspec.json.encode(data)).decode()
 
 
-def _graded(verdict: Verdict, report: Report, points: float) -> dict[str, Any]:
+def _graded(verdict: Verdict, report: CheckReport, points: float) -> dict[str, Any]:
     passed = PASSED.get(verdict.result)
     score = {} if passed is None else {"score": points if passed else 0.0, "status": "passed" if passed else "failed"}
     words = "" if verdict.result == "ok" else "\n".join(verdict_lines(verdict, report))
@@ -234,7 +234,7 @@ def _graded(verdict: Verdict, report: Report, points: float) -> dict[str, Any]:
 # HTML.
 
 
-def page(reports: list[tuple[str, Report]], before: str = "") -> str:
+def page(reports: list[tuple[str, CheckReport]], before: str = "") -> str:
     """Return one HTML document with all reports. `before` is HTML to put above the reports."""
     parts = [part for group, report in reports for part in _section(group, report)]
     head = (
@@ -244,7 +244,7 @@ def page(reports: list[tuple[str, Report]], before: str = "") -> str:
     return "\n".join([head, before, *parts, ""])
 
 
-def _section(group: str, report: Report) -> Iterator[str]:
+def _section(group: str, report: CheckReport) -> Iterator[str]:
     yield f"<h1>{escape(f'{group} {report.kind}'.strip())}</h1>"
     if report.trouble:
         yield f"<p>{escape(report.trouble)}</p>"

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 import msgspec
 
 from coreto.check.formats import PASSED, points
-from coreto.check.report import Report
+from coreto.check.report import CheckReport
 from coreto.check.rule import Result
 from coreto.check.system.report import SystemReport
 from coreto.texts import _
@@ -17,7 +17,7 @@ class Group(msgspec.Struct, frozen=True):
     """The reports on a group's programs and on its system."""
 
     name: str
-    reports: tuple[Report, ...] = ()
+    reports: tuple[CheckReport, ...] = ()
     notes: tuple[str, ...] = ()
     """Why something was not judged, and what was chosen in the hand-in."""
     system: SystemReport | None = None

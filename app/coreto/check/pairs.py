@@ -13,7 +13,7 @@ import msgspec
 
 from coreto.check.enclosure import enclosing_command
 from coreto.check.exchange import body_of
-from coreto.check.report import Job, Recipe, Report
+from coreto.check.report import CheckReport, Job, Recipe
 from coreto.check.rule import Result
 from coreto.check.runner import run_enclosed
 from coreto.check.submission import FILE, SubmissionError, read_submission
@@ -95,7 +95,7 @@ def _recipes(folder: Path, tell: Tell) -> tuple[dict[str, Recipe], dict[str, Rec
     return clients, servers
 
 
-def pair_of(report: Report) -> Pair:
+def pair_of(report: CheckReport) -> Pair:
     """Return the result of a pair, with the first reason why the two programs do not work together."""
     if report.trouble:
         return Pair("no verdict", report.trouble)

@@ -1,4 +1,4 @@
-"""The description of a check (`Job`), and its result (`Report`)."""
+"""The description of a check (`Job`), and its result (`CheckReport`)."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ class Job(msgspec.Struct, frozen=True):
     """The factor for all waits whose length the assignment leaves open."""
 
 
-class Report(msgspec.Struct, frozen=True):
+class CheckReport(msgspec.Struct, frozen=True):
     """The result of one check."""
 
     kind: Kind
@@ -97,7 +97,7 @@ class Report(msgspec.Struct, frozen=True):
         return sum(verdict.result == result for verdict in self.verdicts)
 
 
-def exit_status(reports: Iterable[Report]) -> int:
+def exit_status(reports: Iterable[CheckReport]) -> int:
     """Return 1 if a rule is broken; else 3 if a program or a rule has no verdict, or there is no report; else 0."""
     reports = list(reports)
     if any(report.count("wrong") for report in reports):

@@ -10,7 +10,7 @@ import msgspec
 
 from coreto.check.checker import run_check
 from coreto.check.enclosure import enclosing_command
-from coreto.check.report import Job, Report
+from coreto.check.report import CheckReport, Job
 from coreto.launcher.spawn import run_child
 from coreto.texts import _, activate
 
@@ -19,7 +19,7 @@ LONGER = 6.0
 """Maximum duration of a check, as a multiple of the program's time limit."""
 
 
-def run_enclosed(job: Job) -> Report:
+def run_enclosed(job: Job) -> CheckReport:
     """Run a check and return its report. This function never raises an error."""
     before = enclosing_command()
     job = msgspec.structs.replace(job, enclosed=bool(before))
@@ -29,11 +29,11 @@ def run_enclosed(job: Job) -> Report:
         limit = job.limits.seconds * LONGER
         finished = run_child(["check", "client", "--prepared", name], limit, before=before)
         if finished is None:
-            return Report(job.kind, job.seed, trouble=_("The check took more than {limit} s.", limit=int(limit)))
+            return CheckReport(job.kind, job.seed, trouble=_("The check took more than {limit} s.", limit=int(limit)))
         with contextlib.suppress(OSError, msgspec.DecodeError):
-            return msgspec.json.decode((folder / REPORT).read_bytes(), type=Report)
+            return msgspec.json.decode((folder / REPORT).read_bytes(), type=CheckReport)
         lines = finished.errors.splitlines()
-        return Report(job.kind, job.seed, trouble=lines[-1] if lines else _("The checker exited."))
+        return CheckReport(job.kind, job.seed, trouble=lines[-1] if lines else _("The checker exited."))
 
 
 def run_prepared(folder: Path) -> None:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from coreto.check.exchange import Act, Exchange, Message, body_of, has_words
-from coreto.check.hands import COMPLAINT, is_raw, is_shown
+from coreto.check.operators import COMPLAINT, is_raw, is_shown
 from coreto.check.rule import Finding, NotSeenError, Rule
 from coreto.texts import N_, _
 

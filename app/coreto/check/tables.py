@@ -11,7 +11,7 @@ import msgspec
 
 from coreto.check.formats import PASSED, junit, page, report_data, table_csv
 from coreto.check.group import Group
-from coreto.check.report import ALL_RULES, Report
+from coreto.check.report import ALL_RULES, CheckReport
 from coreto.check.rule import RESULTS, Result
 from coreto.check.system.formats import STYLE, system_html, system_suite
 from coreto.check.system.rules import SYSTEM_RULES
@@ -90,7 +90,7 @@ def folder_junit(groups: Sequence[Group]) -> str:
     """A group of which nothing could be run is a suite with one error."""
     reports = [(group.name, report) for group in groups for report in group.reports]
     empty = [group for group in groups if not group.is_whole or not (group.reports or group.system)]
-    reports += [(group.name, Report("client", 0, trouble=" ".join(group.notes))) for group in empty]
+    reports += [(group.name, CheckReport("client", 0, trouble=" ".join(group.notes))) for group in empty]
     suites = "".join(system_suite(group.name, group.system) for group in groups if group.system)
     before, end, after = junit(reports).rpartition("</testsuites>")
     return before + suites + end + after

@@ -1,9 +1,9 @@
 """Records the messages of a client, and injects faults into them.
 
 Theory of operation. A client under test connects to a `RequestTap` and a `PublicationTap` instead of the real broker
-and proxy. The taps record and forward each message. They also do what `Meddling` says: they translate, refuse or ignore
-a request, and drop or repeat a publication. The steps of a check run in another thread. They change `Meddling`, and
-wait for the expected messages in the record.
+and proxy. The taps record and forward each message. They also do what `Interference` says: they translate, refuse or
+ignore a request, and drop or repeat a publication. The steps of a check run in another thread. They change
+`Interference`, and wait for the expected messages in the record.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ LEAD = 100_000
 """The Lamport value of a publication with `Meddling.lead` is this far ahead of all replies."""
 
 
-class Meddling:
+class Interference:
     """What the taps do to the next messages. Each fault is injected once."""
 
     def __init__(self, dialect: Dialect = PLAIN, *, translates: bool = True) -> None:
@@ -62,15 +62,15 @@ class RequestTap(Worker):
     """Forwards requests from a client to the real broker, and returns the replies."""
 
     def __init__(
-        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, meddling: Meddling
+        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, interference: Interference
     ) -> None:
         """`target` is the address of the real broker."""
         super().__init__("tap-broker", context)
         self._binds = binds
         self._address = target
         self._recorder = recorder
-        self._meddling = meddling
-        self._words = meddling.dialect.requests
+        self._interference = interference
+        self._words = interference.dialect.requests
         """The program's names for services and fields, where they differ from Coreto's."""
         self._lives: dict[bytes, int] = {}
 
@@ -87,20 +87,20 @@ class RequestTap(Worker):
             self._reply(frames[:-1], frames[-1])
 
     def _from_program(self, frames: Frames) -> None:
-        meddling = self._meddling
+        interference = self._interference
         route = frames[: 2 if frames[1:2] == [DELIMITER] and len(frames) > 2 else 1]
         own = frames[len(route) :]
         raw = max(own, key=len)
-        if meddling.translates:
+        if interference.translates:
             self._words = learn(self._words, content_of(raw))
         meant = Dialect(requests=self._words).read_request(raw)
         service = content_of(meant).service
-        keeps = service in WRITES and meddling.keep_next
-        self._lives[frames[0]] = meddling.life
+        keeps = service in WRITES and interference.keep_next
+        self._lives[frames[0]] = interference.life
         self._note(frames[0], own, sent=True, withheld=keeps, meant=b"" if meant == own[-1] else meant)
-        meddling.hides_channels &= service != "channel"
+        interference.hides_channels &= service != "channel"
         if keeps:
-            meddling.keep_next = False
+            interference.keep_next = False
         elif (data := self._own_answer(service)) is not None:
             clock = min(number_at(content_of(raw)) or 0, 2**62) + 1
             self._reply(route, write(read(raw).shape, service, data, clock, time.time()))
@@ -108,18 +108,18 @@ class RequestTap(Worker):
             send(self._back, [*route, meant])
 
     def _own_answer(self, service: str) -> dict[str, object] | None:
-        meddling = self._meddling
-        if service in WRITES and meddling.refuse_next:
-            reason, meddling.refuse_next = meddling.refuse_next, ""
+        interference = self._interference
+        if service in WRITES and interference.refuse_next:
+            reason, interference.refuse_next = interference.refuse_next, ""
             return {"status": "erro", "message": reason, "description": reason, "code": "refused"}
-        if service == "channels" and meddling.hides_channels:
+        if service == "channels" and interference.hides_channels:
             return {"channels": [], "users": []}
-        if service and service not in READERS and meddling.translates:
+        if service and service not in READERS and interference.translates:
             return {"status": "sucesso"}  # a service that the group has added, and that its own server knows
         return None
 
     def _reply(self, route: Frames, raw: bytes) -> None:
-        reply = self._meddling.dialect.write_reply(raw)
+        reply = self._interference.dialect.write_reply(raw)
         self._note(route[0], [reply], sent=False)
         send(self._front, [*route, reply])
 
@@ -133,14 +133,14 @@ class PublicationTap(Worker):
     """Forwards publications from the real proxy to the client, if the client has subscribed to their topic."""
 
     def __init__(
-        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, meddling: Meddling
+        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, interference: Interference
     ) -> None:
         """`target` is the address where the real proxy publishes."""
         super().__init__("tap-proxy", context)
         self._binds = binds
         self._address = target
         self._recorder = recorder
-        self._meddling = meddling
+        self._interference = interference
         self._followed: list[str] = []
 
     def open(self) -> None:
@@ -164,25 +164,25 @@ class PublicationTap(Worker):
         self._recorder.note(Subscribed(time=0.0, topic=topic, on=on))
 
     def _publish(self, frames: Frames) -> None:
-        meddling, body = self._meddling, frames[-1]
+        interference, body = self._interference, frames[-1]
         said = Message(time=0.0, hop="proxy", sent=False, frames=self._reshaped(frames))
-        if meddling.only not in body or not any(topic_of(said).startswith(topic) for topic in self._followed):
+        if interference.only not in body or not any(topic_of(said).startswith(topic) for topic in self._followed):
             return
-        if meddling.drop and meddling.drop in body:
-            meddling.drop = b""
+        if interference.drop and interference.drop in body:
+            interference.drop = b""
             self._recorder.note(msgspec.structs.replace(said, withheld=True))
             return
-        for _time in range(2 if meddling.repeat and meddling.repeat in body else 1):
+        for _time in range(2 if interference.repeat and interference.repeat in body else 1):
             self._recorder.note(said)
             send(self._front, said.frames)
 
     def _reshaped(self, frames: Frames) -> tuple[bytes, ...]:
-        meddling = self._meddling
-        lead = LEAD if meddling.lead and meddling.lead in frames[-1] else 0
-        if not lead and meddling.dialect.publications == PLAIN.publications:
+        interference = self._interference
+        lead = LEAD if interference.lead and interference.lead in frames[-1] else 0
+        if not lead and interference.dialect.publications == PLAIN.publications:
             return tuple(frames)
         try:
             item = read_publication(frames[0], frames[-1])
         except UndecodableError:
             return tuple(frames)
-        return write_in(meddling.dialect.publications, msgspec.structs.replace(item, clock=item.clock + lead), None)
+        return write_in(interference.dialect.publications, msgspec.structs.replace(item, clock=item.clock + lead), None)

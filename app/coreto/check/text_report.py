@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgpack
 
 from coreto.check.exchange import Message, body_of
-from coreto.check.report import ALL_RULES, Report
+from coreto.check.report import ALL_RULES, CheckReport
 from coreto.check.rule import RESULTS, Result, Verdict
 from coreto.texts import N_, _
 from coreto.wire.names import printable
@@ -39,7 +39,7 @@ _COUNTS: dict[Result, str] = {
 }
 
 
-def report_lines(report: Report, journal: str = "") -> Iterator[str]:
+def report_lines(report: CheckReport, journal: str = "") -> Iterator[str]:
     """Yield the lines of a report. `journal` is the name of the file with the record of the check."""
     if report.trouble:
         yield _("There is no verdict: {reason}", reason=report.trouble)
@@ -55,7 +55,7 @@ def report_lines(report: Report, journal: str = "") -> Iterator[str]:
     yield from _conditions(report)
 
 
-def verdict_lines(verdict: Verdict, report: Report, journal: str = "") -> Iterator[str]:
+def verdict_lines(verdict: Verdict, report: CheckReport, journal: str = "") -> Iterator[str]:
     """Yield the lines about one rule whose result is not `ok`."""
     rule = ALL_RULES[verdict.rule]
     headline = _(rule.broken if verdict.result in ("wrong", "fragile") else rule.title)
@@ -76,7 +76,7 @@ def verdict_lines(verdict: Verdict, report: Report, journal: str = "") -> Iterat
         yield f"{INDENT}{label:<{width}} {text}"
 
 
-def _unknown_lines(report: Report) -> Iterator[str]:
+def _unknown_lines(report: CheckReport) -> Iterator[str]:
     reasons: dict[str, list[str]] = {}
     for verdict in report.verdicts:
         if verdict.result == "no verdict":
@@ -86,7 +86,7 @@ def _unknown_lines(report: Report) -> Iterator[str]:
         yield ""
 
 
-def _dialect_lines(report: Report) -> Iterator[str]:
+def _dialect_lines(report: CheckReport) -> Iterator[str]:
     if report.dialect:
         yield _(
             "The program uses names or formats of its own. With these lines in a file, Coreto can exchange "
@@ -99,7 +99,7 @@ def _dialect_lines(report: Report) -> Iterator[str]:
         yield ""
 
 
-def again(report: Report, rule: str) -> str:
+def again(report: CheckReport, rule: str) -> str:
     """Return the command that repeats the check for this rule only."""
     before, dashes, command = report.command.partition(" -- ")
     return f"{before} --only {rule} --seed {report.seed}{dashes}{command}"
@@ -161,7 +161,7 @@ def _whole(message: Message) -> str:
     return printable(content.fields, 100) if content.fields else ""
 
 
-def _summary(report: Report) -> str:
+def _summary(report: CheckReport) -> str:
     words = []
     for result in RESULTS:
         found = [verdict.rule for verdict in report.verdicts if verdict.result == result]
@@ -172,7 +172,7 @@ def _summary(report: Report) -> str:
     return f"{summary}. {report.seconds:g} s."
 
 
-def _conditions(report: Report) -> Iterator[str]:
+def _conditions(report: CheckReport) -> Iterator[str]:
     if report.in_force:
         yield _("Limits during the check: {limits}.", limits=", ".join(report.in_force))
     if report.stalled > BUSY_SHARE * report.seconds:

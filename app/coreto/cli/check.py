@@ -16,7 +16,7 @@ from coreto.check.drawing import events_of
 from coreto.check.editions import BUILT_IN, Edition, EditionError, read_edition
 from coreto.check.formats import FormatError, read_weights, report_data, write_files
 from coreto.check.limits import Limits
-from coreto.check.report import ALL_RULES, DEFAULT_EDITION, RULES, Job, Recipe, Report, exit_status
+from coreto.check.report import ALL_RULES, DEFAULT_EDITION, RULES, CheckReport, Job, Recipe, exit_status
 from coreto.check.rule import Rule, due_rules, parts_of
 from coreto.check.runner import run_enclosed, run_prepared
 from coreto.check.submission import SubmissionError, read_submission
@@ -197,10 +197,10 @@ def _job(options: argparse.Namespace) -> Job:
     return msgspec.structs.replace(shared_job(options), kind=options.action, program=recipe, copies=copies, only=only)
 
 
-def _checked(job: Job, options: argparse.Namespace) -> Report:
+def _checked(job: Job, options: argparse.Namespace) -> CheckReport:
     command = " ".join(["coreto check", job.kind, *map(_quoted, _settings(options))])
     if getattr(options, "by_hand", False):
-        from coreto.cli.check_hand import check_by_hand
+        from coreto.cli.check_by_hand import check_by_hand
 
         return msgspec.structs.replace(check_by_hand(job), command=f"{command} --by-hand")
     if options.words:
@@ -228,7 +228,7 @@ def _quoted(word: str) -> str:
     return word if word.startswith("{") and word.endswith("}") else shlex.quote(word)
 
 
-def _keep_journal(report: Report) -> str:
+def _keep_journal(report: CheckReport) -> str:
     """Save the journal of a failed check. Return the name of the file, or an empty string if nothing was saved."""
     events = events_of(report)
     if not events or all(verdict.result == "ok" for verdict in report.verdicts):

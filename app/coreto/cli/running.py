@@ -23,8 +23,8 @@ from coreto.launcher.child import ChildEnded, ChildMarked, ChildReady, Steering
 from coreto.launcher.collector import tune_collector
 from coreto.launcher.key_file import own_secret
 from coreto.launcher.notices import notice
-from coreto.launcher.own_life import OwnLife
 from coreto.launcher.reporting import KILL, START, Reporting
+from coreto.launcher.server_messages import ServerMessages
 from coreto.launcher.signals import ending
 from coreto.launcher.surroundings import Surroundings
 from coreto.net.files import files_max
@@ -179,7 +179,7 @@ class _OnScreen(_Running):
         super().__init__(make, key)
         self._describe = describe
         self._surroundings = surroundings
-        self._life: OwnLife | None = None
+        self._life: ServerMessages | None = None
 
     def sink(self) -> Sink:
         return _say_notice
@@ -187,7 +187,7 @@ class _OnScreen(_Running):
     def started(self, role: Worker) -> None:
         say(self._describe(role))
         self._recorder = Recorder(role.name, self._everybody)
-        self._life = OwnLife(role.name, self._ports(role.address)) if isinstance(role, ServerRole) else None
+        self._life = ServerMessages(role.name, self._ports(role.address)) if isinstance(role, ServerRole) else None
 
     def _ports(self, address: str) -> list[int]:
         port = int(address.rpartition(":")[2])

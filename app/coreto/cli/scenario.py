@@ -26,7 +26,7 @@ from coreto.journal.file import JournalError, read_journal
 from coreto.journal.new_file import check_picture, picture_path, write_new
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink
-from coreto.lab.scenarios.evidence import Finding, Judged, Report
+from coreto.lab.scenarios.evidence import Finding, Judged, ScenarioReport
 from coreto.lab.scenarios.model import Scenario
 from coreto.lab.scenarios.reading import ScenarioError, names, read
 from coreto.lab.scenarios.rules import MEANINGS, NOWHERE
@@ -58,7 +58,7 @@ VERDICTS = {
 def run_list(options: argparse.Namespace) -> int:
     """Print the scenarios that come with the program."""
     language = choose_language(options.lang, os.environ)
-    rows = tuple((name, read(name, PromptHand()).title.in_language(language)) for name in names())
+    rows = tuple((name, read(name, PromptRunner()).title.in_language(language)) for name in names())
     table = Rows(
         _("Scenarios: {count}", count=len(rows)), (Column("name", _("name")), Column("title", _("what happens"))), rows
     )
@@ -82,7 +82,7 @@ def run_check(options: argparse.Namespace) -> int:
 def run_run(options: argparse.Namespace) -> int:
     """Run a scenario and print its verdict; return 0 for valid, 1 for invalid, 3 for unknown."""
     try:
-        scenario = read(options.scenario, PromptHand())
+        scenario = read(options.scenario, PromptRunner())
     except ScenarioError as error:
         return _refuse(error, as_json=options.json)
     if options.steered:
@@ -101,7 +101,7 @@ def run_run(options: argparse.Namespace) -> int:
     return STATUSES[report.verdict]
 
 
-def run_for_page(run: Callable[[Recorder, Sink], Report]) -> int:
+def run_for_page(run: Callable[[Recorder, Sink], ScenarioReport]) -> int:
     """Run a scenario or the tour by calling `run`. Send its events and its verdict to the parent process, which shows
     them on the web page."""
     steering = Steering()
@@ -115,7 +115,7 @@ def run_for_page(run: Callable[[Recorder, Sink], Report]) -> int:
     return STATUSES[report.verdict]
 
 
-def report_lines(report: Report) -> Iterator[str]:
+def report_lines(report: ScenarioReport) -> Iterator[str]:
     """Yield the lines of a report: each rule with its violations, then the verdict."""
     for row in report.rules:
         yield from _rule_lines(row)
@@ -145,12 +145,12 @@ def report_lines(report: Report) -> Iterator[str]:
         yield _("The scenario expected the verdict {verdict}.", verdict=report.expected)
 
 
-def report_data(report: Report) -> dict[str, Any]:
+def report_data(report: ScenarioReport) -> dict[str, Any]:
     rules = [{**msgspec.to_builtins(row), "passed": row.passed} for row in report.rules]
     return {**msgspec.to_builtins(report), "rules": rules}
 
 
-def _run(scenario: Scenario, options: argparse.Namespace, sink: Sink) -> Report:
+def _run(scenario: Scenario, options: argparse.Namespace, sink: Sink) -> ScenarioReport:
     language = choose_language(options.lang, os.environ)
     if options.processes:
         scenario = msgspec.structs.replace(scenario, cluster=msgspec.structs.replace(scenario.cluster, processes=True))
@@ -159,12 +159,12 @@ def _run(scenario: Scenario, options: argparse.Namespace, sink: Sink) -> Report:
     if not is_silent:
         explanation = textwrap.wrap(scenario.explanation.in_language(language), COLUMNS)
         write_lines(sys.stderr, [scenario.title.in_language(language), "", *explanation, ""])
-    return run_scenario(scenario, RunOptions(options.scenario, language, PromptHand(), tell, sink, options.log))
+    return run_scenario(scenario, RunOptions(options.scenario, language, PromptRunner(), tell, sink, options.log))
 
 
 def _problems(file: str) -> list[Any]:
     try:
-        read(file, PromptHand())
+        read(file, PromptRunner())
     except ScenarioError as error:
         return list(error.problems)
     return []
@@ -225,7 +225,7 @@ def _picture_file(options: argparse.Namespace) -> Path | None:
     return file
 
 
-def _draw(file: Path, journal: str, scenario: Scenario, report: Report, language: str) -> None:
+def _draw(file: Path, journal: str, scenario: Scenario, report: ScenarioReport, language: str) -> None:
     try:
         _header, events = read_journal(Path(journal))
         document = draw(scenario.picture, events, report.names, scenario.title.in_language(language))
@@ -254,7 +254,7 @@ ALLOWED = frozenset({"lab", "cluster"})
 """Groups of commands that a scenario may use."""
 
 
-class PromptHand:
+class PromptRunner:
     """Checks prompt commands without a cluster, and executes them in a running one."""
 
     def check(self, line: str, roles: Sequence[str]) -> str:

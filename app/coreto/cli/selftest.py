@@ -11,7 +11,7 @@ import zmq
 
 from coreto import __version__
 from coreto.cli.printing import show_data
-from coreto.cli.scenario import STATUSES, PromptHand, report_data, report_lines
+from coreto.cli.scenario import STATUSES, PromptRunner, report_data, report_lines
 from coreto.cli.statuses import FAILED
 from coreto.journal.sink import nowhere
 from coreto.lab.scenarios.reading import read
@@ -33,10 +33,10 @@ def run(options: argparse.Namespace) -> int:
     missing = _missing_part()
     if missing:
         return _conclude(options, {"passed": False, "version": __version__, "missing": missing}, [missing], FAILED)
-    scenario = read(SCENARIO, PromptHand())
+    scenario = read(SCENARIO, PromptRunner())
     cluster = msgspec.structs.replace(scenario.cluster, processes=options.processes)
     language = choose_language(options.lang, os.environ)
-    request = RunOptions(SCENARIO, language, PromptHand(), lambda line: None, nowhere)
+    request = RunOptions(SCENARIO, language, PromptRunner(), lambda line: None, nowhere)
     report = run_scenario(msgspec.structs.replace(scenario, cluster=cluster), request)
     data = {"passed": report.verdict == "valid", "version": __version__, **report_data(report)}
     return _conclude(options, data, list(report_lines(report)), STATUSES[report.verdict])

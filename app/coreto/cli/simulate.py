@@ -16,7 +16,7 @@ from coreto.journal.sink import Sink
 from coreto.output.data import as_json
 from coreto.output.visible import write_lines
 from coreto.simulator.campaign import Campaign, keep, run_seeds, summarise
-from coreto.simulator.run import Report
+from coreto.simulator.run import SeedReport
 from coreto.simulator.shrink import replay
 from coreto.texts import _
 from coreto.texts.written import UnreadableError
@@ -65,7 +65,7 @@ class _Output:
         self._campaign = campaign
         self._as_data = as_data
         self._counting = CountingLine(sys.stderr)
-        self._reports: list[Report] = []
+        self._reports: list[SeedReport] = []
         self._violations = 0
 
     def run(self) -> int:
@@ -82,7 +82,7 @@ class _Output:
         self._show_summary(summarise(self._reports), time.monotonic() - started)
         return FAILED if self._violations else DONE
 
-    def _run_counted(self) -> Iterator[Report]:
+    def _run_counted(self) -> Iterator[SeedReport]:
         self._count()
         for report in run_seeds(self._campaign, self._sink):
             self._reports.append(report)
@@ -93,7 +93,7 @@ class _Output:
         done, size = len(self._reports), self._campaign.size
         self._counting.show(_("{done} of {total} seeds, {count} failed", done=done, total=size, count=self._violations))
 
-    def _show_violation(self, report: Report) -> None:
+    def _show_violation(self, report: SeedReport) -> None:
         self._violations += 1
         self._counting.clear()
         if not self._as_data:
@@ -124,7 +124,7 @@ class _Output:
         _print(as_json({**head, **summary, "seconds": round(seconds, 3)}))
 
 
-def _save_replay(report: Report) -> tuple[str, str]:
+def _save_replay(report: SeedReport) -> tuple[str, str]:
     """Save a replay file for a failed run. Return its path, and an error message if the file cannot be written. Both
     are empty if the run cannot be replayed."""
     try:

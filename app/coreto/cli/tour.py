@@ -10,10 +10,10 @@ from pathlib import Path
 
 from coreto.cli.journals import header
 from coreto.cli.printing import say, show_data
-from coreto.cli.scenario import STATUSES, PromptHand, report_data, report_lines, run_for_page
+from coreto.cli.scenario import STATUSES, PromptRunner, report_data, report_lines, run_for_page
 from coreto.cli.statuses import CommandError
 from coreto.journal.sink import Sink, nowhere
-from coreto.lab.scenarios.evidence import Report
+from coreto.lab.scenarios.evidence import ScenarioReport
 from coreto.lab.tour.course import JournalNarrator, Narrator, Request, give_tour
 from coreto.output.visible import visible, write_lines
 from coreto.texts import _, choose_language
@@ -42,10 +42,10 @@ def run_tour(options: argparse.Namespace) -> int:
     return STATUSES[report.verdict]
 
 
-def _give(options: argparse.Namespace, folder: Path, narrator: Narrator, sink: Sink = nowhere) -> Report:
+def _give(options: argparse.Namespace, folder: Path, narrator: Narrator, sink: Sink = nowhere) -> ScenarioReport:
     folder.mkdir(parents=True, exist_ok=True)
     language = choose_language(options.lang, os.environ)
-    return give_tour(Request(language, PromptHand(), folder, header("tour"), say, sink), narrator)
+    return give_tour(Request(language, PromptRunner(), folder, header("tour"), say, sink), narrator)
 
 
 def _write(line: str) -> None:

@@ -16,7 +16,7 @@ from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.listed import Listed, read_list
 from coreto.client.membership import Members, Membership
 from coreto.client.statuses import hearing
-from coreto.client.survey import SHOWN, Look, Report, best_status, survey
+from coreto.client.survey import SHOWN, Look, SurveyedServer, best_status, survey
 from coreto.machines.client.inbox import LATEST
 from coreto.machines.settings import DEFAULTS
 from coreto.net.frames import DELIMITER
@@ -127,7 +127,7 @@ class NetworkChat(Client):
         found = [names_in(service, self._look_client.ask(service, level="local")) for service in ("users", "channels")]
         return found[0], found[1]
 
-    def survey(self) -> list[Report]:
+    def survey(self) -> list[SurveyedServer]:
         """Return the state of every live server."""
         return survey(self._context, self._listed())
 

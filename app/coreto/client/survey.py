@@ -32,7 +32,7 @@ class Look(msgspec.Struct, frozen=True):
     true."""
 
 
-class Report(msgspec.Struct, frozen=True):
+class SurveyedServer(msgspec.Struct, frozen=True):
     """The state of one server, or the reason why it did not reply."""
 
     name: str
@@ -59,13 +59,13 @@ def best_status(client: Client) -> Answer:
     return best
 
 
-def survey(context: Context, servers: Sequence[Listed]) -> list[Report]:
+def survey(context: Context, servers: Sequence[Listed]) -> list[SurveyedServer]:
     """Return the state of each of the given servers."""
     return [_report(told) for told in ask_each(context, servers, "status")]
 
 
-def _report(told: ServerAnswer) -> Report:
+def _report(told: ServerAnswer) -> SurveyedServer:
     name, rank, answer = told.server.name, told.server.rank, told.answer
     if answer is None:
-        return Report(name, rank, error=str(told.error))
-    return Report(name, rank, answer.data, answer.ahead(SHOWN), answer.round_trip, answer.came)
+        return SurveyedServer(name, rank, error=str(told.error))
+    return SurveyedServer(name, rank, answer.data, answer.ahead(SHOWN), answer.round_trip, answer.came)

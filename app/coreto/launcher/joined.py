@@ -19,7 +19,7 @@ import zmq
 
 from coreto.journal.event import Event
 from coreto.launcher.child import ChildMarked, read_line
-from coreto.launcher.reporting import KILL, START, Report
+from coreto.launcher.reporting import KILL, START, EventBatch
 from coreto.launcher.requests import Events, InForce
 from coreto.launcher.spawn import STOP_SECONDS
 from coreto.machines.broker.rate_limit import RateLimit
@@ -193,7 +193,7 @@ class JoinedServers(Worker):
 
     def _on_report(self, connection: bytes, raw: bytes, now: float) -> None:
         try:
-            report = msgspec.json.decode(raw, type=Report)
+            report = msgspec.json.decode(raw, type=EventBatch)
         except MALFORMED:
             return
         if self._owner is not None and not self._owner.is_named(connection, self._addresses):
@@ -215,7 +215,7 @@ class JoinedServers(Worker):
         if report.ends:
             self._forget(report.name)
 
-    def _contact(self, report: Report, connection: bytes) -> _Contact | None:
+    def _contact(self, report: EventBatch, connection: bytes) -> _Contact | None:
         """Return what we know about the server that sent a report, or None if the report is refused."""
         known = self._contacts.get(report.name)
         if known is not None:

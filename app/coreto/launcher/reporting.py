@@ -56,7 +56,7 @@ LIFE_BYTES = 4
 Line = AnyEvent | ChildMarked
 
 
-class Report(msgspec.Struct, frozen=True):
+class EventBatch(msgspec.Struct, frozen=True):
     """The events of a server since its previous report."""
 
     name: str
@@ -96,7 +96,7 @@ class Reporting(Worker):
         """Number of events about messages that may still be recorded before the next report."""
         self.is_running = False
         """Whether the server is running. Other threads set this."""
-        self._report = Report(name, self._life, 0)
+        self._report = EventBatch(name, self._life, 0)
         """The latest report. The first one only requests the time."""
         self._is_confirmed = False
         self._sent_at, self._heard_at = float("-inf"), time.monotonic()
@@ -158,7 +158,7 @@ class Reporting(Worker):
 
     def _send_next(self, now: float, *, ends: bool = False) -> None:
         number = self._report.number + 1
-        self._report = Report(self._server, self._life, number, self.is_running, self._take_lines(), ends)
+        self._report = EventBatch(self._server, self._life, number, self.is_running, self._take_lines(), ends)
         self._room = MESSAGES_EACH
         self._send(now)
 

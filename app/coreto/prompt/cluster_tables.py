@@ -7,7 +7,7 @@ from typing import Any
 
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import conflict_of
-from coreto.client.survey import Report
+from coreto.client.survey import SurveyedServer
 from coreto.output.moments import time_of_day, write_offset
 from coreto.output.results import Column, Done, Fact, Rows
 from coreto.prompt.cluster_view import ABSENT, PARTS, STANDINGS, ClusterView, Standing
@@ -103,7 +103,7 @@ def _label(key: str) -> str:
 # All servers.
 
 
-def servers_table(listed: Sequence[Mapping[str, Any]], reports: Sequence[Report], view: ClusterView) -> Rows:
+def servers_table(listed: Sequence[Mapping[str, Any]], reports: Sequence[SurveyedServer], view: ClusterView) -> Rows:
     """Return the table of /servers: each server that the reference lists or that votes, with its state and its log."""
     entries = {str(server.get("name")): server for server in listed}
     details = {row["name"]: row for row in server_rows((), reports, view)}
@@ -140,7 +140,7 @@ def server_table(rows: Sequence[Mapping[str, object]]) -> Rows:
 
 
 def server_rows(
-    before: Sequence[Report], now: Sequence[Report], view: ClusterView = NOTHING_SEEN
+    before: Sequence[SurveyedServer], now: Sequence[SurveyedServer], view: ClusterView = NOTHING_SEEN
 ) -> list[dict[str, object]]:
     """Return a row for each server in the survey `now`. The field `rate` is the number of log entries that the server
     committed per second between the surveys `before` and `now`.
@@ -161,7 +161,7 @@ def _absence(standing: Standing) -> str:
     return _(STANDINGS[standing]) if standing in ("killed", "paused") else _(ABSENT)
 
 
-def _parts(reports: Sequence[Report]) -> dict[str, str]:
+def _parts(reports: Sequence[SurveyedServer]) -> dict[str, str]:
     """Return `voter` or `learner` for each server. The voters are those in the report with the newest epoch."""
     told = [report.status for report in reports if isinstance(report.status.get("voters"), list)]
     newest = max(told, key=lambda status: (int(status.get("epoch") or 0), int(status.get("commit") or 0)), default={})
@@ -171,7 +171,9 @@ def _parts(reports: Sequence[Report]) -> dict[str, str]:
     return {**learners, **{str(name): "voter" for name in newest.get("voters", [])}}
 
 
-def _row(report: Report, before: Report | None, newest: int, parts: Mapping[str, str]) -> dict[str, object]:
+def _row(
+    report: SurveyedServer, before: SurveyedServer | None, newest: int, parts: Mapping[str, str]
+) -> dict[str, object]:
     row: dict[str, object] = {
         "name": report.name,
         "rank": report.rank,
@@ -191,18 +193,18 @@ def _row(report: Report, before: Report | None, newest: int, parts: Mapping[str,
     }
 
 
-def _part(report: Report, parts: Mapping[str, str]) -> str | None:
+def _part(report: SurveyedServer, parts: Mapping[str, str]) -> str | None:
     role = str(report.status.get("role"))
     return role if role in ("coordinator", "candidate") else parts.get(report.name, "foreign" if parts else None)
 
 
-def _rate(before: Report | None, now: Report) -> int | None:
+def _rate(before: SurveyedServer | None, now: SurveyedServer) -> int | None:
     if before is None or before.error or now.answered <= before.answered:
         return None
     return max(0, round((_number(now, "commit") - _number(before, "commit")) / (now.answered - before.answered)))
 
 
-def _number(report: Report, key: str) -> int:
+def _number(report: SurveyedServer, key: str) -> int:
     value = report.status.get(key)
     return value if isinstance(value, int) else 0
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.client.survey import Report
+from coreto.client.survey import SurveyedServer
 from coreto.journal.words import write_span
 from coreto.output.results import Column, Rows
 from coreto.prompt.cluster_view import PARTS, STANDINGS, ClusterView, Standing
@@ -78,7 +78,7 @@ def verdict(health: Health) -> str:
     return _("{count} of {total} servers have the whole log.", count=total, total=total)
 
 
-def _copies(report: Report | None) -> dict[str, tuple[int, float]]:
+def _copies(report: SurveyedServer | None) -> dict[str, tuple[int, float]]:
     """Return, for each server, how many log entries it lacks, and how many seconds ago it last answered the
     coordinator."""
     told: Any = report.status.get("copies") if report else None

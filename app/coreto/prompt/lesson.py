@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.journal.traffic import Traffic
-from coreto.lab.scenarios.hand import named, names_of
+from coreto.lab.scenarios.command_runner import named, names_of
 from coreto.lab.scenarios.model import Scenario
 from coreto.lab.scenarios.reading import names, read
 from coreto.launcher.control_client import ControlClient
@@ -21,7 +21,7 @@ from coreto.prompt.files import write_file
 from coreto.texts import _, language
 from coreto.views.picture.choice import LAST_EVENTS, Wish
 from coreto.views.picture.draw import draw_svg
-from coreto.views.report import Report, write_report
+from coreto.views.report import LabReport, write_report
 from coreto.views.wording import say
 
 HAPPENED_MAX = 60
@@ -110,7 +110,7 @@ class Lesson:
             events, window = last_events(control, LAST_EVENTS)
         if window.until < self._began:
             events, window = last_events(control, LAST_EVENTS)
-        report = Report(
+        report = LabReport(
             name,
             self._scenario.title.in_language(lang),
             self._scenario.explanation.in_language(lang),

@@ -14,7 +14,7 @@ import msgspec
 from coreto.client.inbox import ChannelChange
 from coreto.client.membership import Members
 from coreto.client.places import PlacesState
-from coreto.client.survey import Look, Report
+from coreto.client.survey import Look, SurveyedServer
 
 
 class Received(Protocol):
@@ -231,7 +231,7 @@ class Chat(PlaceKeeper, Protocol):
         those that `user` created.
         """
 
-    def survey(self) -> Sequence[Report]:
+    def survey(self) -> Sequence[SurveyedServer]:
         """Return the status of every live server."""
 
     def look(self) -> Look:

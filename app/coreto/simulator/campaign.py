@@ -14,13 +14,13 @@ import msgspec
 
 from coreto.journal.new_file import Tell
 from coreto.journal.sink import Sink
-from coreto.simulator.run import Report, run
+from coreto.simulator.run import SeedReport, run
 from coreto.simulator.shrink import shrink, write_failure
 
 DIFFERENT = "two runs of this seed differ"
 
 SUMMED = ("operations", "coordinators", "commits", "shown", "reads", "resent")
-"""Fields of `Report` that are added up."""
+"""Fields of `SeedReport` that are added up."""
 
 Task = tuple[int, int, bool]
 
@@ -41,7 +41,7 @@ class Campaign(msgspec.Struct, frozen=True):
         return self.last - self.first + 1
 
 
-def run_seeds(campaign: Campaign, sink: Sink | None = None) -> Iterator[Report]:
+def run_seeds(campaign: Campaign, sink: Sink | None = None) -> Iterator[SeedReport]:
     """Run all seeds, and yield each report as soon as its run finishes. `sink` receives the journal."""
     tasks = [(seed, campaign.servers, campaign.determinism) for seed in range(campaign.first, campaign.last + 1)]
     if campaign.jobs == 1 or sink is not None:
@@ -50,7 +50,7 @@ def run_seeds(campaign: Campaign, sink: Sink | None = None) -> Iterator[Report]:
     yield from _in_processes(tasks, campaign.jobs)
 
 
-def _in_processes(tasks: Sequence[Task], jobs: int) -> Iterator[Report]:
+def _in_processes(tasks: Sequence[Task], jobs: int) -> Iterator[SeedReport]:
     context = multiprocessing.get_context("spawn")
     with ProcessPoolExecutor(jobs, mp_context=context, initializer=_leave_interrupts_to_the_parent) as pool:
         try:
@@ -70,7 +70,7 @@ def _leave_interrupts_to_the_parent() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
-def keep(report: Report, folder: Path, tell: Tell) -> Path | None:
+def keep(report: SeedReport, folder: Path, tell: Tell) -> Path | None:
     """Shrink a failed run and write it to a file for `replay`. Return the path, or None if the run cannot be replayed.
 
     Raise `OSError` if the file cannot be written.
@@ -78,7 +78,7 @@ def keep(report: Report, folder: Path, tell: Tell) -> Path | None:
     return None if report.violation.startswith(DIFFERENT) else write_failure(shrink(report), folder, tell)
 
 
-def summarise(reports: Sequence[Report]) -> dict[str, Any]:
+def summarise(reports: Sequence[SeedReport]) -> dict[str, Any]:
     codes: Counter[str] = Counter()
     faults: Counter[str] = Counter()
     for report in reports:
@@ -95,7 +95,7 @@ def summarise(reports: Sequence[Report]) -> dict[str, Any]:
     }
 
 
-def _one(task: Task, sink: Sink | None = None) -> Report:
+def _one(task: Task, sink: Sink | None = None) -> SeedReport:
     seed, servers, determinism = task
     report = run(seed, servers, sink=sink)
     if determinism and msgspec.json.encode(run(seed, servers)) != msgspec.json.encode(report):

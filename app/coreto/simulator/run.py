@@ -61,7 +61,7 @@ ROWS_MAX = 1_000_000
 """Limit for reading all messages."""
 
 
-class Report(msgspec.Struct):
+class SeedReport(msgspec.Struct):
     """The results of one run."""
 
     seed: int
@@ -82,9 +82,9 @@ class Report(msgspec.Struct):
     virtual: float = 0.0
 
 
-def run(seed: int, servers: int, variant: Variant = WHOLE, sink: Sink | None = None) -> Report:
+def run(seed: int, servers: int, variant: Variant = WHOLE, sink: Sink | None = None) -> SeedReport:
     """Run one seed and return its report, with the violation if there was one. `sink` receives the journal."""
-    report = Report(seed, servers)
+    report = SeedReport(seed, servers)
     simulation = Simulation(seed, servers, variant, sink=sink)
     report.violation = simulation.violation()
     simulation.describe(report)
@@ -159,7 +159,7 @@ class Simulation:
         if self.cluster.profile.wears_out:
             self._judge_replacement()
 
-    def describe(self, report: Report) -> None:
+    def describe(self, report: SeedReport) -> None:
         operations = self.operations()
         report.operations = len(operations)
         report.codes = dict(Counter(operation.code or "open" for operation in operations))

@@ -15,7 +15,7 @@ import msgspec
 from coreto.journal.new_file import Tell, write_new
 from coreto.journal.sink import Sink
 from coreto.simulator.faults import Variant
-from coreto.simulator.run import Report, Simulation, run
+from coreto.simulator.run import SeedReport, Simulation, run
 from coreto.texts.written import read_file
 
 RUNS_MAX = 80
@@ -43,7 +43,7 @@ class Failure(msgspec.Struct, frozen=True):
     """The remaining faults, in order."""
 
 
-def shrink(report: Report) -> Failure:
+def shrink(report: SeedReport) -> Failure:
     """Return a shrunk run that violates the same invariant as the run in `report`."""
     return _Shrinker(report).shrink()
 
@@ -55,7 +55,7 @@ def write_failure(failure: Failure, folder: Path, tell: Tell) -> Path:
     return path
 
 
-def replay(path: Path, sink: Sink | None = None) -> Report:
+def replay(path: Path, sink: Sink | None = None) -> SeedReport:
     """Replay the failure stored in a file. Raise `OSError`, `UnreadableError` or one of the errors in `MALFORMED` if
     the file cannot be used."""
     failure = msgspec.json.decode(read_file(path, FAILURE_BYTES_MAX), type=Failure)
@@ -63,7 +63,7 @@ def replay(path: Path, sink: Sink | None = None) -> Report:
 
 
 class _Shrinker:
-    def __init__(self, report: Report) -> None:
+    def __init__(self, report: SeedReport) -> None:
         self._seed, self._servers = report.seed, report.servers
         self._invariant = report.violation.partition(" at ")[0]
         self._violation = report.violation

@@ -46,7 +46,7 @@ document.querySelector("button").onclick = () => {{
 """
 
 
-class Report(msgspec.Struct, frozen=True):
+class LabReport(msgspec.Struct, frozen=True):
     """The contents of a page, in the language of the reader."""
 
     name: str
@@ -62,7 +62,7 @@ class Report(msgspec.Struct, frozen=True):
     """The content of an SVG file."""
 
 
-def write_report(report: Report, lang: str) -> str:
+def write_report(report: LabReport, lang: str) -> str:
     """Return a self-contained HTML page."""
     save = _("Save the picture as PNG")
     answered = zip(report.questions, report.answers, strict=False)

@@ -8,19 +8,19 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.scenario import PromptHand
+from coreto.cli.scenario import PromptRunner
 from coreto.journal.sink import nowhere
-from coreto.lab.scenarios.evidence import Judged, Report
+from coreto.lab.scenarios.evidence import Judged, ScenarioReport
 from coreto.lab.scenarios.model import Scenario
 from coreto.lab.scenarios.reading import parsed, read
 from coreto.lab.scenarios.run import RunOptions, run_scenario
 
-HAND = PromptHand()
+RUNNER = PromptRunner()
 
 
 def built_in(name: str, **workload: Any) -> Scenario:
     """Return a built-in scenario with another workload."""
-    scenario = read(name, HAND)
+    scenario = read(name, RUNNER)
     return msgspec.structs.replace(scenario, workload=msgspec.structs.replace(scenario.workload, **workload))
 
 
@@ -34,14 +34,14 @@ def altered(name: str, old: str, new: str) -> Scenario:
     """Return a built-in scenario with one replacement in its file."""
     text = text_of(name)
     assert text.count(old) == 1
-    return parsed(text.replace(old, new), name, HAND)
+    return parsed(text.replace(old, new), name, RUNNER)
 
 
-def run(scenario: Scenario, tell: Callable[[str], None] = lambda line: None) -> Report:
+def run(scenario: Scenario, tell: Callable[[str], None] = lambda line: None) -> ScenarioReport:
     """Run a scenario."""
-    return run_scenario(scenario, RunOptions("test", "en", HAND, tell, nowhere))
+    return run_scenario(scenario, RunOptions("test", "en", RUNNER, tell, nowhere))
 
 
-def broken(report: Report) -> dict[str, Judged]:
+def broken(report: ScenarioReport) -> dict[str, Judged]:
     """Return the rules that did not give the expected result."""
     return {row.rule: row for row in report.rules if not row.passed}

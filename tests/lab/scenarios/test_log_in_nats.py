@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.cli.scenario import PromptHand
+from coreto.cli.scenario import PromptRunner
 from coreto.journal.sink import nowhere
 from coreto.lab.scenarios.reading import read
 from coreto.lab.scenarios.run import RunOptions, run_scenario
@@ -16,6 +16,6 @@ from tests.support.tools import needs
     ["coordinator-killed", *(pytest.param(name, marks=pytest.mark.full) for name in ("split-brain", "blank-disk"))],
 )
 def test_verdict_of_a_scenario_is_valid_if_the_log_is_in_nats(name):
-    options = RunOptions(name, "en", PromptHand(), lambda _line: None, nowhere, OWN)
-    report = run_scenario(read(name, PromptHand()), options)
+    options = RunOptions(name, "en", PromptRunner(), lambda _line: None, nowhere, OWN)
+    report = run_scenario(read(name, PromptRunner()), options)
     assert (report.verdict, list(report.why_unknown)) == ("valid", [])

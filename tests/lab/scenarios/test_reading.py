@@ -7,14 +7,14 @@ import pytest
 
 from coreto.lab.scenarios.reading import ScenarioError, names, parsed, read
 from coreto.lab.scenarios.rules import ALWAYS, BELIEFS, MEANINGS, RULES
-from tests.lab.scenarios.conftest import HAND, text_of
+from tests.lab.scenarios.conftest import RUNNER, text_of
 
 GOOD = text_of("coordinator-killed")
 
 
 def problems(text):
     with pytest.raises(ScenarioError) as caught:
-        parsed(text, "x.toml", HAND)
+        parsed(text, "x.toml", RUNNER)
     return [(problem.line, problem.key, problem.what) for problem in caught.value.problems]
 
 
@@ -25,7 +25,7 @@ def line_of(text, part):
 def test_every_built_in_scenario_can_be_read():
     assert len(names()) >= 12
     for name in names():
-        scenario = read(name, HAND)
+        scenario = read(name, RUNNER)
         assert scenario.expect.verdict == "valid"
         assert scenario.title.pt != scenario.title.en
 
@@ -111,7 +111,7 @@ def test_scenario_in_one_language_is_shown_to_readers_of_both(written):
         watch.{written} = ["Três"]
         questions.{written} = ["Quatro?"]
         answers.{written} = ["Cinco"]"""
-    scenario = parsed(text, "x.toml", HAND)
+    scenario = parsed(text, "x.toml", RUNNER)
     for language in ("pt", "en"):
         parts = (scenario.title, scenario.explanation, scenario.watch, scenario.questions, scenario.answers)
         assert [part.in_language(language) for part in parts] == ["Um", "Dois", ("Três",), ("Quatro?",), ("Cinco",)]
@@ -152,7 +152,7 @@ def test_error_for_an_unknown_cluster_setting_suggests_a_similar_name():
     text = GOOD.replace("[workload]", "[cluster.settings]\nstabel = 1.0\n\n[workload]")
     assert problems(text)[0][1:] == ("cluster.settings.stabel", "there is no such setting: did you mean stable?")
     good = text.replace("stabel = 1.0", "stable = 1")
-    assert parsed(good, "x.toml", HAND).cluster.settings == {"stable": 1}
+    assert parsed(good, "x.toml", RUNNER).cluster.settings == {"stable": 1}
 
 
 @pytest.mark.parametrize(("broken", "word"), [("stored", "cannot expect"), ("wall_clok", "wall_clock")])
@@ -166,7 +166,7 @@ def test_expecting_a_mandatory_or_unknown_rule_to_fail_is_an_error(broken, word)
 @pytest.mark.parametrize("wanted", ["no-such-scenario", "./no-such.toml", "/", "/dev/zero"])
 def test_unreadable_file_gives_a_clear_error(wanted):
     with pytest.raises(ScenarioError) as caught:
-        read(wanted, HAND)
+        read(wanted, RUNNER)
     assert len(caught.value.problems) == 1
 
 
@@ -176,4 +176,4 @@ def test_every_rule_has_a_description():
 
 
 def test_scenario_that_is_read_twice_gives_equal_values():
-    assert msgspec.structs.replace(read("split-brain", HAND)) == read("split-brain", HAND)
+    assert msgspec.structs.replace(read("split-brain", RUNNER)) == read("split-brain", RUNNER)

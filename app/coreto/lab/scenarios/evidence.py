@@ -138,7 +138,7 @@ class Figures(msgspec.Struct, frozen=True):
     """Total seconds in which the computer stalled."""
 
 
-class Report(msgspec.Struct, frozen=True):
+class ScenarioReport(msgspec.Struct, frozen=True):
     """The result of a run."""
 
     scenario: str

@@ -14,8 +14,8 @@ from functools import partial
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, TimedOutError
 from coreto.lab.scenarios import workload
+from coreto.lab.scenarios.command_runner import STAYING, named, names_of
 from coreto.lab.scenarios.evidence import Evidence
-from coreto.lab.scenarios.hand import STAYING, named, names_of
 from coreto.lab.scenarios.model import Scenario, Step
 from coreto.lab.scenarios.patterns import pattern_text
 from coreto.lab.scenarios.rules import apart

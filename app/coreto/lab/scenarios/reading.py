@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from coreto.lab.scenarios import model, patterns
-from coreto.lab.scenarios.hand import NAMES, Hand, named, names_of, unknown_names
+from coreto.lab.scenarios.command_runner import NAMES, CommandRunner, named, names_of, unknown_names
 from coreto.lab.scenarios.model import FORMAT, Scenario
 from coreto.lab.scenarios.rules import ALWAYS, RULES
 from coreto.lab.scenarios.workload import BARE
@@ -46,20 +46,20 @@ def built_in() -> dict[str, Scenario]:
     return {name: msgspec.convert(_file(name).values, Scenario) for name in names()}
 
 
-def read(wanted: str, hand: Hand) -> Scenario:
+def read(wanted: str, runner: CommandRunner) -> Scenario:
     """Read a scenario. `wanted`: the name of a built-in scenario, or the path of a file. Raise `ScenarioError` if the
     scenario has errors."""
-    return _checked(_file(wanted), hand)
+    return _checked(_file(wanted), runner)
 
 
-def parsed(text: str, file: object, hand: Hand) -> Scenario:
+def parsed(text: str, file: object, runner: CommandRunner) -> Scenario:
     """Parse the contents of a scenario file; raise `ScenarioError` if it has errors."""
-    return _checked(TomlFile(text, file), hand)
+    return _checked(TomlFile(text, file), runner)
 
 
-def _checked(file: TomlFile, hand: Hand) -> Scenario:
+def _checked(file: TomlFile, runner: CommandRunner) -> Scenario:
     scenario = file.convert(Scenario)
-    file.refuse(_mistakes(scenario, hand))
+    file.refuse(_mistakes(scenario, runner))
     return scenario
 
 
@@ -76,7 +76,7 @@ def _file(wanted: str) -> TomlFile:
 # Errors in files whose keys and types are right.
 
 
-def _mistakes(scenario: Scenario, hand: Hand) -> Iterator[Difference]:
+def _mistakes(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]:
     if scenario.scenario != FORMAT:
         yield ("scenario",), _("this program reads only format {known}", known=FORMAT)
     yield from _numbers(scenario)
@@ -85,7 +85,7 @@ def _mistakes(scenario: Scenario, hand: Hand) -> Iterator[Difference]:
     yield from _settings(scenario)
     yield from _channels(scenario)
     yield from _texts(scenario)
-    yield from _steps(scenario, hand)
+    yield from _steps(scenario, runner)
     yield from _expected(scenario)
     yield from _picture(scenario)
 
@@ -167,7 +167,7 @@ def _texts(scenario: Scenario) -> Iterator[Difference]:
         yield ("answers",), _("each question needs one answer")
 
 
-def _steps(scenario: Scenario, hand: Hand) -> Iterator[Difference]:
+def _steps(scenario: Scenario, runner: CommandRunner) -> Iterator[Difference]:
     known = names_of(scenario.servers, scenario.servers[-1])
     roles = (*ROLES, *scenario.servers)
     for number, step in enumerate(scenario.steps):
@@ -177,7 +177,7 @@ def _steps(scenario: Scenario, hand: Hand) -> Iterator[Difference]:
         for place, line in enumerate(step.do):
             key: Key = ("steps", number, "do", place)
             yield from _braces([line], key)
-            if not unknown_names(line) and (what := hand.check(named(line, known), roles)):
+            if not unknown_names(line) and (what := runner.check(named(line, known), roles)):
                 yield key, what
 
 

@@ -11,8 +11,8 @@ from itertools import islice, pairwise, zip_longest
 
 from coreto.journal.events import RoleChanged
 from coreto.lab.scenarios import patterns
+from coreto.lab.scenarios.command_runner import named
 from coreto.lab.scenarios.evidence import CERTAIN, OK, Evidence, Figures, Finding, Judged, Listened, Operation
-from coreto.lab.scenarios.hand import named
 from coreto.lab.scenarios.model import Scenario, Verdict
 from coreto.texts import N_, _
 from coreto.views.monitor import describe_violation

@@ -12,9 +12,9 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.sink import Sink
-from coreto.lab.scenarios.evidence import Evidence, Report
+from coreto.lab.scenarios.command_runner import CommandRunner, named
+from coreto.lab.scenarios.evidence import Evidence, ScenarioReport
 from coreto.lab.scenarios.execution import ScenarioRun
-from coreto.lab.scenarios.hand import Hand, named
 from coreto.lab.scenarios.model import PicturePart, Scenario
 from coreto.lab.scenarios.patterns import fits, pattern_text
 from coreto.lab.scenarios.rules import figures_of, judged, verdict_of
@@ -32,7 +32,7 @@ class RunOptions(msgspec.Struct, frozen=True):
 
     name: str
     language: str
-    hand: Hand
+    runner: CommandRunner
     tell: Callable[[str], None]
     sink: Sink
     log: tuple[str, ...] = ()
@@ -62,7 +62,7 @@ class Crashes:
         )
 
 
-def run_scenario(scenario: Scenario, options: RunOptions) -> Report:
+def run_scenario(scenario: Scenario, options: RunOptions) -> ScenarioReport:
     """Run a scenario on its own cluster and return the report; after an error the verdict is `unknown`."""
     began = time.monotonic()
     meter, crashes = StallMeter(), Crashes()
@@ -79,7 +79,7 @@ def run_scenario(scenario: Scenario, options: RunOptions) -> Report:
         meter.stop()
         crashes.close()
     trouble = trouble or crashes.take()
-    report = Report(options.name, "unknown", scenario.expect.verdict, time.monotonic() - began)
+    report = ScenarioReport(options.name, "unknown", scenario.expect.verdict, time.monotonic() - began)
     if trouble:
         return msgspec.structs.replace(report, why_unknown=(trouble,))
     rules = judged(scenario, evidence, names)
@@ -92,7 +92,7 @@ def run_scenario(scenario: Scenario, options: RunOptions) -> Report:
 def _run_steps(
     scenario: Scenario, stage: Stage, meter: StallMeter, options: RunOptions
 ) -> tuple[Evidence, dict[str, str]]:
-    with options.hand.open(stage.control, stage.cluster.info()) as type_line:
+    with options.runner.open(stage.control, stage.cluster.info()) as type_line:
         run = ScenarioRun(scenario, stage, meter, type_line, options.tell)
         try:
             run.begin()

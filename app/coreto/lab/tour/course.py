@@ -26,9 +26,9 @@ from coreto.journal.file import Header, JournalFile, fan_out, read_journal
 from coreto.journal.new_file import Tell, write_new
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
-from coreto.lab.scenarios.evidence import Evidence, Report
+from coreto.lab.scenarios.command_runner import CommandRunner
+from coreto.lab.scenarios.evidence import Evidence, ScenarioReport
 from coreto.lab.scenarios.execution import LOOK_SECONDS, ScenarioRun
-from coreto.lab.scenarios.hand import Hand
 from coreto.lab.scenarios.model import ClusterPart, Expect, Scenario, Step, Text, Texts, Workload
 from coreto.lab.scenarios.rules import apart, figures_of, judged, verdict_of
 from coreto.lab.scenarios.run import EXPLAINED
@@ -85,7 +85,7 @@ class Request(msgspec.Struct, frozen=True):
     """The options of a tour; its files are written to `folder`, which must exist."""
 
     language: str
-    hand: Hand
+    runner: CommandRunner
     folder: Path
     header: Header
     trouble: Callable[[str], None]
@@ -93,7 +93,7 @@ class Request(msgspec.Struct, frozen=True):
     """Receives every event."""
 
 
-def give_tour(request: Request, narrator: Narrator) -> Report:
+def give_tour(request: Request, narrator: Narrator) -> ScenarioReport:
     """Give the tour and return its report; raise `OSError` if its files cannot be written."""
     began = time.monotonic()
     meter = StallMeter()
@@ -106,7 +106,7 @@ def give_tour(request: Request, narrator: Narrator) -> Report:
     except EXPLAINED as error:
         trouble = _("The tour stopped early: {error}", error=error)
         narrator.say(trouble)
-        report = Report(NAME, "unknown", "valid", 0.0, why_unknown=(trouble,))
+        report = ScenarioReport(NAME, "unknown", "valid", 0.0, why_unknown=(trouble,))
     finally:
         meter.stop()
         journal.close()
@@ -122,14 +122,14 @@ class _Tour:
         self._chapter = 0
         self._step = 0
 
-    def give(self) -> Report:
+    def give(self) -> ScenarioReport:
         self._open(_("A cluster on this machine"))
         self._say(_(WELCOME))
         sink = fan_out(self._journal.record, self._request.sink)
         with Stage(SCENARIO.cluster, self._request.language, sink) as stage:
             self._say(_(STARTED, names=", ".join(SCENARIO.servers)))
             self._talk(stage)
-            with self._request.hand.open(stage.control, stage.cluster.info()) as type_line:
+            with self._request.runner.open(stage.control, stage.cluster.info()) as type_line:
                 run = ScenarioRun(SCENARIO, stage, self._meter, type_line, lambda line: None)
                 try:
                     self._go_through(run, stage)
@@ -171,7 +171,7 @@ class _Tour:
         self._say(_(COUNTED))
         self._narrator.show(stored_lines(run.evidence))
 
-    def _judge(self, evidence: Evidence, names: dict[str, str]) -> Report:
+    def _judge(self, evidence: Evidence, names: dict[str, str]) -> ScenarioReport:
         self._open(_("Your files"))
         self._journal.close()
         self._say(_(FILES))
@@ -180,7 +180,7 @@ class _Tour:
         verdict = verdict_of(rules, evidence)
         why = tuple(evidence.slow) if verdict == "unknown" else ()
         figures = figures_of(evidence, self._meter.seconds)
-        return Report(NAME, verdict, "valid", 0.0, rules, why, figures)
+        return ScenarioReport(NAME, verdict, "valid", 0.0, rules, why, figures)
 
     # Helpers.
 

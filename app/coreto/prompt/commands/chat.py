@@ -8,7 +8,7 @@ from typing import Any
 
 from coreto.client.errors import ClientError
 from coreto.output.results import Column, Done, Messages, Rows, Sent, Spoken
-from coreto.prompt.coming_in import come_in
+from coreto.prompt.after_login import resume_conversations
 from coreto.prompt.command import Command, arguments_of, command
 from coreto.prompt.entering import join
 from coreto.prompt.errors import ChatError
@@ -35,7 +35,7 @@ def _login(session: ChatSession, user: str) -> Done | Messages:
         session.forget_user()
     session.become(user, after=told.get("seq"))
     if session.home is not None and not (session.place and session.sharing.is_on):
-        return come_in(session, told.get("index") or 0)
+        return resume_conversations(session, told.get("index") or 0)
     return Done(_("You are logged in as {user}.", user=user))
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.client.survey import Report
+from coreto.client.survey import SurveyedServer
 from coreto.journal.event import Event
 from coreto.journal.events import ClockRound
 from coreto.journal.new_file import is_picture, picture_path
@@ -100,7 +100,7 @@ def _status(session: ChatSession, server: str = "") -> Rows | Facts:
     return Facts(_("Status of {name}", name=server), status_facts({key: told[key] for key in (*keys, *others)}))
 
 
-def _report(session: ChatSession, wanted: str) -> Report:
+def _report(session: ChatSession, wanted: str) -> SurveyedServer:
     reports = session.chat.survey()
     found = next((report for report in reports if wanted in (report.name, str(report.rank))), None)
     if found is None:

@@ -17,7 +17,7 @@ PATIENCE_GROWTH = 6
 """Each reminder comes after this many times the wait for the previous one: 5 s, 30 s, 3 min, 18 min …"""
 
 
-class OwnLife:
+class ServerMessages:
     """Reports the changes between two successive statuses of a server. Times are in seconds, from the monotonic
     clock."""
 

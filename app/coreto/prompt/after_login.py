@@ -21,7 +21,7 @@ ACTIVE_SHOWN_MAX = 5
 """Maximum active users named in a greeting."""
 
 
-def come_in(session: ChatSession, index: int) -> Done | Messages:
+def resume_conversations(session: ChatSession, index: int) -> Done | Messages:
     """Enter a channel after a login; return a greeting and the channel's latest messages.
 
     `index`: the log index of the login, or 0 if the servers do not report it.

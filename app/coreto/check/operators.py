@@ -38,7 +38,7 @@ def is_shown(printed: str, act: Act) -> bool:
     return act.words["token"] in printed and act.words["user"] in printed and not is_raw(printed)
 
 
-class Hand(Protocol):
+class Operator(Protocol):
     """Operates the client under test."""
 
     is_tireless: bool
@@ -73,7 +73,7 @@ class Hand(Protocol):
         """Wait until the client has had time to show that a message was refused."""
 
 
-class TypingHand:
+class TypingOperator:
     """Operates the client automatically."""
 
     is_tireless = True

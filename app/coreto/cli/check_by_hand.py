@@ -10,7 +10,7 @@ from pathlib import Path
 from coreto.check.checker import run_check
 from coreto.check.exchange import Act, Exchange, Printed
 from coreto.check.recorder import Recorder
-from coreto.check.report import Job, Report
+from coreto.check.report import CheckReport, Job
 from coreto.check.typist import Goal
 from coreto.cli.printing import say
 from coreto.texts import _
@@ -19,7 +19,7 @@ PERSON_SECONDS = 300.0
 """Maximum wait for an action of the user."""
 
 
-class PersonHand:
+class PersonOperator:
     """Tells the user what to do with the client, and asks which messages the client shows."""
 
     is_tireless = False
@@ -76,9 +76,9 @@ class PersonHand:
             self._recorder.note(Printed(time=0.0, text=reason))
 
 
-def check_by_hand(job: Job) -> Report:
+def check_by_hand(job: Job) -> CheckReport:
     with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as folder:
-        return run_check(job, Path(folder), PersonHand)
+        return run_check(job, Path(folder), PersonOperator)
 
 
 def _ask(question: str, answers: tuple[str, ...]) -> str:

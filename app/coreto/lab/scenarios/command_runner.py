@@ -20,7 +20,7 @@ STAYING = ("{first}", "{second}", "{third}", "{others}")
 _BRACES = re.compile(r"\{(\w*)\}")
 
 
-class Hand(Protocol):
+class CommandRunner(Protocol):
     """Runs commands as if a user had typed them at the prompt."""
 
     def check(self, line: str, roles: Sequence[str]) -> str:
