@@ -469,7 +469,7 @@ class ClientCourse:
 
     def _answered(self, *services: str) -> list[Call]:
         """Return the answered requests of the running client; only those for `services`, if there are any."""
-        life = f"{self._meddling.life}:"
+        life = f"{self._interference.life}:"
         calls = (call for call in self._recorder.exchange().calls("broker") if call.asked.connection.startswith(life))
         return [call for call in calls if call.answer and (not services or meaning_of(call.asked).service in services)]
 
