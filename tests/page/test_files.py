@@ -1,6 +1,11 @@
 """The files of the page: small, and complete without a network."""
 
-from coreto.page.static import FILES, loaded_by, read_file
+import re
+
+import pytest
+
+from coreto.page.bundle import JOINED, joined
+from coreto.page.static import FILES, loaded_by, read_file, text_of
 from scripts.measuring.page import PAGE, PAGE_KB, PHONE, PHONE_KB, packed
 
 
@@ -26,3 +31,26 @@ def test_phone_loads_nothing_of_the_frame_and_its_lenses():
     assert {name for name in PHONE if name.startswith("texts/")} == {
         f"texts/{one}.js" for one in ("ballot", "catalogue", "chat")
     }
+
+
+def test_each_page_asks_for_one_script_and_one_style_sheet_that_need_no_other_file():
+    pages = text_of("index.html") + text_of("phone.html")
+    assert sorted(re.findall(r'files/(\S+\.(?:js|css))"', pages)) == sorted(JOINED)
+    for name in JOINED:
+        assert not re.search(r"^@?import\b|</script|<!--", joined(name), re.MULTILINE)  # the last two end an export
+
+
+@pytest.mark.parametrize(
+    ("other", "problem"),
+    [
+        ("export let count = 0;", "other.js cannot be joined with the other modules: export let"),
+        ('import * as all from "./more.js";', "other.js cannot be joined"),
+        ('import "./main.js";', "main.js → other.js → main.js"),
+    ],
+)
+def test_module_that_would_behave_differently_when_joined_is_refused(monkeypatch, tmp_path, other, problem):
+    (tmp_path / "main.js").write_text('import { count } from "./other.js";')
+    (tmp_path / "other.js").write_text(other)
+    monkeypatch.setattr("coreto.page.static.FILES", tmp_path)
+    with pytest.raises(ValueError, match=problem):
+        joined("main.js")

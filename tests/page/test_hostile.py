@@ -56,9 +56,9 @@ def test_every_event_of_a_hostile_journal_is_shown(text):
 
 def test_exported_page_contains_no_script_from_the_journal():
     page = write_page(hostile(HTML))
-    assert len(re.findall("<script", page)) == 3
+    assert len(re.findall("<script", page)) == 2
     assert "<img src=x" not in page
-    assert "script-src data: 'sha256-" in page
+    assert re.search(r"script-src 'sha256-[^' ]+';", page)
 
 
 @pytest.mark.parametrize("kind", KINDS)

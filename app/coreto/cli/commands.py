@@ -451,7 +451,7 @@ JOURNAL_COMMANDS = (
         *_CHOICE,
         value("--output", "FILE", None, N_("write to this file (default: standard output)")),
     )),
-    Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "pictures:run_open", (
+    Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "open_page:run_open", (
         _FILE, *_CAPTURE, switch("--no-browser", N_("only print the address")), REPORTS,
     )),
 )  # fmt: skip

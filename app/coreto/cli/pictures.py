@@ -5,14 +5,13 @@ from __future__ import annotations
 import argparse
 import math
 import sys
-import threading
 from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
 
 from coreto.capture.files import is_capture
-from coreto.cli.printing import columns, fail, say, show
+from coreto.cli.printing import columns, say, show
 from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.cli.tap import journal_of
 from coreto.journal.event import Event
@@ -22,14 +21,10 @@ from coreto.journal.new_file import picture_path, write_new
 from coreto.journal.stored import between
 from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Sent
-from coreto.launcher.folder import DataFolder
-from coreto.net.reach import LOOPBACK
 from coreto.output.moments import MomentError, read_moment
 from coreto.output.results import Drawing
 from coreto.output.visible import write_lines
-from coreto.page.browser import open_browser
-from coreto.page.process import serve_live
-from coreto.page.recording import serve_recording, write_page
+from coreto.page.recording import write_page
 from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
 from coreto.texts.written import open_as_utf8
@@ -199,33 +194,3 @@ def _write(text: str, path: Path) -> int:
         write_new(path, text, say)
         say(_("Saved in {file}.", file=path))
     return DONE
-
-
-def run_open(options: argparse.Namespace) -> int:
-    """Serve a journal as a web page until the command is stopped.
-
-    To serve its own page, a running cluster starts `coreto open FOLDER --steered`, where FOLDER is its data folder.
-    """
-    if options.steered:
-        serve_live(DataFolder(Path(options.file)), sys.stdout.buffer, sys.stdin.buffer)
-        return DONE
-    try:
-        path = Path(options.file)
-        _header, events = journal_of([path], options) if is_capture(path) else open_journal(path)
-    except JournalError as error:
-        if not error.events:
-            return fail(str(error))
-        say(_("{reason} All events before that line are shown.", reason=error))
-        events = error.events
-    server, address = serve_recording(events, LOOPBACK, 0, Path(options.file).stem)
-    say(_("See it in your browser: {address}", address=address))
-    say(_("Press Ctrl-C to stop."))
-    if not options.no_browser:
-        open_browser(address)
-    try:
-        while True:  # in slices, so that every system delivers signals
-            threading.Event().wait(1.0)
-    except KeyboardInterrupt:
-        return DONE
-    finally:
-        server.stop()

@@ -18,7 +18,6 @@ from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, Unr
 from coreto.faults.fault import Request
 from coreto.faults.in_force import FaultsInForce
 from coreto.journal.events import AnyEvent, Event
-from coreto.launcher.folder import DataFolder
 from coreto.launcher.requests import EVENTS_TOLD_MAX, Events, Info, InForce
 from coreto.net.frames import DELIMITER
 from coreto.net.sockets import AddressError, connected_socket, end_context, make_context
@@ -150,6 +149,8 @@ class ControlClient(JournalClient):
 
     def is_running(self) -> bool:
         """Whether a cluster uses the folder. This is true even if the cluster does not answer."""
+        from coreto.launcher.folder import DataFolder  # it loads the stores, which no request needs
+
         return DataFolder(self._file.parent).is_in_use()
 
     def _exchange(self, request: Request, wait_ms: int) -> dict[str, Any]:
@@ -172,7 +173,7 @@ class ControlClient(JournalClient):
             raise self._no_answer_error() from None
 
     def _no_answer_error(self) -> UnreachableError:
-        if DataFolder(self._file.parent).is_in_use():
+        if self.is_running():
             return UnreachableError(
                 _(
                     "The cluster with the data folder {folder} is running, but does not answer: it may be starting "

@@ -38,6 +38,8 @@ class Setup(msgspec.Struct, frozen=True):
     broker: str
     proxy: str
     reference: str
+    control: str
+    """The file with the address of the cluster's control socket."""
     join: str = ""
     """The join code, or an empty string if the cluster has no key."""
     owner: bytes = b""

@@ -80,6 +80,7 @@ class LivePage:
             broker=cluster.broker,
             proxy=cluster.proxy,
             reference=cluster.reference,
+            control=str(cluster.folder.control),
             join=cluster.key.code if cluster.key else "",
             owner=owner.secret if owner else b"",
             names=self._names,

@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 from typing import IO
 
 import msgspec
@@ -19,7 +20,6 @@ from coreto.client.client import Client
 from coreto.client.errors import ClientError
 from coreto.client.inbox import InboxWorker
 from coreto.launcher.control_client import ControlClient
-from coreto.launcher.folder import DataFolder
 from coreto.launcher.spawn import write_line
 from coreto.net.reach import INTERNET, own_host
 from coreto.net.security import OwnerSecret, read_code
@@ -49,7 +49,7 @@ STOP_SECONDS = 2.0
 """Maximum wait until a bot has stopped."""
 
 
-def serve_live(folder: DataFolder, requests: IO[bytes], answers: IO[bytes]) -> None:
+def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
     """Serve the page of a running cluster until the cluster's process closes the pipes. `folder`: the cluster's data
     folder."""
     write_line(requests, os.getpid())
@@ -60,8 +60,8 @@ def serve_live(folder: DataFolder, requests: IO[bytes], answers: IO[bytes]) -> N
     inbox = InboxWorker(context, setup.proxy, setup.broker)
     inbox.start()
     feed = Feed()
-    feed.keep_in(folder.path)
-    connect, control = partial(_connect, setup, context, inbox), ControlClient(folder.control)
+    feed.keep_in(folder)
+    connect, control = partial(_connect, setup, context, inbox), ControlClient(Path(setup.control))
     bots = Bots(context, setup.broker, setup.proxy)
     events = _EventSource(requests, answers, feed)
     server = PageServer(
@@ -70,7 +70,7 @@ def serve_live(folder: DataFolder, requests: IO[bytes], answers: IO[bytes]) -> N
         People(connect, control),
         parts=[ChatDesk(connect, control), Classroom()],
         names=setup.names,
-        folder=folder.path,
+        folder=folder,
         refresh=lambda: events.refresh(is_shared=bool(server.phone)),
         on_first=lambda: bots.start(server),
         trouble=events.troubles.append,

@@ -5,12 +5,12 @@ from __future__ import annotations
 import base64
 import hashlib
 import html
-import json
 from collections.abc import Sequence
 
 import msgspec
 
 from coreto.journal.event import Event
+from coreto.page.bundle import joined
 from coreto.page.chapters import describe
 from coreto.page.drawing import draw_chapters
 from coreto.page.feed import RecordedFeed
@@ -18,12 +18,8 @@ from coreto.page.frames import recorded, retimed
 from coreto.page.keys import Keys
 from coreto.page.link import listen
 from coreto.page.server import PageServer
-from coreto.page.static import IMPORT, loaded_by, resolve, text_of
+from coreto.page.static import text_of
 from coreto.page.tapped import Details
-
-_OUTSIDE = "coreto/"
-"""Prefix of module names in the single file; its import map contains them."""
-MAIN = "main.js"
 
 
 def serve_recording(events: Sequence[Event], host: str, port: int, title: str = "") -> tuple[PageServer, str]:
@@ -46,11 +42,9 @@ def write_page(events: Sequence[Event], title: str = "") -> str:
     lines += Details(events).lines()
     # In a script element only `<` can end the data or start a comment.
     data = msgspec.json.encode(lines).decode().replace("<", "\\u003c")
-    imports = json.dumps({"imports": {_OUTSIDE + name: _as_address(name) for name in loaded_by(MAIN)}})
-    start = f'import "{_OUTSIDE}{MAIN}";'
-    style = "\n".join(text_of(name) for name in loaded_by("index.html") if name.endswith(".css"))
+    script, style = joined("main.js"), joined("main.css")
     policy = (
-        f"default-src 'none'; script-src data: {_hash(imports)} {_hash(start)}; style-src {_hash(style)}; "
+        f"default-src 'none'; script-src {_hash(script)}; style-src {_hash(style)}; "
         "img-src data:; base-uri 'none'; form-action 'none'"
     )
     return "\n".join(
@@ -65,17 +59,10 @@ def write_page(events: Sequence[Event], title: str = "") -> str:
             f"<style>{style}</style>",
             "<body>",
             f'<script type="application/json" id="recording">{data}</script>',
-            f'<script type="importmap">{imports}</script>',
-            f'<script type="module">{start}</script>',
+            f'<script type="module">{script}</script>',
             "",
         ]
     )
-
-
-def _as_address(name: str) -> str:
-    """Return a module as a data address. Such a module has no folder, so its imports get names from the import map."""
-    text = IMPORT.sub(lambda found: f'{found[1]} "{_OUTSIDE}{resolve(name, found[2])}"', text_of(name))
-    return f"data:text/javascript;base64,{_base64(text)}"
 
 
 def _base64(text: str) -> str:

@@ -251,16 +251,14 @@ class PageServer:
         self._listening.append(await loop.create_server(self._connections.meet, sock=listening.dup()))
 
     async def _tick(self) -> None:
-        cost = 0.0
         while not self._stop.is_set():
-            await asyncio.sleep(seconds_to_next_frame(cost))
             await asyncio.get_running_loop().run_in_executor(self._refresher, self._refresh)
             began = time.thread_time()
             for feed in {self._feed, self._shown.feed}:
                 feed.collect()
             for stream in self._streams:
                 stream.push()
-            cost = time.thread_time() - began
+            await asyncio.sleep(seconds_to_next_frame(time.thread_time() - began))
 
     # The requests.
 

@@ -11,6 +11,7 @@ from types import ModuleType
 import msgspec
 
 from coreto.page import scenarios
+from coreto.page.bundle import JOINED, joined
 from coreto.page.drawing import KINDS, draw
 from coreto.page.feed import Feed
 from coreto.page.lessons import Asked, Lessons
@@ -105,7 +106,8 @@ async def _file(name: str) -> Answer:
     found = read_file(name)
     if found is None:
         raise StatusError(404)
-    return Content(*found)
+    body, media_type = found
+    return Content(joined(name).encode() if name in JOINED else body, media_type)
 
 
 async def _chapter(call: Call) -> Answer:

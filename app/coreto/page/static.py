@@ -14,8 +14,8 @@ TYPES = {
     "css": "text/css",
     "svg": "image/svg+xml",
 }
-IMPORT = re.compile(r'\b(from|import) "(\.\.?/[\w./-]+)"')
-"""An import in a module; the second group is the relative path."""
+_IMPORT = re.compile(r'\b(?:from|import) "(\.\.?/[\w./-]+)"')
+"""An import in a module or a style sheet; the group is the relative path."""
 _LINK = re.compile(r'(?:src|href)="/?files/([\w./-]+)"')
 _NAME = re.compile(r"(?:[a-z]+/)?[a-z][a-z0-9_-]*\.([a-z]+)")
 
@@ -38,10 +38,10 @@ def resolve(importer: str, path: str) -> str:
 
 
 def loaded_by(name: str) -> list[str]:
-    """Return the name of a page or module, and of all files that it loads. Style sheets are in their order."""
+    """Return the name of a page or module, and of all files that it loads."""
     names = [name]
     for current in names:
         text = text_of(current)
-        named = _LINK.findall(text) + [resolve(current, path) for _, path in IMPORT.findall(text)]
+        named = _LINK.findall(text) + [resolve(current, path) for path in _IMPORT.findall(text)]
         names.extend(other for other in dict.fromkeys(named) if other not in names)
     return names

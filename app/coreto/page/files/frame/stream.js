@@ -7,12 +7,15 @@ import { openChapter } from "./chapters.js";
 import { listeners } from "./registry.js";
 
 /** The player of the cluster; it goes on receiving while a protocol script is shown. */
-export let clusterPlayer = app.player;
+let clusterPlayer = app.player;
 /** Identifies the cluster or scenario to which the frames belong. @type {number | null} */
 let shown = null;
 
 /** Called with the sample messages that were just sent. @type {((messages: import("../model/types.js").Message[]) => void)[]} */
 export const messageWatchers = [];
+
+/** Show the cluster again, after a protocol script. */
+export const showCluster = () => void (app.player = clusterPlayer);
 
 /** @param {import("../model/types.js").Told[]} standing */
 function begin(standing) {

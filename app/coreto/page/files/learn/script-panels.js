@@ -6,13 +6,14 @@ import { addKey, addPanel } from "../frame/registry.js";
 import { frameTexts } from "../texts/frame.js";
 import { learnTexts } from "../texts/learn.js";
 import { guide } from "./guide.js";
-import { closeScript, followLanguage, game, goOn, goToChapter, isOwnBranch, move, nextCommand, takeBack, toggleRule } from "./script.js";
+import { closeScript, followLanguage, gameNow, goOn, goToChapter, isOwnBranch, move, nextCommand, takeBack, toggleRule } from "./script.js";
 
 /** @typedef {import("./script.js").ScriptStep} ScriptStep */
 
-const script = () => guide().lessons.find(({ name }) => name === game?.name);
+const script = () => guide().lessons.find(({ name }) => name === gameNow()?.name);
 
 function Chapters() {
+  const game = gameNow();
   if (!game) return null;
   followLanguage();
   const words = learnTexts().script;
@@ -47,6 +48,7 @@ function Moves({ step: { messages, servers } }) {
 }
 
 function Story() {
+  const game = gameNow();
   const step = game?.steps.at(-1);
   if (!game || !step) return null;
   const words = learnTexts().script;
@@ -69,8 +71,8 @@ function Story() {
 const KEYS = { " ": goOn, pagedown: goOn, arrowright: nextCommand, arrowleft: takeBack, pageup: takeBack };
 
 addKey((key) => {
-  if (game) KEYS[key]?.();
-  return game !== null && key in KEYS;
+  if (gameNow()) KEYS[key]?.();
+  return gameNow() !== null && key in KEYS;
 });
-addPanel({ name: "script-chapters", place: "top", isShown: () => game !== null, View: Chapters });
-addPanel({ name: "script-story", place: "side", isShown: () => game !== null, View: Story });
+addPanel({ name: "script-chapters", place: "top", isShown: () => gameNow() !== null, View: Chapters });
+addPanel({ name: "script-story", place: "side", isShown: () => gameNow() !== null, View: Story });

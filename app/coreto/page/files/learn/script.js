@@ -1,7 +1,7 @@
 // A protocol script in the lenses. Coreto plays it in the simulator, and sends a frame for each step (page/lessons.py).
 
 import { app, change, page, showTab } from "../frame/app.js";
-import { clusterPlayer } from "../frame/stream.js";
+import { showCluster } from "../frame/stream.js";
 import { scriptLabels } from "../lenses/entries.js";
 import { Player } from "../model/player.js";
 import { language } from "../texts/catalogue.js";
@@ -34,9 +34,12 @@ export const NEXT = "next";
 const WAITING_MAX = 3; // actions that wait for an earlier answer; a key that is held down would cause many more
 
 /** @type {Game | null} */
-export let game = null;
+let game = null;
 let last = Promise.resolve();
 let waiting = 0;
+
+/** The script that is being played, or null. */
+export const gameNow = () => game;
 
 /** Act as soon as all earlier actions have been answered. @param {(current: Game) => Promise<void> | false} act */
 function then(act) {
@@ -115,7 +118,7 @@ export function openScript(name) {
 
 export function closeScript() {
   game = null;
-  app.player = clusterPlayer;
+  showCluster();
   change({ isScript: false, notice: "" });
   showTab("learn");
 }

@@ -17,8 +17,11 @@ const LIVE_SECONDS = 2; // between two pictures of a running cluster
 const NEAR = 6; // an arrow ends at the edge of its dot
 
 /** The pictures of an exported page, each with the moment from which it is shown. @type {Record<string, { time: number, en: string, pt: string }[]> | null} */
-export let exported = null;
+let exported = null;
 addListener((line) => (exported = line.drawings ?? exported));
+
+/** An exported page has only the pictures that could be drawn. @param {string} kind */
+export const hasDrawing = (kind) => !exported || kind in exported;
 
 /** The period to draw: the election that the moment belongs to (live: the latest one), or the time around the moment. @param {string} kind */
 function periodOf(kind) {

@@ -4,12 +4,12 @@ import { html } from "../base/view.js";
 import { app, page, showTab } from "../frame/app.js";
 import { addTab } from "../frame/registry.js";
 import { networkTexts } from "../texts/network.js";
-import { Drawing, exported } from "./drawing.js";
+import { Drawing, hasDrawing } from "./drawing.js";
 import { Links } from "./links.js";
 import { Stage, networkHeadline } from "./stage.js";
 
 function offeredViews() {
-  const drawn = page.isScript ? [] : ["lanes", "plots"].filter((name) => !exported || exported[name]);
+  const drawn = page.isScript ? [] : ["lanes", "plots"].filter(hasDrawing);
   const hasRoles = page.isLive || page.isScript || app.player.history.newest.isTapped || app.player.history.newest.epoch > 0;
   return ["stage", "lanes", "links", "plots"].filter((name) => drawn.includes(name) || ((hasRoles || !drawn.length) && ["stage", "links"].includes(name)));
 }
