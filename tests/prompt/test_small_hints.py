@@ -10,11 +10,12 @@ from coreto.client.chat import NO_REFERENCE
 from coreto.client.errors import UnreachableError
 from coreto.journal.events import RoleChanged
 from coreto.prompt.cluster_view import ClusterView
-from coreto.prompt.errors import UsageError
+from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.execute import execute
 from coreto.prompt.lesson import Lesson
 from coreto.prompt.notices import Notices
 from coreto.prompt.parse import parse
+from coreto.prompt.session import ChatSession
 from coreto.views.why import why_coordinator
 
 SAME = "epoch 2 of s3 is not epoch 2 of s2"
@@ -81,3 +82,19 @@ def test_prompt_of_a_cluster_does_not_blame_a_flag_for_a_silent_reference(sessio
 def test_prompt_of_a_stopped_cluster_does_not_guess_that_a_terminal_was_closed(session, control, monkeypatch):
     monkeypatch.setattr(control, "is_running", lambda: False)
     assert session._why_unreachable().startswith("the cluster has stopped in the terminal where it was running")
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        *(
+            (line, "for whoever runs the cluster")
+            for line in ("/invite", "/invite server", "/page", "/kill s1", "/heal")
+        ),
+        ("/faults", "cannot read the journal"),
+        ("/up", "start it with `coreto up`"),
+    ],
+)
+def test_prompt_that_only_chats_names_the_true_reason_for_a_refusal(chat, line, cause):
+    with pytest.raises(ChatError, match=cause):
+        execute(ChatSession(chat), line)

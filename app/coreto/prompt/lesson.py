@@ -13,7 +13,7 @@ from coreto.journal.traffic import Traffic
 from coreto.lab.scenarios.command_runner import named, names_of
 from coreto.lab.scenarios.model import Scenario
 from coreto.lab.scenarios.reading import names, read
-from coreto.launcher.control_client import ControlClient
+from coreto.launcher.control_client import JournalClient
 from coreto.prompt.cluster_view import ClusterView
 from coreto.prompt.drawn import events_around, last_events
 from coreto.prompt.errors import ChatError
@@ -100,16 +100,16 @@ class Lesson:
         end = _("Type /learn again to get a web page with a diagram of what happened here.")
         yield Part(_("Answers"), (*scenario.answers.in_language(lang), end))
 
-    def write_page(self, control: ControlClient) -> list[str]:
+    def write_page(self, journal: JournalClient) -> list[str]:
         """Save the page about this lesson in the current folder; return a message with its path."""
         lang, name = language(), f"lab-{self._name}"
-        state_events = [event for event in control.events() if event.time >= self._began]
+        state_events = [event for event in journal.events() if event.time >= self._began]
         try:
-            events, window = events_around(control, "coordinator")
+            events, window = events_around(journal, "coordinator")
         except ChatError:
-            events, window = last_events(control, LAST_EVENTS)
+            events, window = last_events(journal, LAST_EVENTS)
         if window.until < self._began:
-            events, window = last_events(control, LAST_EVENTS)
+            events, window = last_events(journal, LAST_EVENTS)
         report = LabReport(
             name,
             self._scenario.title.in_language(lang),

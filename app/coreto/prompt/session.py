@@ -119,6 +119,28 @@ class ChatSession:
         """The connection for reading the journal of the cluster."""
         return self.control or self.far_journal
 
+    def need_journal(self) -> JournalClient:
+        """Return the connection for reading the journal; raise `ChatError` if this prompt has none."""
+        if self.journal is None:
+            raise ChatError(
+                _(
+                    "This prompt cannot read the journal: type the command where `coreto up` is running, or use "
+                    "`coreto exec` on that machine."
+                )
+            )
+        return self.journal
+
+    def need_control(self) -> ControlClient:
+        """Return the connection to the cluster's supervisor; raise `ChatError` if this prompt has none."""
+        if self.control is None:
+            raise ChatError(
+                _(
+                    "This command is for whoever runs the cluster: type it where `coreto up` is running, or use "
+                    "`coreto exec` on that machine."
+                )
+            )
+        return self.control
+
     @property
     def progress(self) -> str:
         """The progress of a long command; empty if none is running."""

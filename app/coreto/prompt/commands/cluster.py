@@ -201,10 +201,10 @@ def _log(session: ChatSession, count: str = "") -> Done | Rows:
 )
 def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
     if topic[0] in QUOTES:
-        return _why_order(_journal(session), index_of(session, topic.strip(QUOTES)))
+        return _why_order(session.need_journal(), index_of(session, topic.strip(QUOTES)))
     typed, _space, rest = topic.partition(" ")
     topic = PORTUGUESE.get(comparable(typed), typed.lower())
-    control, rest = _journal(session), rest.strip()
+    control, rest = session.need_journal(), rest.strip()
     if topic == "coordinator" and not rest:
         title, chain = why_coordinator(control.events())
         return _told(title, _without_middle([(event, say(event)) for event in chain]))
@@ -268,7 +268,7 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
 
 @command("/trace [NUMBER] [messages]", N_("show the last events"), "/trace 20 messages", also="rastro")
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
-    events = _journal(session).events(int(count or TRACE_DEFAULT), traffic=bool(what))
+    events = session.need_journal().events(int(count or TRACE_DEFAULT), traffic=bool(what))
     return _told(_("The last {count} events:", count=len(events)), ((event, say(event)) for event in events))
 
 
@@ -279,17 +279,6 @@ def _told(title: str, steps: Iterable[tuple[Event, str]]) -> Rows:
 
 def _moment(seconds: float) -> str:
     return datetime.fromtimestamp(seconds).astimezone().strftime("%H:%M:%S.%f")[:-3]
-
-
-def _journal(session: ChatSession) -> JournalClient:
-    if session.journal is None:
-        raise ChatError(
-            _(
-                "This prompt cannot read the journal: type the command where `coreto up` is running, or use `coreto "
-                "exec` on that machine."
-            )
-        )
-    return session.journal
 
 
 @command(
@@ -304,7 +293,7 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
     from coreto.views.picture.draw import draw_svg, picture_of
 
     what, path = _picture_and_file(what, file)
-    control = _journal(session)
+    control = session.need_journal()
     entry = index_of(session) if what == MESSAGE else 0
     if entry:
         events, window = events_of_entry(control, entry)

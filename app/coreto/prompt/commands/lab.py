@@ -9,12 +9,11 @@ from coreto.faults.fault import Fault, Request
 from coreto.faults.in_force import tell
 from coreto.faults.links import LINK_FAULTS, AnyLinkFault, Heal, Inject
 from coreto.faults.roles import ROLE_FAULTS, AnyRoleFault
-from coreto.launcher.control_client import ControlClient
 from coreto.launcher.requests import ShowPage
 from coreto.output.results import Column, Done, Rows
 from coreto.prompt.command import Argument, Command, Handler, command, register
 from coreto.prompt.commands.prompt import tour
-from coreto.prompt.errors import ChatError, UsageError
+from coreto.prompt.errors import UsageError
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError
@@ -47,7 +46,7 @@ def _lab(session: ChatSession, lesson: str = "") -> Rows | Done:
         return Rows(_("A tour, and experiments for this chat. To begin, type /learn 0."), columns, (first, *rows))
     part = session.lesson.go_on(session.seen_cluster())
     if part is None:
-        told, session.lesson = session.lesson.write_page(supervisor(session)), None
+        told, session.lesson = session.lesson.write_page(session.need_journal()), None
         return Done(" ".join(told))
     session.typed.extend(part.commands)
     return Rows(part.title, (Column("text", ""),), tuple((sentence,) for sentence in part.sentences))
@@ -55,7 +54,7 @@ def _lab(session: ChatSession, lesson: str = "") -> Rows | Done:
 
 @command("/faults", N_("list the active faults"), "/faults", also="falhas")
 def _faults(session: ChatSession) -> Rows:
-    told = tell((session.journal or supervisor(session)).in_force())
+    told = tell(session.need_journal().in_force())
     columns = Column("where", _("where")), Column("what", _("problem"))
     title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
     return Rows(title, columns, tuple(told))
@@ -80,7 +79,7 @@ def _add(fault: type[Fault], handler: Handler, read: Callable[..., Request], *ar
     also="pagina navegador",
 )
 def _page(session: ChatSession) -> Done:
-    told = supervisor(session).ask(ShowPage())
+    told = session.need_control().ask(ShowPage())
     return Done(_("The page is open in your browser: {address}", address=told.get("address", "")))
 
 
@@ -123,20 +122,9 @@ def _read(read: Callable[[], Wanted]) -> Wanted:
 
 def _ask(session: ChatSession, read: Callable[[], Wanted]) -> Wanted:
     wanted = _read(read)
-    supervisor(session).ask(wanted)
+    session.need_control().ask(wanted)
     session.refresh_faults()
     return wanted
-
-
-def supervisor(session: ChatSession) -> ControlClient:
-    if session.control is None:
-        raise ChatError(
-            _(
-                "This prompt cannot cause faults: type the command where `coreto up` is running, or use `coreto exec` "
-                "on that machine."
-            )
-        )
-    return session.control
 
 
 for _fault in ROLE_FAULTS:

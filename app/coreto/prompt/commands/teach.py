@@ -15,7 +15,6 @@ from coreto.net.security import is_open
 from coreto.output.results import Done, Fact, Facts
 from coreto.prompt.command import BY_NAME, QUOTES, command
 from coreto.prompt.commands.cluster import index_of
-from coreto.prompt.commands.lab import supervisor
 from coreto.prompt.errors import ChatError, UsageError, refused
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
@@ -79,7 +78,7 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts:
     also="convidar convite",
 )
 def _invite(session: ChatSession, what: str = "chat") -> Facts:
-    control = supervisor(session)
+    control = session.need_control()
     info = control.info()
     broker = str(info["broker"])
     if what == "screen":
