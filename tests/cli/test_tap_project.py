@@ -84,7 +84,8 @@ def test_coreto_itself_survives_a_kill_and_a_cut(engine, tmp_path):
         "bot-1": "client", "bot-2": "client",
     }  # fmt: skip
     # The broker's probe for a lost server is no MessagePack, so `bytes` may follow.
-    assert (summary["formats"][0], summary["lamport"], tap.process.returncode) == ("msgpack", "clock", 0)
+    assert summary["formats"] in (["msgpack"], ["msgpack", "bytes"])
+    assert (summary["lamport"], tap.process.returncode) == ("clock", 0)
     assert (left_behind(engine, name), tap.runs()) == ([], [])
 
 

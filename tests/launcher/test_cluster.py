@@ -19,7 +19,7 @@ from coreto.texts import Sentence
 from tests.support.plain import PlainClient
 from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS
-from tests.support.running import held, holds_no_more_than, plan, running
+from tests.support.running import held, holdings, plan, running
 from tests.support.sockets import role_threads, within
 from tests.support.waiting import wait_until
 
@@ -128,7 +128,7 @@ def test_folder_stays_locked_while_a_role_is_still_running(tmp_path, monkeypatch
 
 
 def test_start_with_a_busy_port_raises_an_error_and_leaves_nothing_behind():
-    before = held()
+    before = holdings()
     with running(plan("both")) as cluster:
         base = int(cluster.info()["broker"].rpartition(":")[2])
         second = Cluster(plan("both", base_port=base))
@@ -139,7 +139,7 @@ def test_start_with_a_busy_port_raises_an_error_and_leaves_nothing_behind():
         assert 0 <= int(port) - base <= 45 + 3
         within(END_SECONDS, second.stop, "the stop of what did not start")
         assert not second.folder.path.exists()
-    wait_until(lambda: holds_no_more_than(before), "nothing is left")
+    wait_until(lambda: holdings() <= before, "nothing is left")
 
 
 def break_once(monkeypatch, name, error):

@@ -3,7 +3,7 @@
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from coreto.journal.sink import nowhere
@@ -43,17 +43,17 @@ def running(wanted: Plan) -> Iterator[Cluster]:
 
 
 def held() -> tuple[int, Counter[str]]:
-    """Return the threads of this process, and its open files by type."""
-    kinds: Counter[str] = Counter()
+    """Return the number of threads of this process, and of its open files by type."""
+    return threading.active_count(), Counter(target.name.partition(":")[0] for _handle, target in _open_files())
+
+
+def holdings() -> set[object]:
+    """Return each thread and each open file of this process. Unlike a count, a new one is not hidden by the end of
+    one that an earlier test left."""
+    return {*threading.enumerate(), *_open_files()}
+
+
+def _open_files() -> Iterator[tuple[str, Path]]:
     for handle in list(FILES.iterdir()) if FILES.exists() else []:
-        try:
-            kinds[handle.readlink().name.partition(":")[0]] += 1
-        except OSError:  # the handle that was used for this list
-            continue
-    return threading.active_count(), kinds
-
-
-def holds_no_more_than(before: tuple[int, Counter[str]]) -> bool:
-    """Less is possible too: a thread of an earlier test may still have been ending when `before` was taken."""
-    threads, files = held()
-    return threads <= before[0] and not files - before[1]
+        with suppress(OSError):  # the handle that was used for this list
+            yield handle.name, handle.readlink()

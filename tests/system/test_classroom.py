@@ -98,6 +98,19 @@ def test_muted_student_cannot_come_back_under_another_name(lesson):
     bia.write("publish", user="bia", **OI)
 
 
+def test_machines_are_told_apart_without_a_limit_on_requests(new_cluster):
+    flags = ("--servers", "1", "--listen", "0.0.0.0", "--advertise", "127.0.0.1", "--client-rate", "0")
+    with new_cluster(*flags) as unlimited, ExitStack() as stack:
+        lesson = Lesson(unlimited, stack)
+        ana = lesson.student(ANAS)
+        ana.write("login", user="ana")
+        ana.write("channel", channel="geral")
+        ana.write("publish", user="ana", **OI)
+        assert lesson.decide("mute", user="ana")["machine"] == ANAS
+        assert ana.ask("login", user="outra")["rule"] == "muted"
+        lesson.student(BIAS).write("login", user="bia")
+
+
 def test_teacher_can_reserve_their_own_name_by_muting_it(lesson):
     lesson.teacher.login("ana")
     lesson.decide("mute", user="ana")

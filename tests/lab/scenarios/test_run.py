@@ -20,7 +20,7 @@ from coreto.machines.clocks.clock_follower import ClockFollower
 from coreto.machines.consensus.tenure import Tenure
 from coreto.machines.lamport import Lamport
 from tests.lab.scenarios.conftest import altered, broken, built_in, run
-from tests.support.running import held, holds_no_more_than
+from tests.support.running import holdings
 from tests.support.waiting import wait_until
 
 
@@ -52,14 +52,14 @@ def soon(monkeypatch):
 
 
 def test_scenario_run_passes_its_checks_and_leaves_no_files():
-    before = held()
+    before = holdings()
     told: list[str] = []
     report = run(built_in("coordinator-killed"), told.append)
     assert_valid(report)
     assert report.figures.acknowledged >= 40
     assert report.figures.elections >= 2
     assert any("/kill" in line for line in told)
-    wait_until(lambda: holds_no_more_than(before), "everything is given back")
+    wait_until(lambda: holdings() <= before, "everything is given back")
 
 
 def test_crashed_thread_is_reported_with_its_name_and_error():
