@@ -21,7 +21,7 @@ from coreto.journal.events import FirstAcknowledged
 from coreto.journal.file import read_journal
 from coreto.journal.traffic import Message, Traffic
 from coreto.texts import activate
-from coreto.views.picture.choice import Wish, around, whole
+from coreto.views.picture.choice import DiagramFilter, around, whole
 from coreto.views.picture.draw import draw_svg, plot_svg
 from tests.support.cluster import Cluster
 from tests.support.program import COMMAND, environment
@@ -46,7 +46,9 @@ PICTURES = (
     Drawn("morte-3.svg", "kill-3.jsonl", draw_svg, "pt"),
     Drawn("kill-5.svg", "kill-5.jsonl", draw_svg),
     Drawn(
-        "entry.svg", "kill-3.jsonl", lambda events: draw_svg(events, Wish(window=whole(events), entry=_first(events)))
+        "entry.svg",
+        "kill-3.jsonl",
+        lambda events: draw_svg(events, DiagramFilter(window=whole(events), entry=_first(events))),
     ),
     Drawn("plot-kill.svg", "plot-kill.jsonl", plot_svg),
     Drawn("plot-clocks.svg", "plot-clocks.jsonl", lambda events: plot_svg(events, ("clocks",))),

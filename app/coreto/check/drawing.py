@@ -11,7 +11,7 @@ from coreto.check.rule import Verdict
 from coreto.journal.event import Event
 from coreto.journal.events import RoleEnded
 from coreto.journal.traffic import Received, Sent
-from coreto.views.picture.choice import Window, Wish
+from coreto.views.picture.choice import DiagramFilter, Window
 from coreto.views.picture.draw import draw_svg
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
@@ -37,7 +37,7 @@ def draw_failure(report: CheckReport, verdict: Verdict, title: str) -> str:
         return ""
     times = [report.began + message.time for message in verdict.evidence]
     window = Window(min(times) - AROUND_SECONDS, max(times) + AROUND_SECONDS)
-    return draw_svg(events_of(report), Wish(window=window, most=EVENTS_MAX), title)
+    return draw_svg(events_of(report), DiagramFilter(window=window, most=EVENTS_MAX), title)
 
 
 def _events(report: CheckReport) -> Iterator[Event]:

@@ -31,9 +31,9 @@ from coreto.texts.written import open_as_utf8
 from coreto.views.picture.choice import (
     EVENTS_MAX,
     SORTS,
+    DiagramFilter,
     NothingToShowError,
     Window,
-    Wish,
     around,
     choose,
     latest,
@@ -88,7 +88,7 @@ def _read(path: Path) -> tuple[Header, Sequence[Event]]:
 
 
 def _diagram(events: Sequence[Event], options: argparse.Namespace) -> int:
-    chosen = choose(events, _wish(events, options, usual(events)))
+    chosen = choose(events, _filters(events, options, usual(events)))
     picture = lay_out(chosen, options.title or _("What happened, message by message"))
     if options.svg:
         return _write(write_svg(place(picture)), picture_path(options.svg, say))
@@ -126,10 +126,10 @@ def _export(header: Header, events: Sequence[Event], options: argparse.Namespace
         inside = _window(events, options, whole(events))
         shown = between(events, -math.inf, inside.until)
         return _put(write_page(shown, Path(options.files[0]).stem), options)
-    wish = _wish(events, options, whole(events), most=len(events))
-    if not wish.kinds and not wish.entry and not wish.channel:
-        wish = msgspec.structs.replace(wish, kinds=(*SORTS,))
-    history = choose(events, wish).history
+    filters = _filters(events, options, whole(events), most=len(events))
+    if not filters.kinds and not filters.entry and not filters.channel:
+        filters = msgspec.structs.replace(filters, kinds=(*SORTS,))
+    history = choose(events, filters).history
     text = write_shiviz(history) if options.format == "shiviz" else write_journal(history, header)
     return _put(text, options)
 
@@ -138,7 +138,9 @@ def _put(text: str, options: argparse.Namespace) -> int:
     return _write(text, Path(options.output or "-"))
 
 
-def _wish(events: Sequence[Event], options: argparse.Namespace, else_shown: Window, most: int = EVENTS_MAX) -> Wish:
+def _filters(
+    events: Sequence[Event], options: argparse.Namespace, else_shown: Window, most: int = EVENTS_MAX
+) -> DiagramFilter:
     lanes, kinds = options.lanes or (), options.kinds or ()
     if lanes:
         _known(
@@ -149,7 +151,7 @@ def _wish(events: Sequence[Event], options: argparse.Namespace, else_shown: Wind
         theirs = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
         _known(kinds, [*SORTS, *(theirs or ours)])
     about_entries = bool(options.entry or options.channel)
-    return Wish(
+    return DiagramFilter(
         window=_window(events, options, whole(events) if about_entries else else_shown),
         lanes=lanes,
         kinds=kinds,

@@ -24,14 +24,14 @@ def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: 
     """Draw the events between two times (Unix seconds), and return an SVG document with its texts in `lang`. With
     `last`, a diagram has only that many of the latest events."""
     # Import the code that draws only when it is needed.
-    from coreto.views.picture.choice import Window, Wish
+    from coreto.views.picture.choice import DiagramFilter, Window
     from coreto.views.picture.draw import draw_svg, plot_svg
 
     window = Window(since, until, last=last)
     with speaking(lang):
         if kind == "plots":
             return plot_svg(between(events, since, until))
-        return draw_svg(events, Wish(window=window))
+        return draw_svg(events, DiagramFilter(window=window))
 
 
 def draw_usual(events: Sequence[Event], kind: Kind, lang: str) -> str:

@@ -19,7 +19,7 @@ from coreto.prompt.drawn import events_around, last_events
 from coreto.prompt.errors import ChatError
 from coreto.prompt.files import write_file
 from coreto.texts import _, language
-from coreto.views.picture.choice import LAST_EVENTS, Wish
+from coreto.views.picture.choice import LAST_EVENTS, DiagramFilter
 from coreto.views.picture.draw import draw_svg
 from coreto.views.report import LabReport, write_report
 from coreto.views.wording import say
@@ -118,7 +118,7 @@ class Lesson:
             [say(event) for event in state_events if not isinstance(event, Traffic)][-HAPPENED_MAX:],
             self._scenario.questions.in_language(lang),
             self._scenario.answers.in_language(lang),
-            draw_svg(events, Wish(window=window)),
+            draw_svg(events, DiagramFilter(window=window)),
         )
         file = Path(f"{name}.html").absolute()
         told = write_file(file, write_report(report, lang))

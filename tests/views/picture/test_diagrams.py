@@ -6,7 +6,7 @@ import pytest
 
 from coreto.journal import events as ev
 from coreto.texts import activate
-from coreto.views.picture.choice import NothingToShowError, Wish, around, latest, whole
+from coreto.views.picture.choice import DiagramFilter, NothingToShowError, around, latest, whole
 from coreto.views.picture.draw import draw_text, picture_of
 from tests.support.journals import real
 
@@ -42,7 +42,9 @@ def test_events_appear_in_order_on_their_lanes(name, language):
 @pytest.mark.parametrize("name", ["kill-3.jsonl", "kill-5.jsonl"])
 def test_messages_are_drawn_as_arrows(name):
     events = real(name)
-    picture = picture_of(events, Wish(window=around(events, "coordinator"), kinds=("election", "log", "clients")))
+    picture = picture_of(
+        events, DiagramFilter(window=around(events, "coordinator"), kinds=("election", "log", "clients"))
+    )
     arrived = [arrow.label.split()[0] for arrow in picture.arrows if arrow.fate == "arrived"]
     for kind in ("call", "call_answer", "prepare", "promise", "append", "ack", "announcement", "answers"):
         assert kind in arrived, kind
@@ -57,7 +59,7 @@ def test_messages_are_drawn_as_arrows(name):
 @pytest.mark.parametrize("story", ["coordinator", "kill"])
 def test_diagram_of_an_election_contains_only_servers_and_election_messages(story):
     events = real("kill-3.jsonl")
-    picture = picture_of(events, Wish(window=around(events, story)))
+    picture = picture_of(events, DiagramFilter(window=around(events, story)))
     assert picture.lanes == ("s1", "s2", "s3")
     assert {arrow.sort for arrow in picture.arrows} == {"election"}
 
@@ -72,7 +74,7 @@ def test_heartbeats_are_omitted_by_default():
     events = real("kill-3.jsonl")
     labels = {arrow.label for arrow in picture_of(events).arrows}
     assert not labels & {"ready", "heartbeat", "append"}
-    asked = picture_of(events, Wish(window=whole(events), kinds=("heartbeats",)))
+    asked = picture_of(events, DiagramFilter(window=whole(events), kinds=("heartbeats",)))
     assert {"ready", "append"} & {arrow.label for arrow in asked.arrows}
 
 
@@ -82,7 +84,9 @@ def test_diagram_lists_what_it_leaves_out():
 
 def test_diagram_can_be_filtered_by_lane_and_kind_of_message():
     events = real("kill-5.jsonl")
-    picture = picture_of(events, Wish(window=around(events, "coordinator"), lanes=("s1", "s2"), kinds=("promise",)))
+    picture = picture_of(
+        events, DiagramFilter(window=around(events, "coordinator"), lanes=("s1", "s2"), kinds=("promise",))
+    )
     assert set(picture.lanes) <= {"s1", "s2", "s5"}
     assert {arrow.label.split()[0] for arrow in picture.arrows} <= {"promise"}
 
@@ -90,7 +94,7 @@ def test_diagram_can_be_filtered_by_lane_and_kind_of_message():
 def test_diagram_of_an_entry_shows_its_path_from_the_broker_to_every_server():
     events = real("kill-3.jsonl")
     index = max(event.index for event in events if isinstance(event, ev.FirstAcknowledged))
-    picture = picture_of(events, Wish(window=whole(events), entry=index))
+    picture = picture_of(events, DiagramFilter(window=whole(events), entry=index))
     labels = [" ".join(dot.label) for dot in picture.dots]
     assert sum(label.startswith("applies") for label in labels) >= 2
     assert any(arrow.label.startswith("append") for arrow in picture.arrows)
@@ -99,10 +103,10 @@ def test_diagram_of_an_entry_shows_its_path_from_the_broker_to_every_server():
 def test_diagram_of_a_channel_contains_its_publications():
     events = real("kill-3.jsonl")
     topics = {entry.topic for event in events if isinstance(event, ev.Applied) for entry in event.entries} - {""}
-    picture = picture_of(events, Wish(window=whole(events), channel=sorted(topics)[0]))
+    picture = picture_of(events, DiagramFilter(window=whole(events), channel=sorted(topics)[0]))
     assert any(arrow.label.startswith("append") for arrow in picture.arrows)
     with pytest.raises(NothingToShowError):
-        picture_of(events, Wish(window=whole(events), channel="no such channel"))
+        picture_of(events, DiagramFilter(window=whole(events), channel="no such channel"))
 
 
 def test_diagram_of_an_election_or_kill_that_never_happened_gives_a_clear_error():
@@ -113,6 +117,6 @@ def test_diagram_of_an_election_or_kill_that_never_happened_gives_a_clear_error(
 
 def test_last_events_can_be_selected():
     events = real("kill-3.jsonl")
-    picture = picture_of(events, Wish(window=latest(events, 10)))
+    picture = picture_of(events, DiagramFilter(window=latest(events, 10)))
     assert 0 < len(picture.dots) + len(picture.notices) <= 20
     assert "10" in picture.subtitle

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from coreto.journal.event import Event
 from coreto.journal.traffic import Sent
-from coreto.views.picture.choice import Wish, choose, whole
+from coreto.views.picture.choice import DiagramFilter, choose, whole
 from coreto.views.picture.draw import draw_svg, draw_text, picture_of
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.place import place
@@ -25,7 +25,7 @@ REAL = ("kill-3.jsonl", "kill-5.jsonl")
 
 def everything(events):
     """The options for a diagram of the whole journal."""
-    return Wish(window=whole(events), most=10**6)
+    return DiagramFilter(window=whole(events), most=10**6)
 
 
 def overlaps(sheet):
@@ -99,7 +99,9 @@ def test_labels_of_the_last_events_do_not_overlap(count):
 @pytest.mark.parametrize("name", REAL)
 def test_most_election_messages_in_the_journal_are_drawn_as_arrows(name):
     events = real(name)
-    picture = lay_out(choose(events, Wish(window=whole(events), kinds=("election", "log"), most=10**6)), "title")
+    picture = lay_out(
+        choose(events, DiagramFilter(window=whole(events), kinds=("election", "log"), most=10**6)), "title"
+    )
     drawn = sum(arrow.fate in ("arrived", "again") for arrow in picture.arrows)
     names = {
         event.message for event in events if isinstance(event, Sent) and event.kind in ("prepare", "promise", "call")

@@ -20,7 +20,7 @@ from coreto.lab.scenarios.patterns import fits, pattern_text
 from coreto.lab.scenarios.rules import figures_of, judged, verdict_of
 from coreto.lab.scenarios.stage import Stage, StallMeter
 from coreto.texts import ExplainedError, _
-from coreto.views.picture.choice import NothingToShowError, Window, Wish, around, usual, whole
+from coreto.views.picture.choice import DiagramFilter, NothingToShowError, Window, around, usual, whole
 from coreto.views.picture.draw import draw_svg, plot_svg
 
 EXPLAINED = (ExplainedError, OSError)
@@ -113,14 +113,14 @@ def draw(part: PicturePart, events: Sequence[Event], names: Mapping[str, str], t
     window = _window(part, events, names)
     if part.plots:
         return plot_svg([event for event in events if window.holds(event)], part.plots, title)
-    wish = Wish(
+    filters = DiagramFilter(
         window=window,
         lanes=tuple(named(lane, names) for lane in part.lanes),
         kinds=part.kinds,
         channel=part.channel,
         most=part.most,
     )
-    return draw_svg(events, wish, title)
+    return draw_svg(events, filters, title)
 
 
 def _window(part: PicturePart, events: Sequence[Event], names: Mapping[str, str]) -> Window:

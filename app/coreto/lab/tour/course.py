@@ -34,7 +34,7 @@ from coreto.lab.scenarios.rules import apart, figures_of, judged, verdict_of
 from coreto.lab.scenarios.run import EXPLAINED
 from coreto.lab.scenarios.stage import Stage, StallMeter
 from coreto.texts import N_, _
-from coreto.views.picture.choice import NothingToShowError, Window, Wish, around, usual
+from coreto.views.picture.choice import DiagramFilter, NothingToShowError, Window, around, usual
 from coreto.views.picture.draw import draw_svg, plot_svg
 from coreto.views.wording import say
 
@@ -338,7 +338,7 @@ def draw_results(journal: Path, tell: Tell) -> tuple[Path, ...]:
     """Draw the plots and the diagram of a finished run; return their files."""
     _header, events = read_journal(journal)
     diagram, plot = journal.with_name(DIAGRAM), journal.with_name(PLOT)
-    write_new(diagram, draw_svg(events, Wish(window=_window(events))), tell)
+    write_new(diagram, draw_svg(events, DiagramFilter(window=_window(events))), tell)
     write_new(plot, plot_svg(events), tell)
     return journal, diagram, plot
 

@@ -289,7 +289,7 @@ def _moment(seconds: float) -> str:
 )
 def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | Done:
     # The code that draws is loaded only when it is needed, so that the prompt starts sooner.
-    from coreto.views.picture.choice import EVENTS_MAX, Wish
+    from coreto.views.picture.choice import EVENTS_MAX, DiagramFilter
     from coreto.views.picture.draw import draw_svg, picture_of
 
     what, path = _picture_and_file(what, file)
@@ -301,15 +301,15 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
         events, window = (
             events_around(control, what) if what in AROUND else last_events(control, int(what or LAST_EVENTS))
         )
-    wish = Wish(window=window, most=max(EVENTS_MAX, window.last), entry=entry)
+    filters = DiagramFilter(window=window, most=max(EVENTS_MAX, window.last), entry=entry)
     if not events:
         return Drawing(_("There is nothing to draw in the journal yet."), ())
     if path is not None:
         told: list[str] = []
         path = picture_path(str(path), told.append)
-        told += write_file(path, draw_svg(events, wish))
+        told += write_file(path, draw_svg(events, filters))
         return Done(" ".join([*told, _("The diagram is in {file}.", file=path)]))
-    picture = picture_of(events, wish)
+    picture = picture_of(events, filters)
     return Drawing(f"{picture.title} ({picture.subtitle})", tuple(write_text(picture)), picture.footer)
 
 

@@ -30,7 +30,7 @@ SHOWN_MIN = 20
 """A diagram with fewer events than this gets additional ones."""
 
 
-class Wish(msgspec.Struct, frozen=True):
+class DiagramFilter(msgspec.Struct, frozen=True):
     """The filters of a diagram. By default, the diagram shows the latest election."""
 
     window: Window | None = None
@@ -62,25 +62,25 @@ class Chosen(msgspec.Struct, frozen=True):
     """For a tapped system: all that the journal says about its hosts and its format, also later."""
 
 
-def choose(events: Sequence[Event], wish: Wish) -> Chosen:
-    window = wish.window or usual(events)
-    if wish.by_the_book:  # each value depends on all events before it
-        return _choose(list(events), wish, window)
+def choose(events: Sequence[Event], filters: DiagramFilter) -> Chosen:
+    window = filters.window or usual(events)
+    if filters.by_the_book:  # each value depends on all events before it
+        return _choose(list(events), filters, window)
     if window.last and isinstance(events, StoredEvents):
         for since in (events.time_before(window.until, count) for count in LAST_BLOCKS):
-            chosen = _choose(enough_for(events, since, window.until), wish, window)
+            chosen = _choose(enough_for(events, since, window.until), filters, window)
             if len(chosen.history.events) >= window.last and chosen.history.events[0].time >= since:
                 return chosen
-    return _choose(enough_for(events, window.since, window.until), wish, window)
+    return _choose(enough_for(events, window.since, window.until), filters, window)
 
 
-def _choose(events: Sequence[Event], wish: Wish, window: Window) -> Chosen:
-    if window.is_election and not (wish.kinds or wish.lanes or wish.entry or wish.channel):
-        wish = msgspec.structs.replace(wish, kinds=("election",), lanes=_servers(events))
+def _choose(events: Sequence[Event], filters: DiagramFilter, window: Window) -> Chosen:
+    if window.is_election and not (filters.kinds or filters.lanes or filters.entry or filters.channel):
+        filters = msgspec.structs.replace(filters, kinds=("election",), lanes=_servers(events))
     history = make_history(_drawable(events))
-    if wish.by_the_book:
+    if filters.by_the_book:
         history = counted_by_the_book(history)
-    picking = _Picking(history, wish, window)
+    picking = _Picking(history, filters, window)
     picked = picking.picked(window.last)
     shown = set(picked)
     first = picked[0] if window.last and picked else 0
@@ -90,7 +90,7 @@ def _choose(events: Sequence[Event], wish: Wish, window: Window) -> Chosen:
     known = tuple(event for event in events if isinstance(event, _KNOWLEDGE))
     left_out = counted(event for event in left if not isinstance(event, _KNOWLEDGE))
     return Chosen(
-        subset(history, picked), tuple(earlier), left_out, window, _seen_until(events), wish.by_the_book, known
+        subset(history, picked), tuple(earlier), left_out, window, _seen_until(events), filters.by_the_book, known
     )
 
 
@@ -119,9 +119,9 @@ def _seen_until(events: Sequence[Event]) -> dict[str, float]:
 
 
 class _Picking:
-    def __init__(self, history: History, wish: Wish, window: Window) -> None:
+    def __init__(self, history: History, filters: DiagramFilter, window: Window) -> None:
         self._history = history
-        self._wish = wish
+        self._filters = filters
         self.inside = self._held(window)
         self._quiet = heartbeats(history.events)
         self._arrivals = history.arrivals()
@@ -138,7 +138,7 @@ class _Picking:
         shown: list[int] = []
         for sort in ("story", STATE_EVENT, *SORTS):
             more = [place for place in wanted if self._sort(place) == sort]
-            room = self._wish.most - len(shown)
+            room = self._filters.most - len(shown)
             if len(more) > room and sort not in ("story", STATE_EVENT):
                 # Show a category completely or not at all, unless the diagram would be almost empty.
                 shown += more[:room] if len(shown) < SHOWN_MIN else []
@@ -172,27 +172,27 @@ class _Picking:
             return self._is_wanted_event(event)
         if self._is_about_entries:
             return id_of(event) in self._story
-        if self._wish.kinds:
-            return event.kind in self._wish.kinds or self._sort_name(place) in self._wish.kinds
+        if self._filters.kinds:
+            return event.kind in self._filters.kinds or self._sort_name(place) in self._filters.kinds
         return place not in self._quiet and event.pattern != "subscription"
 
     def _is_wanted_event(self, event: Event) -> bool:
         if isinstance(event, Traffic):
-            return id_of(event) in self._story or bool({"applied", "log"} & set(self._wish.kinds))
+            return id_of(event) in self._story or bool({"applied", "log"} & set(self._filters.kinds))
         if isinstance(event, _KNOWLEDGE):
-            return "members" in self._wish.kinds
+            return "members" in self._filters.kinds
         if isinstance(event, Heard):
-            return "clients" in self._wish.kinds
-        if sort_of(event) == STATE_EVENT or not self._wish.kinds:
+            return "clients" in self._filters.kinds
+        if sort_of(event) == STATE_EVENT or not self._filters.kinds:
             return not (self._is_about_entries and sort_of(event) != STATE_EVENT)
-        return sort_of(event) in self._wish.kinds
+        return sort_of(event) in self._filters.kinds
 
     def _sort_name(self, place: int) -> str:
         return "heartbeats" if place in self._quiet else sort_of(self._history.events[place])
 
     def _allowed(self, place: int) -> bool:
         """Whether the filter allows an event. For a message, the filter must allow the lanes of sender and receiver."""
-        lanes, event = self._wish.lanes, self._history.events[place]
+        lanes, event = self._filters.lanes, self._history.events[place]
         if not lanes or event.role == "cluster":
             return True
         return event.lane in lanes and bool(self._others(place) & set(lanes))
@@ -209,15 +209,15 @@ class _Picking:
 
     @property
     def _is_about_entries(self) -> bool:
-        return bool(self._wish.entry or self._wish.channel)
+        return bool(self._filters.entry or self._filters.channel)
 
     def _story_names(self) -> set[str]:
         events = [self._history.events[place] for place in self.inside]
         if is_tapped(self._history.events):
-            return _tapped_story(events, self._wish)
+            return _tapped_story(events, self._filters)
         if not self._is_about_entries:
             return election_story(events)
-        entries = {self._wish.entry} if self._wish.entry else published(events, self._wish.channel)
+        entries = {self._filters.entry} if self._filters.entry else published(events, self._filters.channel)
         story = entries_story(events, entries)
         if not story:
             raise NothingToShowError(_(_NO_ENTRY))
@@ -245,12 +245,12 @@ def election_story(events: Sequence[Event]) -> set[str]:
     return {*map(id_of, [*_not_repeated(voting), *first, *_first_answers(events)])} - {""}
 
 
-def _tapped_story(events: Sequence[Event], wish: Wish) -> set[str]:
+def _tapped_story(events: Sequence[Event], filters: DiagramFilter) -> set[str]:
     """Return the ids of the publications on a channel; or else of the messages that announcements and findings name."""
-    if not wish.entry and not wish.channel:
+    if not filters.entry and not filters.channel:
         return {event.message for event in events if isinstance(event, ev.CoordinatorNamed | ev.Found)} - {""}
     published = [event for event in events if isinstance(event, Sent) and event.pattern == "publication"]
-    story = [event.message for event in published if event.topic == wish.channel and not wish.entry]
+    story = [event.message for event in published if event.topic == filters.channel and not filters.entry]
     if not story:
         raise NothingToShowError(_("The capture has no messages about this."))
     return set(story[-ENTRIES_MAX:])

@@ -10,7 +10,7 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.file import Header
 from coreto.texts import _
-from coreto.views.picture.choice import Wish, choose
+from coreto.views.picture.choice import DiagramFilter, choose
 from coreto.views.picture.history import History, vector_clocks
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.model import Picture
@@ -22,18 +22,18 @@ from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
 from coreto.views.wording import say
 
-EVERYTHING_USUAL = Wish()
+EVERYTHING_USUAL = DiagramFilter()
 
 
-def picture_of(events: Sequence[Event], wish: Wish = EVERYTHING_USUAL, title: str = "") -> Picture:
+def picture_of(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> Picture:
     return lay_out(choose(events, wish), title or _("What happened, message by message"))
 
 
-def draw_svg(events: Sequence[Event], wish: Wish = EVERYTHING_USUAL, title: str = "") -> str:
+def draw_svg(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> str:
     return write_svg(place(picture_of(events, wish, title)))
 
 
-def draw_text(events: Sequence[Event], wish: Wish = EVERYTHING_USUAL, title: str = "") -> str:
+def draw_text(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> str:
     """Return a space-time diagram as text."""
     picture = picture_of(events, wish, title)
     lines = [f"{line.lanes}  {line.words}".rstrip() for line in write_text(picture)]
