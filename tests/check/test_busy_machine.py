@@ -3,11 +3,13 @@
 import pytest
 
 from coreto.check.course import TRIES, Step, take_steps
-from coreto.check.exchange import Ended, Message
+from coreto.check.exchange import Ended, Exchange, Message
+from coreto.check.network import Network, Packet
 from coreto.check.pace import Patience, TooSlowError
 from coreto.check.recorder import Recorder, StuckError
 from coreto.check.report import RULES, Job, Recipe
 from coreto.check.rule import judge
+from coreto.check.surroundings import Eavesdropper
 from coreto.lab.scenarios.stage import StallMeter
 from coreto.wire.codec import encode
 from tests.support.waiting import wait_until
@@ -74,3 +76,20 @@ def test_rule_whose_step_was_cut_short_is_not_ok(trouble, troubled_rules):
         take_steps(job, steps, recorder)
     results = {one.rule: one.result for one in judge(RULES["reference"], recorder.exchange(), job.edition)}
     assert (results["R3"], results["R4"]) == ("no verdict", "ok")
+
+
+@pytest.mark.parametrize(
+    ("asked", "port", "exchange"),
+    [("10.77.0.3", 6000, ""), ("10.77.0.1", 5560, ""), ("127.0.0.1", 5560, ""), ("10.77.0.12", 5560, "clock")],
+    ids=["reference by name", "unknown name", "loopback", "another copy"],
+)
+def test_request_for_the_time_that_the_reference_has_not_recorded_yet_is_no_exchange_between_copies(
+    asked, port, exchange
+):
+    network = Network.__new__(Network)  # without a namespace
+    network._prefix = "10.77.0."
+    eavesdropper = Eavesdropper(lambda packet: network.is_with_reference(packet, {5560}))
+    payload = encode({"service": "clock", "data": {}}, "msgpack")
+    eavesdropper.see(Packet("10.77.0.11", asked, port, is_opening=False, payload=payload, source_port=40000))
+    eavesdropper.see(Packet(asked, "10.77.0.11", 40000, is_opening=False, payload=payload, source_port=port))
+    assert eavesdropper.time_exchange(Exchange(())) == exchange

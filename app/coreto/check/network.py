@@ -19,7 +19,7 @@ import struct
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Literal, NamedTuple
 
@@ -55,6 +55,7 @@ class Packet(NamedTuple):
     port: int
     is_opening: bool
     payload: bytes
+    source_port: int
 
 
 class Network:
@@ -88,6 +89,13 @@ class Network:
 
     def address_of_copy(self, number: int) -> str:
         return f"{self._prefix}{FIRST_COPY + number}" if self.are_apart else LOOPBACK
+
+    def is_with_reference(self, packet: Packet, ports: Collection[int]) -> bool:
+        """Whether a packet goes to or comes from the checker's reference, which listens at `ports`. A copy with a host
+        of its own may listen at these ports too."""
+        ours = LOOPBACK, f"{self._prefix}1", self.address("broker")
+        ends = (packet.source, packet.source_port), (packet.target, packet.port)
+        return any(host == self.address("reference") or (host in ours and port in ports) for host, port in ends)
 
     def files(self, host: str, address: str) -> dict[str, str]:
         """Return the files with which a program on this host finds other hosts."""
@@ -192,7 +200,8 @@ def _read_packet(raw: bytes) -> Packet | None:
         return None
     source, target = socket.inet_ntoa(raw[12:16]), socket.inet_ntoa(raw[16:20])
     is_opening = segment[13] & (_SYN | _ACK) == _SYN
-    return Packet(source, target, int.from_bytes(segment[2:4]), is_opening, segment[(segment[12] >> 4) * 4 :])
+    source_port, port = struct.unpack_from("!HH", segment)
+    return Packet(source, target, port, is_opening, segment[(segment[12] >> 4) * 4 :], source_port)
 
 
 def _raise_loopback() -> None:

@@ -57,15 +57,16 @@ class Group:
         self.context = context
         self.copies = copies
         self.reference = reference
-        self.eavesdropper = Eavesdropper()
+        network = copies.network
+        self.eavesdropper = Eavesdropper(lambda one: bool(network and network.is_with_reference(one, reference.ports)))
         self.callers = {n: Caller(line, recorder, partial(copies.start, n)) for n, line in broker.lines.items()}
         # Unusual names, because groups hand in the files of their own tests.
         self.user, self.other, self.channel = (f"{name}{7300 + seed % 100}" for name in ("ana", "bia", "geral"))
         self._recorder = recorder
         self._names: dict[int, str] = {}
         self._count = 0
-        if copies.network is not None:
-            copies.network.watchers.append(self.eavesdropper.see)
+        if network is not None:
+            network.watchers.append(self.eavesdropper.see)
 
     def start_all(self) -> None:
         recorder, network = self._recorder, self.copies.network

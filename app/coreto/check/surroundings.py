@@ -73,6 +73,7 @@ class StandInReference(Worker):
         self.rows: dict[str, dict[str, Any]] = {}
         """The entry of each server, in the order of their ranks. Other threads may read it: it is only replaced."""
         self.dead: set[str] = set()
+        self.ports = {int(bind.rpartition(":")[2]) for bind in binds}
         self._binds = binds
         self._recorder = recorder
         self._clock = 0
@@ -146,14 +147,16 @@ class StandInBroker:
 class Eavesdropper:
     """Keeps the packets that show which copy has which name, and whether the copies exchange the time."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_with_reference: Callable[[Packet], bool]) -> None:
+        """The packets of the reference are known by their addresses, because they are seen before it records them."""
+        self._is_with_reference = is_with_reference
         self._ranks: list[Packet] = []
         self._times: list[bytes] = []
 
     def see(self, packet: Packet) -> None:
         if b"rank" in packet.payload and b"list" not in packet.payload and len(self._ranks) < PACKETS_MAX:
             self._ranks.append(packet)
-        if len(self._times) < PACKETS_MAX and _TIME.search(packet.payload):
+        if len(self._times) < PACKETS_MAX and _TIME.search(packet.payload) and not self._is_with_reference(packet):
             self._times.append(packet.payload)
 
     def name_at(self, address: str, reference: Exchange) -> str:
@@ -170,9 +173,7 @@ class Eavesdropper:
         payloads = list(self._times)
         if not payloads:
             return ""
-        theirs = [message.frames[-1] for sent in (True, False) for message in seen.messages("reference", sent=sent)]
-        theirs += [message.frames[-1] for message in seen.messages("broker", sent=True)]
-        theirs = [frame for frame in theirs if _TIME.search(frame)]
+        theirs = [one.frames[-1] for one in seen.messages("broker", sent=True) if _TIME.search(one.frames[-1])]
         among = [payload for payload in payloads if not any(frame in payload for frame in theirs)]
         return "clock" if any(map(_CLOCK.search, among)) else "other" if among else ""
 
