@@ -9,24 +9,27 @@ import argparse
 import math
 import os
 import random
+import sqlite3
 import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
+from contextlib import closing
 from itertools import accumulate, islice
 from pathlib import Path
 
 from coreto.client import Client
 from coreto.launcher.folder import DataFolder
 from coreto.machines.chat.chat import Chat
-from coreto.machines.chat.search import Indexer
 from coreto.machines.chat.tables import Tables
+from coreto.machines.chat.word_index import Indexer
 from coreto.machines.consensus.log import MachineLog
 from coreto.machines.effects import Persist
 from coreto.machines.ports import Value
 from coreto.machines.settings import DEFAULTS
 from coreto.store.server import ServerStore, opened
 from coreto.wire.log import BrokerKey, Command, Entry, Epoch
+from coreto.wire.names import comparable
 from scripts.measuring.steps import cpu_seconds
 from tests.support.cluster import Cluster
 from tests.support.program import COMMAND, environment
@@ -40,6 +43,9 @@ SEARCHES = {
     "the oldest message": "agulha",
     "no message": "palheiro",
     "a common word": "ação0x",
+    "a rare word of two letters": "gu",
+    "a rare part of many words": "9999",
+    "a common letter and a rare word": "e agulha",
     "two common words that no message has together": "ana: bia:",
 }
 
@@ -49,11 +55,18 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/measure search", description=__doc__)
     parser.add_argument("--messages", type=int, default=1_000_000, help="in the history (default: 1000000)")
     parser.add_argument("--no-export", action="store_true", help="measure only the search")
+    parser.add_argument("--keep", type=Path, help="keep the history in this folder, or use the one that is there")
+    parser.add_argument("--fts5", action="store_true", help="measure only SQLite's FTS5, on the same texts")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="coreto-figures-") as name:
         folder = Path(name)
-        _fill(DataFolder(folder / "data"), options.messages)
-        cluster = Cluster(folder, "--data", folder / "data", "--servers", "1")
+        if options.fts5:
+            _tell_fts5(folder / "fts5.db", options.messages)
+            return
+        data = options.keep.resolve() if options.keep else folder / "data"
+        if not data.exists():
+            _fill(DataFolder(data), options.messages)
+        cluster = Cluster(folder, "--data", data, "--servers", "1")
         cluster.begin()
         try:
             cluster.wait_ready()
@@ -83,7 +96,7 @@ def _fill(folder: DataFolder, count: int) -> None:
     entries = (Entry(lamport, now, command) for lamport, command in enumerate(_commands(count), 1))
     with opened(folder.server(birth.name)) as store:
         log, chat = MachineLog(store.log, birth.genesis), Chat(Tables(store.tables, 0, 0))
-        indexer, indexing = Indexer(chat, log, DEFAULTS.search_block), 0.0
+        indexer, indexing = Indexer(chat, log, DEFAULTS.search_segment), 0.0
         while some := list(islice(entries, ROW_ENTRIES * WRITE_ROWS)):
             for at in range(0, len(some), ROW_ENTRIES):
                 log.append(epoch, some[at : at + ROW_ENTRIES])
@@ -95,7 +108,7 @@ def _fill(folder: DataFolder, count: int) -> None:
             indexing += time.process_time() - began
             _store(store, log, chat)
     folder.release()
-    print(f"{count} messages; their search table took {indexing:.1f} s of CPU", flush=True)
+    print(f"{count} messages; their index took {indexing:.1f} s of CPU", flush=True)
 
 
 def _store(store: ServerStore, log: MachineLog, chat: Chat) -> None:
@@ -114,16 +127,32 @@ def _store(store: ServerStore, log: MachineLog, chat: Chat) -> None:
 
 def _tell_searches(cluster: Cluster) -> None:
     with Client(cluster.broker) as client:
-        for what, words in SEARCHES.items():
+        searches = {what: (words, "geral") for what, words in SEARCHES.items()}
+        for what, (words, place) in (searches | {"a common word in another place": ("ação0x", "@ana")}).items():
             seconds, before = [], cpu_seconds(cluster.pid)
             for _run in range(RUNS):
                 began = time.perf_counter()
-                found = client.search("ana", words, places=["geral"])
+                found = client.search("ana", words, places=[place])
                 seconds.append(time.perf_counter() - began)
             median, cpu = sorted(seconds)[RUNS // 2], (cpu_seconds(cluster.pid) - before) / RUNS
             print(
                 f"search for {what}: {len(found)} found in {median:.3f} s, {cpu:.3f} s of the cluster's CPU", flush=True
             )
+
+
+def _tell_fts5(path: Path, count: int) -> None:
+    """Ask SQLite directly: without the network, and without reading the messages that it finds."""
+    texts = [comparable(f"{command.user} {command.text}") for command in _commands(count)]
+    with closing(sqlite3.connect(path)) as database:
+        database.execute("CREATE VIRTUAL TABLE words USING fts5(text, content='', columnsize=0, tokenize=trigram)")
+        began = time.process_time()
+        database.executemany("INSERT INTO words (rowid, text) VALUES (?, ?)", enumerate(texts))
+        database.commit()
+        print(f"FTS5: {time.process_time() - began:.1f} s of CPU, {path.stat().st_size / 1e6:.0f} MB")
+        for what, words in SEARCHES.items():
+            query, began = " ".join(f'"{word}"' for word in comparable(words).split()), time.process_time()
+            rows = database.execute("SELECT rowid FROM words(?) ORDER BY rowid DESC LIMIT 50", (query,)).fetchall()
+            print(f"search for {what}: {len(rows)} found in {time.process_time() - began:.3f} s of CPU")
 
 
 def _tell_export(cluster: Cluster, folder: Path) -> None:

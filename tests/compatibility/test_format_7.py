@@ -1,4 +1,4 @@
-"""Today's program opens a data folder of format 7: channels with ids, and a block of the table `search`."""
+"""Today's program opens a data folder of format 7: channels with ids, and a stored segment of the index of words."""
 
 from coreto.client import Client
 from tests.compatibility.test_first_version import unpacked

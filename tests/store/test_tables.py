@@ -12,7 +12,7 @@ from coreto.machines.effects import TableWrite
 from coreto.store.tables import StoredTables, table_schema
 
 MOST = 1000
-INTEGERS = ("first", "seq", "position", "start", "n")
+INTEGERS = ("first", "seq", "position", "start", "n", "page")
 """Columns of keys that hold numbers; the others hold text."""
 
 texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=3)

@@ -13,7 +13,7 @@ import msgspec
 from coreto.wire.log import Batch, Command, Config, Epoch, Position
 
 Key = tuple[str | int, ...]
-Value = tuple[str | int | float, ...]
+Value = tuple[str | int | float | bytes, ...]
 
 
 class Damaged(msgspec.Struct, frozen=True):

@@ -69,8 +69,8 @@ class Settings(msgspec.Struct, frozen=True):
     """Derived tables are written to disk after this many entries."""
     flush_after: float = 1.0
     """Derived tables are written to disk after this time at the latest."""
-    search_block: int = 1024
-    """Log entries in one row of the table `search`."""
+    search_segment: int = 65_536
+    """Maximum log entries in one segment of the index of words."""
     client_attempt: float = 5.0
     client_deadline: float = 15.0
     """Our client retries a request after `client_attempt`, and gives up after `client_deadline`."""

@@ -32,7 +32,7 @@ _EMOJI_MODIFIERS = frozenset("\ufe0f\U0001f3fb\U0001f3fc\U0001f3fd\U0001f3fe\U00
 
 def visible(text: str) -> str:
     """Return one line of text with control and invisible characters replaced by visible symbols."""
-    if text.isascii() and text.isprintable():
+    if text.isprintable() and (text.isascii() or _UNSEEN.isdisjoint(text)):
         return text
     return "".join(_sign(text, place) for place in range(len(text)))
 

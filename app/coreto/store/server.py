@@ -105,7 +105,8 @@ MIGRATIONS = (
         (
             "CREATE TABLE channel_ids (created, name, renamed, author, position, PRIMARY KEY (created)) WITHOUT ROWID",
             "CREATE TABLE machines (user, address, PRIMARY KEY (user)) WITHOUT ROWID",
-            "CREATE TABLE search (first INTEGER PRIMARY KEY, last, texts, heads)",
+            "CREATE TABLE search (first, last, words, heads, PRIMARY KEY (first))",
+            "CREATE TABLE postings (first, page, entries, PRIMARY KEY (first, page))",
         ),
     ),
 )

@@ -22,9 +22,9 @@ def table_schema() -> tuple[str, ...]:
 
 def _create_statement(table: str) -> str:
     keys, values = TABLES[table]
-    if table == "search":  # without a rowid, SQLite reads whole rows to compare their keys, and these rows are large
-        return f"CREATE TABLE {table} ({keys[0]} INTEGER PRIMARY KEY, {', '.join(values)})"
-    return f"CREATE TABLE {table} ({', '.join((*keys, *values))}, PRIMARY KEY ({', '.join(keys)})) WITHOUT ROWID"
+    # Without a rowid, SQLite reads whole rows to compare their keys, and the rows of the index of words are large.
+    kind = "" if table in ("search", "postings") else " WITHOUT ROWID"
+    return f"CREATE TABLE {table} ({', '.join((*keys, *values))}, PRIMARY KEY ({', '.join(keys)})){kind}"
 
 
 class StoredTables:

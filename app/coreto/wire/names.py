@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from functools import lru_cache
+from itertools import filterfalse
 
 from coreto.wire.limits import NAME_CHARACTERS, TEXT_BYTES, UNREADABLE
 from coreto.wire.refusal import RefusalError
@@ -36,6 +37,8 @@ _TEXT_CONTROLS = frozenset("\n\t")
 
 BARE_LETTERS_MIN = 3
 """A shorter name counts as a mention only with @ in front, because it is often an ordinary word (for example `de`)."""
+
+_NOT_ASCII = re.compile(r"[^\x00-\x7f]+")
 
 
 def clean_name(value: str) -> str:
@@ -114,9 +117,11 @@ def clean_text(value: str) -> str:
 def comparable(text: str) -> str:
     """Convert a string to a form for comparisons that ignore case and accents: `Reunião` and `reuniao` become equal."""
     text = text.casefold()
-    if text.isascii():
-        return text
-    return "".join(letter for letter in unicodedata.normalize("NFKD", text) if not unicodedata.combining(letter))
+    return text if text.isascii() else _NOT_ASCII.sub(_without_accents, unicodedata.normalize("NFKD", text))
+
+
+def _without_accents(found: re.Match[str]) -> str:
+    return "".join(filterfalse(unicodedata.combining, found[0]))
 
 
 def mentions(text: str, user: str) -> bool:

@@ -1,20 +1,30 @@
-"""A search covers the whole history, with and without the table `search`."""
+"""A search covers the whole history, with and without the index of words."""
+
+import random
 
 import pytest
 
-from coreto.machines.chat import search
+from coreto.machines.chat import search, word_index
 from tests.machines.server.chatting import Town
 from tests.support.machines import Server, request
 
-BLOCK = 4
+SEGMENT = 4
 
 
-@pytest.fixture(params=["from the log", "from blocks"])
-def town(request):
-    made = Town()
-    if request.param == "from blocks":
-        made.node._indexer._block_entries = BLOCK
-    return made
+def indexing(segment, step):
+    town = Town()
+    indexer = town.node._indexer
+    indexer._segment_entries = indexer._growing._entries_max = segment
+    indexer._step = step
+    return town
+
+
+@pytest.fixture(params=["from the log", "from the growing segment", "from stored segments"])
+def town(request, monkeypatch):
+    if request.param == "from the log":
+        return Town()
+    monkeypatch.setattr(search, "FEW_MATCHES", 1)
+    return indexing(SEGMENT, SEGMENT) if request.param == "from stored segments" else indexing(1000, 1)
 
 
 def found(town, text, user="ana", **query):
@@ -39,7 +49,7 @@ def test_all_words_are_found_as_parts_of_words_or_of_the_author_without_case_and
 
 def test_search_that_runs_out_of_work_says_where_to_go_on(town, monkeypatch):
     monkeypatch.setattr(search, "WORK_MAX", 1)
-    texts = [f"text {number}" for number in range(3 * BLOCK)]
+    texts = [f"text {number}" for number in range(3 * SEGMENT)]
     for text in texts:
         town.publish(text)
     assert town.tell("search", text="text")["more"] is True
@@ -108,17 +118,70 @@ def test_wrong_search_is_refused_with_its_reason(query, rule):
     assert Town().tell("search", **query)["rule"] == rule
 
 
-def test_blocks_are_written_only_in_a_pause_and_are_no_part_of_the_state_hash():
-    town = Town()
-    town.node._indexer._block_entries = BLOCK
-    for number in range(5 * BLOCK):
-        town.time.now += 2 * search.QUIET_SECONDS
+def test_segments_are_written_only_in_a_pause_and_are_no_part_of_the_state_hash():
+    town = indexing(SEGMENT, SEGMENT)
+    for number in range(5 * SEGMENT):
+        town.time.now += 2 * word_index.QUIET_SECONDS
         town.publish(f"text {number}")
     assert not town.disk.tables["search"].rows
     digest = town.node.chat.digest
     town.wait(0.5)
-    assert len(town.disk.tables["search"].rows) == town.node.chat.applied // BLOCK
+    assert len(town.disk.tables["search"].rows) == town.node.chat.applied // SEGMENT
     assert town.node.chat.digest == digest
     again = Server("a", ("a",), town.time, rank=1, disk=town.disk)
     again.wait(3.0)
-    assert len(again.ask(request("search", text="text"))["messages"]) == 5 * BLOCK
+    assert len(again.ask(request("search", text="text"))["messages"]) == 5 * SEGMENT
+
+
+def test_index_gives_what_reading_every_text_gives(monkeypatch):
+    for name, value in {"PAGE_TERMS": 3, "COMMON_FROM": 4, "MEMORY_MAX": 4000}.items():
+        monkeypatch.setattr(word_index, name, value)
+    chance, town = random.Random(1), indexing(40, 7)
+
+    def words(most, longest):
+        count = chance.randint(1, most)
+        return ["".join(chance.choices("xyÇ👍", k=chance.randint(1, longest))) for _word in range(count)]
+
+    texts = [chance.choice(" \n\t\xa0").join(words(5, 4)) for _text in range(150)]
+    for text in texts:
+        town.publish(text)
+    for _search in range(40):
+        wanted = words(3, 3)
+        expected = [("geral", text) for text in texts if all(word in text for word in wanted)]
+        assert found(town, " ".join(wanted).replace("Ç", "c"), limit=30) == expected
+    assert len(town.disk.tables["search"].rows) > len(texts) // 40 + 1, "segments end when their memory is used up"
+
+
+@pytest.mark.parametrize(
+    ("text", "query", "expected"),
+    [
+        ("rare", {}, ["rare word"]),
+        ("one two", {}, []),
+        ("word", {"places": ["small"]}, ["rare word"]),
+        ("spam", {}, []),
+    ],
+)
+def test_search_reads_no_entries_of_other_words_places_or_hidden_users(text, query, expected, monkeypatch):
+    town = indexing(60, 1)
+    town.tell("channel", channel="small")
+    town.publish("rare word", "small")
+    for _round in range(36):
+        town.publish("word one")
+        town.publish("word two")
+        town.tell("publish", user="bia", channel="geral", message="spam")
+    town.tell("moderate", action="hide", user="bia")
+    town.wait(3.0)
+    read = []
+    monkeypatch.setattr(search, "text_of", lambda entry: read.append(entry.body.text) or word_index.text_of(entry))
+    assert [message for _place, message in found(town, text, **query)] == read == expected
+
+
+@pytest.mark.parametrize("damage", [None, (b"\x91",), (b"\x90",), (7,)])
+def test_damaged_page_of_the_index_changes_no_result(damage):
+    town = indexing(SEGMENT, SEGMENT)
+    for number in range(3 * SEGMENT):
+        town.publish(f"text {number}x")
+    town.wait(2.0)
+    for key in town.disk.tables["postings"].rows:
+        town.node.chat.tables.put_local("postings", key, damage)
+    assert found(town, "text 5x") == [("geral", "text 5x")]

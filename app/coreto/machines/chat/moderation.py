@@ -66,8 +66,12 @@ def _row(what: str, name: str, value: str | int | None) -> TableWrite:
 def is_hidden(decisions: Mapping[Key, Value], index: int, user: str) -> bool:
     """Whether the teacher has hidden the message of `user` at `index`. `decisions`: the rows of the table
     `moderation`."""
-    until = decisions.get((_HIDDEN_UNTIL, user), (0,))
-    return index <= int(until[0]) or (_HIDDEN, str(index)) in decisions
+    return index <= hidden_until(decisions, user) or (_HIDDEN, str(index)) in decisions
+
+
+def hidden_until(decisions: Mapping[Key, Value], user: str) -> int:
+    """Return the log index up to which all messages of a user are hidden, or 0."""
+    return int(decisions.get((_HIDDEN_UNTIL, user), (0,))[0])
 
 
 def shown_text(tables: Tables, index: int, user: str, text: str, catalogue: Catalogue) -> str:

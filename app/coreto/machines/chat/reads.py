@@ -14,6 +14,7 @@ from coreto.machines.chat.channels import ReadPosition, identity_of, read_positi
 from coreto.machines.chat.chat import Chat
 from coreto.machines.chat.moderation import is_withheld, machine_of, shown_text
 from coreto.machines.chat.search import search
+from coreto.machines.chat.word_index import Indexer
 from coreto.machines.consensus.log import MachineLog
 from coreto.machines.ports import Key, Value
 from coreto.texts import Catalogue
@@ -34,7 +35,9 @@ ACTIVE_MAX = 50
 """Maximum active users in a reply."""
 
 
-def answer_read(incoming: Incoming, chat: Chat, log: MachineLog, catalogue: Catalogue) -> dict[str, Any]:
+def answer_read(
+    incoming: Incoming, chat: Chat, log: MachineLog, indexer: Indexer, catalogue: Catalogue
+) -> dict[str, Any]:
     """Return the data of the reply to a read."""
     request = incoming.request
     if isinstance(request, Users | Channels):
@@ -45,7 +48,7 @@ def answer_read(incoming: Incoming, chat: Chat, log: MachineLog, catalogue: Cata
     if request.user and chat.tables.get("topics", ("user", request.user)) is None:
         return error_data("refused", "user_unknown", catalogue, name=request.user)
     if isinstance(request, Search):
-        return search(request, chat, log)
+        return search(request, chat, log, indexer)
     return places(request, chat, log) if isinstance(request, Places) else history(request, chat, log, catalogue)
 
 

@@ -21,7 +21,8 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "channels": (("name",), ("creator", "about", "key")),
     "channel_ids": (("created",), ("name", "renamed", "author", "position")),
     "machines": (("user",), ("address",)),
-    "search": (("first",), ("last", "texts", "heads")),
+    "search": (("first",), ("last", "words", "heads")),
+    "postings": (("first", "page"), ("entries",)),
     "moderation": (("what", "name"), ("value",)),
     "starts": (("start",), ("floor", "used")),
     "outcomes": (("start", "n"), ("code", "rule", "position", "seq")),
@@ -36,7 +37,7 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 - `places`: `read`, `joined` and `changed` are log indexes. `joined` is 0 if the user has not joined.
 - `channels`: `about` is the topic, and `key` is the name under which `messages` has the messages. If the channel was
   deleted or renamed, `key` is empty, and `about` is the new name, if there is one.
-- `channel_ids`: see `channels.Identity`. `search`: see `search.Block`.
+- `channel_ids`: see `channels.Identity`. `search`, `postings`: see `word_index.StoredSegment`.
 - `machines`: the computer from which each user wrote last.
 """
 

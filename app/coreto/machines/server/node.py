@@ -16,8 +16,8 @@ from typing import Any, get_args
 import msgspec
 
 from coreto.machines.chat.chat import Chat, Executed
-from coreto.machines.chat.search import Indexer
 from coreto.machines.chat.tables import Tables
+from coreto.machines.chat.word_index import Indexer
 from coreto.machines.clocks.berkeley import Berkeley
 from coreto.machines.consensus.audit import NO_MARK, Audit
 from coreto.machines.consensus.context import Context, Environment
@@ -119,7 +119,8 @@ class Node:
         self.election = Election(context, environment.random)
         self.replica = _make_replica(context, self.election, stored, is_streamed=environment.is_streamed)
         self.replica.published = stored.published
-        self.requests = Requests(context, self.replica, self.chat)
+        self._indexer = Indexer(self.chat, self.log, settings.search_segment)
+        self.requests = Requests(context, self.replica, self.chat, self._indexer)
         self._create_components(context, stored, environment)
         self._audit = Audit()
         self._duplicates = DuplicateFilter()
@@ -128,7 +129,6 @@ class Node:
         they were meant for this server before its restart."""
         self._publisher = Publisher(context, self.replica, self.chat)
         self._snapshots = Snapshots(context, self.replica, self.election)
-        self._indexer = Indexer(self.chat, self.log, settings.search_block)
         self._opening: dict[int, str] = {}
         self._announced_epoch = Epoch(0, "")
         self._last_turn = float("-inf")

@@ -22,6 +22,7 @@ from coreto.machines.chat.chat import Chat, Executed
 from coreto.machines.chat.commands import command_for
 from coreto.machines.chat.moderation import Moderation
 from coreto.machines.chat.reads import about_user, answer_read, is_past_the_end
+from coreto.machines.chat.word_index import Indexer
 from coreto.machines.consensus.context import Context
 from coreto.machines.consensus.outbox import Origin, PeerOrigin
 from coreto.machines.deadlines import Deadlines
@@ -90,11 +91,12 @@ class Open(msgspec.Struct, eq=False):
 class Requests:
     """The table of open requests."""
 
-    def __init__(self, context: Context, shared: SharedLog, chat: Chat) -> None:
+    def __init__(self, context: Context, shared: SharedLog, chat: Chat, indexer: Indexer) -> None:
         self._name = context.identity.name
         self._shared = shared
         self._log = context.log
         self._chat = chat
+        self._indexer = indexer
         self._outbox = context.outbox
         self._settings = context.settings
         self._catalogue = context.catalogue
@@ -414,7 +416,7 @@ class Requests:
                 return
             if not self._shared.is_confirmed(item.question):
                 return
-        data = answer_read(item.incoming, self._chat, self._log, self._catalogue)
+        data = answer_read(item.incoming, self._chat, self._log, self._indexer, self._catalogue)
         self._finish(item, "ok", {**data, "index": self._chat.applied}, self._chat.applied)
 
     def _forward_read(self, item: Open, now: float) -> None:
