@@ -4,8 +4,10 @@ import { Icon, Mark } from "../base/icons.js";
 import { toggleTheme } from "../base/preferences.js";
 import { html } from "../base/view.js";
 import { health } from "../model/health.js";
+import { findings } from "../tap/shown.js";
 import { LANGUAGES, language, setLanguage } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
+import { tapTexts } from "../texts/tap.js";
 import { app, change, page, showTab } from "./app.js";
 import { currentTab, offeredTabs } from "./walk.js";
 
@@ -30,6 +32,11 @@ function Pill() {
   if (page.contact === "no") return html`<span class="pill bad health"><${Icon} name="bad" />${words.noContact}</span>`;
   const { level, count, all } = health(page.state);
   if (!all && !page.isLive) return null;
+  if (page.state.isTapped && level === "healthy") {
+    // That all containers run does not make a stranger's system healthy.
+    const found = findings().length;
+    return html`<span class="pill health ${found ? "warn" : ""}" role="status">${found > 0 && html`<${Icon} name="warn" />`}${tapTexts().findings(found)}</span>`;
+  }
   const [colour, sign] = LOOKS[level];
   return html`<span class="pill health ${colour}" role="status"><${Icon} name=${sign} />${words.health[level]}${all > 0 && level !== "over" && ` · ${words.of(count, all)}`}</span>`;
 }

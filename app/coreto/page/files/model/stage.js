@@ -1,5 +1,6 @@
 // The places of the roles on the stage, in rem, and the lines between them.
 
+import { routeOf } from "../tap/routes.js";
 import { rolesOf, servers } from "./health.js";
 import { STREAM } from "./state.js";
 import { sortOf, total } from "./traffic.js";
@@ -13,7 +14,7 @@ export const CLIENTS = "clients";
 const WIDTH_MIN = 36;
 const GAP = 0.5; // between two containers
 const [BOX_MIN, BOX_MAX] = [8.5, 13]; // long names are shortened before the stage scrolls
-const AISLE = 1.2; // the least room between two kinds of containers
+const AISLE = 1.8; // the least room between two kinds of containers
 const TITLE = 1.7; // above a group of containers
 
 /** Coreto's own cluster: the servers in an arc, so that a line can be drawn between any of them. @param {State} state @param {number} room @param {number} height @returns {Plan} */
@@ -76,6 +77,13 @@ function tappedPlan(state, room, height, widest = BOX_MAX) {
 /** @param {State} state @param {number} width @param {number} height the room for the stage */
 export const planOf = (state, width, height) => (state.isTapped ? tappedPlan(state, width, height) : ownPlan(state, width, height));
 
+/** The corners of the line between two roles; none if one is not on the stage. @param {Plan} plan @param {string[]} ends @returns {Point[]} */
+export function cornersOf(plan, ends) {
+  const [from, to] = ends.map((name) => plan.boxes.get(name));
+  if (!from || !to) return [];
+  return plan.frames.length ? routeOf(plan, from, to) : [[from.x, from.y], [to.x, to.y]];
+}
+
 /**
  * A line for each pair of roles that exchange messages or will when somebody writes, with the sort of most of them.
  * @param {State} state
@@ -87,7 +95,7 @@ export function linesOf(state, hasPlumbing) {
   const isQuiet = (/** @type {import("./types.js").Flow} */ { source, target, kind }) =>
     !hasPlumbing && [source, target].includes(CLIENTS) && sortOf(kind, state.isTapped) === "plumbing";
   const idle = [[CLIENTS, "broker"], [CLIENTS, "proxy"], ...servers(state).filter(({ life }) => life === "up").map(({ name }) => ["proxy", name])];
-  for (const ends of state.isTapped ? [] : idle) pairs.set(ends.sort().join("\n"), []);
+  for (const ends of state.isTapped ? state.talked.map((key) => key.split("\n")) : idle) pairs.set(ends.sort().join("\n"), []);
   for (const flow of Object.values(state.ways).filter((one) => one.source !== one.target && !isQuiet(one))) {
     const key = [flow.source, flow.target].sort().join("\n");
     pairs.set(key, [...(pairs.get(key) ?? []), flow]);

@@ -28,6 +28,7 @@ export const NOTHING = {
   ballots: [],
   faults: {},
   ways: {},
+  talked: [],
   hasStream: false,
   isTapped: false,
   broken: [],
@@ -150,5 +151,7 @@ export function pass(state, frame) {
     for (const [name, value] of Object.entries(values ?? {})) if (roles[name]) roles[name] = { ...roles[name], [field]: value };
   }
   const hasStream = state.hasStream || frame.ways.some(([, target]) => target === STREAM);
-  return { ...state, roles, hasStream, ways: flowAfter(state.ways, frame) };
+  const pairs = state.isTapped ? frame.ways.filter(([source, target]) => source !== target).map(([source, target]) => [source, target].sort().join("\n")) : [];
+  const talked = pairs.every((pair) => state.talked.includes(pair)) ? state.talked : [...new Set([...state.talked, ...pairs])];
+  return { ...state, roles, hasStream, talked, ways: flowAfter(state.ways, frame) };
 }

@@ -88,6 +88,7 @@
  * @property {Ballot[]} ballots the latest candidacies, oldest first
  * @property {Record<string, Fault>} faults
  * @property {Record<string, Flow>} ways
+ * @property {string[]} talked in a tapped system, the pairs of containers that have exchanged a message
  * @property {boolean} hasStream whether the log is in a stream of NATS
  * @property {boolean} isTapped whether this is another system, seen from its traffic
  * @property {Told[]} broken the latest violations of rules

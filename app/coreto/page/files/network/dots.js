@@ -3,7 +3,7 @@
 import { html } from "../base/view.js";
 import { change, page } from "../frame/app.js";
 import { messageWatchers } from "../frame/stream.js";
-import { CLIENTS } from "../model/stage.js";
+import { CLIENTS, cornersOf } from "../model/stage.js";
 import { sortOf } from "../model/traffic.js";
 import { frameTexts } from "../texts/frame.js";
 import { networkTexts } from "../texts/network.js";
@@ -33,12 +33,16 @@ messageWatchers.push((messages) => {
   }
 });
 
-/** @param {{ plan: import("../model/stage.js").Plan }} props */
-export const Dots = ({ plan }) =>
+/** @param {{ plan: import("../model/stage.js").Plan, rem: number }} props */
+export const Dots = ({ plan, rem }) =>
   html`<div aria-hidden="true">${flying().map(({ message, key }) => {
-    const [from, to] = [plan.boxes.get(message.source), plan.boxes.get(message.target)];
-    const style = from && to && { left: `${from.x}rem`, top: `${from.y}rem`, "--across": `${to.x - from.x}rem`, "--down": `${to.y - from.y}rem` };
-    return style && html`<i key=${key} class="dot ${sortOf(message.kind, page.state.isTapped)}" style=${style} onPointerDown=${() => change({ message })} />`;
+    const corners = cornersOf(plan, [message.source, message.target]);
+    const [from, to] = corners;
+    // A straight flight costs the browser less than one along a path.
+    const style = corners.length > 2
+      ? { offsetPath: `path("M${corners.map(([x, y]) => [x * rem, y * rem]).join("L")}")` }
+      : to && { left: `${from[0]}rem`, top: `${from[1]}rem`, "--across": `${to[0] - from[0]}rem`, "--down": `${to[1] - from[1]}rem` };
+    return style && html`<i key=${key} class="dot ${sortOf(message.kind, page.state.isTapped)} ${corners.length > 2 ? "routed" : ""}" style=${style} onPointerDown=${() => change({ message })} />`;
   })}</div>`;
 
 /** @param {string} name */

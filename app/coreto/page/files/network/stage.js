@@ -9,7 +9,7 @@ import { panels } from "../frame/registry.js";
 import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
 import { namedCoordinators } from "../lenses/tapped-election.js";
 import { faultsInForce, groups } from "../model/health.js";
-import { CLIENTS, linesOf, planOf, sidesOf } from "../model/stage.js";
+import { CLIENTS, cornersOf, linesOf, planOf, sidesOf } from "../model/stage.js";
 import { electionTexts } from "../texts/election.js";
 import { networkTexts } from "../texts/network.js";
 import { AboutMessage, Dots, isShown, shownName, stageChoices } from "./dots.js";
@@ -63,13 +63,14 @@ function Lines({ plan, cut }) {
   return html`<svg viewBox="0 0 ${plan.width} ${plan.height}" aria-hidden="true">
     ${islands.length > 1 && islands.map((names, place) => html`<path class="island ${hueClass(3 * place + 1)}" d="M${boxesOf(names).map(({ x, y }) => `${x} ${y}`).join("L")}h0.01" />`)}
     ${lines.map(({ ends, sort, rate, lost, isCut }) => {
-      const [from, to] = boxesOf(ends);
+      const corners = cornersOf(plan, ends);
+      const [from, to] = corners.slice(Math.floor(corners.length / 2) - 1);
       const isFew = plan.boxes.size <= 9;
-      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew && !state.isTapped ? `${Math.round(rate)}/s` : "";
-      const path = to && `M${from.x} ${from.y}L${to.x} ${to.y}`;
-      return path && html`<g class="line ${sort} ${isCut || lost ? "broken" : ""}" key=${ends.join()} onClick=${() => selectLatest(ends)}>
+      const text = isCut ? (isFew && !state.isTapped ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew && !state.isTapped ? `${Math.round(rate)}/s` : "";
+      const path = to && `M${corners.join("L")}`;
+      return path && html`<g class="line ${sort} ${isCut || lost ? "broken" : ""} ${state.isTapped && ends.includes(page.selected) ? "chosen" : ""}" key=${ends.join()} onClick=${() => selectLatest(ends)}>
         <path d=${path} stroke-width=${0.09 + 0.1 * Math.log10(1 + rate)} /><path class="reach" d=${path} />
-        ${text && html`<text x=${(from.x + to.x) / 2} y=${(from.y + to.y) / 2 - 0.3}>${text}</text>`}</g>`;
+        ${text && html`<text x=${(from[0] + to[0]) / 2} y=${(from[1] + to[1]) / 2 - 0.3}>${text}</text>`}</g>`;
     })}
     ${cut && html`<path class="knife" d="M${cut[0]}L${cut[1]}" />`}
   </svg>`;
@@ -102,7 +103,7 @@ function Floor() {
   return html`<div class="floor" ref=${ref} tabindex="0" role="group" aria-label=${networkTexts().views.stage}>
     ${width > 0 && html`<div class="stage ${canBreak() ? "cuts" : ""}" style=${{ width: `${Math.floor(plan.width * rem)}px` }} onPointerDown=${grab}
       onPointerMove=${(/** @type {PointerEvent} */ event) => cut && setCut([cut[0], pointOf(event)])} onPointerUp=${drop} onPointerLeave=${drop}>
-      ${plan.frames.map(frameOf)}<${Lines} plan=${plan} cut=${cut} /><${Dots} plan=${plan} />
+      ${plan.frames.map(frameOf)}<${Lines} plan=${plan} cut=${cut} /><${Dots} plan=${plan} rem=${rem} />
       ${[...plan.boxes].map(([name, box]) => html`<${Node} key=${name} name=${name} box=${box} named=${named} />`)}
     </div>`}
   </div>`;
