@@ -1,5 +1,6 @@
 """A project on a real engine: what is seen of it, the faults, the walls around it, and what is left afterwards."""
 
+import secrets
 import shutil
 import textwrap
 from collections import defaultdict
@@ -9,9 +10,10 @@ import pytest
 import zmq
 
 from coreto.compose.builds import BuildError
-from coreto.compose.engine import ComposeError
-from coreto.compose.plan import Limits
+from coreto.compose.engine import ComposeError, Engine
+from coreto.compose.plan import RUN_LABEL, Limits
 from coreto.compose.run import Run
+from coreto.compose.workspace import Workspace
 from coreto.faults.links import Delay, Drop, Partition
 from tests.support.engine import PROJECT, left_behind
 from tests.support.waiting import wait_until
@@ -182,12 +184,31 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
 
 
 def test_failing_build_names_the_service_and_its_last_lines(engine, tmp_path):
-    (tmp_path / "Dockerfile").write_text("FROM python:3.11-slim\nRUN echo missing-$((6 * 7)) && false\n")
+    mark = secrets.token_hex(8)
+    (tmp_path / "Dockerfile").write_text(f"FROM python:3.11-slim\nRUN echo missing-$((6 * 7)) && false {mark}\n")
     with Run(engine, small_project(tmp_path, "server: {build: .}")) as run, pytest.raises(BuildError) as failure:
         run.build()
     assert str(failure.value) == "The image of server could not be built or downloaded."
     assert any("missing-42" in line for line in failure.value.lines)
     assert left_behind(engine, name_of(run)) == []
+    assert mark not in engine.run("ps", "--all", "--no-trunc", "--format={{.Command}}")
+
+
+def test_container_that_is_created_during_the_removal_is_removed_too(engine, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    space, run = Workspace.open(engine), Engine.run
+    label = f"--label={RUN_LABEL}={space.name}"
+    engine.run("network", "create", "--internal", label, space.name)
+    late = [("run", "--detach", label, f"--network={space.name}", "python:3.11-slim", "sleep", "600")]
+
+    def run_late(self, *arguments):
+        if late and arguments[:2] == ("network", "ls"):
+            run(self, *late.pop())
+        return run(self, *arguments)
+
+    monkeypatch.setattr(Engine, "run", run_late)
+    space.remove()
+    assert (late, left_behind(engine, space.name)) == ([], [])
 
 
 def test_bad_command_leaves_the_others_running_until_the_time_is_up(engine, tmp_path):

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import queue
+import re
 import subprocess
 import threading
 import time
@@ -24,6 +26,8 @@ LINES_WAITING_MAX = 1_000
 """Maximum lines that wait to be reported; then the builds wait."""
 SLICE_SECONDS = 0.5
 """Windows interrupts no wait for Ctrl-C, so none is longer than this."""
+_STEP = re.compile(r"^ ---> Running in ([0-9a-f]{12})$")
+"""The classic builder names the container of each step, and keeps that of a step that fails."""
 
 
 class Job(msgspec.Struct, frozen=True):
@@ -56,6 +60,7 @@ def build(engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[
     deadline, waiting, done = time.monotonic() + seconds, deque(jobs), 0
     running: dict[Job, subprocess.Popen[bytes]] = {}
     lines = {job: deque[str](maxlen=LINES_SHOWN) for job in jobs}
+    steps: dict[Job, list[str]] = {job: [] for job in jobs}
     news: queue.Queue[tuple[Job, str | None]] = queue.Queue(LINES_WAITING_MAX)
     try:
         while waiting or running:
@@ -77,8 +82,10 @@ def build(engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[
                 continue
             if line is not None:
                 lines[job].append(line)
+                steps[job] = _STEP.findall(line) or steps[job]
                 report(Progress(job.services, "building", line, done, len(jobs)))
             elif running.pop(job).wait():
+                _remove_step(engine, steps[job])
                 report(Progress(job.services, "failed", "", done, len(jobs)))
                 sentence = _("The image of {names} could not be built or downloaded.", names=", ".join(job.services))
                 raise BuildError(sentence, job.services, lines[job])
@@ -95,6 +102,12 @@ def build(engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[
                 break
             if line is None:
                 del running[job]
+
+
+def _remove_step(engine: Engine, containers: list[str]) -> None:
+    if containers:
+        with contextlib.suppress(ComposeError):  # it is gone, if a later step without a container failed
+            engine.run("container", "rm", "--volumes", *containers)
 
 
 def read_line(stream: IO[bytes]) -> str | None:

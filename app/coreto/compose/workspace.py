@@ -62,24 +62,26 @@ class Workspace:
     def remove(self) -> None:
         """Remove the run's containers, networks, volumes and files. After a `ComposeError`, a later run does it."""
         try:
-            for kind in _LISTS:
-                self._remove_all(kind)
+            self._remove_from_engine()
             self._remove_files()
         finally:
             self._lock.release()
         shutil.rmtree(self.path, ignore_errors=True)
 
-    def _remove_all(self, kind: str) -> None:
-        listing = [kind, "ls", *_LISTS[kind], "--quiet", f"--filter=label={RUN_LABEL}={self.name}"]
+    def _remove_from_engine(self) -> None:
+        """Each try begins with the containers: one that was created after they were listed keeps its network."""
         for left in reversed(range(REMOVAL_TRIES)):
-            if not (found := self._engine.run(*listing).split()):
-                return
             try:
-                self._engine.run(kind, "rm", *_REMOVALS[kind], *found)
+                for kind, options in _LISTS.items():
+                    listing = [kind, "ls", *options, "--quiet", f"--filter=label={RUN_LABEL}={self.name}"]
+                    if found := self._engine.run(*listing).split():
+                        self._engine.run(kind, "rm", *_REMOVALS[kind], *found)
             except ComposeError:
                 if not left:
                     raise
                 time.sleep(REMOVAL_PAUSE)
+            else:
+                return
 
     def _remove_files(self) -> None:
         """What a container wrote into the copy belongs to root, and only another container can delete it."""
