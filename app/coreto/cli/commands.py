@@ -399,8 +399,7 @@ _WINDOW = (
 _CAPTURE = (
     value("--project", "FOLDER", kinds.folder,
           N_("for a capture: the folder with its .proto files and check.toml (default: beside the capture)")),
-    value("--proto", "FILE", None, N_("for a capture: a .proto file that names its fields; may be repeated"),
-          action="append"),
+    value("--proto", "FILE", None, N_("for a capture: a .proto file that names its fields"), action="append"),
 )  # fmt: skip
 _CHOICE = (
     _JOURNALS, *_CAPTURE, *_WINDOW,
