@@ -1,17 +1,35 @@
 """How fast `coreto tap` reads a capture, and in how much memory: for one size, and for ten times that size.
 
 The capture is that of a whole system of the course. Times are processor seconds of the whole command.
+With `--live`: how long after its packet a message of a running project is on the page. This needs Docker on Linux.
 """
 
 import argparse
 import json
 import os
+import shutil
+import statistics
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
 from tests.support.captures import System, pcap
+
+LIVE_SECONDS = 15
+DELAYS = """(seconds) => new Promise((done) => {
+  const delays = [];
+  const [day, seen] = [86_400_000, new Set(document.querySelectorAll(".tap-log tbody tr"))];
+  new MutationObserver(() => {
+    for (const row of document.querySelectorAll(".tap-log tbody tr:has(button)")) {
+      const sent = Date.parse(`1970-01-01T${row.querySelector("time").textContent}Z`);
+      if (!seen.has(row)) delays.push(((Date.now() - sent) % day) / 1000);
+      seen.add(row);
+    }
+  }).observe(document.querySelector(".tap-log tbody"), { childList: true });
+  setTimeout(() => done(delays), seconds * 1000);
+})"""
+"""For each new row of a message in the tab Logs, the seconds since the time of its packet."""
 
 
 def write(path, form, megabytes):
@@ -40,12 +58,33 @@ def measure(path):
     )
 
 
+def measure_live(folder):
+    from tests.support.browser import chromium
+    from tests.support.engine import PROJECT
+    from tests.support.lenses import tab
+    from tests.support.tapping import Tapping
+
+    with Tapping(shutil.copytree(PROJECT, folder / "project"), folder) as tap:
+        with chromium() as browser, tab(browser, tap.address()) as page:
+            page.click("[data-tab=logs]")
+            page.wait_for_selector(".tap-log button")
+            page.evaluate(DELAYS, 3)  # the browser first catches up
+            delays = sorted(page.evaluate(DELAYS, LIVE_SECONDS))
+        tap.leave()
+    median, slow = statistics.median(delays), delays[len(delays) * 99 // 100]
+    print(f"{len(delays)} messages on the page: median {median:.2f} s, 99% {slow:.2f} s, at most {delays[-1]:.2f} s")
+
+
 def main():
     parser = argparse.ArgumentParser(prog="scripts/measure capture", description=__doc__)
     parser.add_argument("--megabytes", type=float, default=10, help="size of the smaller capture (default: 10)")
     parser.add_argument("--formats", default="msgpack,json,protobuf")
+    parser.add_argument("--live", action="store_true", help="measure a running project instead")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
+        if options.live:
+            measure_live(Path(folder))
+            return
         path = Path(folder, "system.pcap")
         for form in options.formats.split(","):
             times = []

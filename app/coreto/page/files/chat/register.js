@@ -47,7 +47,7 @@ app.chat = {
 };
 
 let isInviting = false;
-const mayInvite = () => page.isLive && page.right === "teach";
+const mayInvite = () => page.isLive && page.right === "teach" && !page.state.isTapped;
 
 function toggleInvitation() {
   isInviting = !isInviting;
