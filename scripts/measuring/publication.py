@@ -1,8 +1,8 @@
 """What one publication costs: the functions on its path, and the processor time of each role.
 
-With `--beside FOLDER`, another checkout runs at the same time, and both get short bursts of the same load in turn. The
-ratio is that of their processor times, because a busy machine distorts it less than rates. Run by
-`scripts/measure publication`.
+With `--beside FOLDER`, another checkout runs at the same time, and both get short bursts of the same load in turn. A
+busy machine distorts the ratio of their processor times less than that of their rates. Run by `scripts/measure
+publication`.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from operator import truediv
 from pathlib import Path
 from types import CodeType, FrameType
 from typing import NamedTuple
@@ -121,28 +122,37 @@ def _cluster(context: Context, folder: Path) -> Iterator[_Cluster]:
 def _compare(context: Context, case: str, clusters: list[_Cluster], bursts: int) -> None:
     """Send bursts to the clusters in turn, and print what a publication costs in each; the first burst is a warm-up."""
     runs: dict[str, list[Costs]] = {cluster.name: [] for cluster in clusters}
+    rates: dict[str, list[float]] = {cluster.name: [] for cluster in clusters}
     for burst in range(bursts + 1):
         for cluster in clusters if burst % 2 else reversed(clusters):
-            costs = _cost(context, cluster, case)
+            costs, rate = _cost(context, cluster, case)
             if burst:
                 runs[cluster.name].append(costs)
+                rates[cluster.name].append(rate)
     for name, found in runs.items():
         roles = "  ".join(f"{role} {statistics.median(costs[role] for costs in found):.0f}" for role in found[0])
         print(f"{case:7} {name:10} all {statistics.median(sum(costs.values()) for costs in found):.0f}  {roles}")
     if len(clusters) > 1:
-        ratios = [sum(one.values()) / sum(other.values()) for one, other in zip(*runs.values(), strict=True)]
-        low, middle, high = statistics.quantiles(ratios, n=4)
-        print(f"{case:7} ratio {middle:.3f} (half of the pairs: {low:.3f} to {high:.3f})", flush=True)
+        totals = [[sum(costs.values()) for costs in found] for found in runs.values()]
+        print(f"{case:7} ratio of processor time {_ratio(*totals)}, of rates {_ratio(*rates.values())}", flush=True)
 
 
-def _cost(context: Context, cluster: _Cluster, case: str) -> Costs:
+def _ratio(ours: list[float], theirs: list[float]) -> str:
+    low, middle, high = statistics.quantiles(map(truediv, ours, theirs), n=4)
+    return f"{middle:.2f} (half of the pairs: {low:.2f} to {high:.2f})"
+
+
+def _cost(context: Context, cluster: _Cluster, case: str) -> tuple[Costs, float]:
+    """Send a burst; return its costs, and its publications a second."""
     clients, window = CASES[case]
     bodies = publications(USER, CHANNEL, TEXT_BYTES)
     load = Load(context, cluster.broker, bodies, clients=clients, window=window, total=BURST[case])
     before = {role: cpu_seconds(pid) for role, pid in cluster.roles.items()}
     load.run()
     assert len(load.answered) == BURST[case], load.refused
-    return {role: (cpu_seconds(pid) - before[role]) / BURST[case] * 1e6 for role, pid in cluster.roles.items()}
+    costs = {role: (cpu_seconds(pid) - before[role]) / BURST[case] * 1e6 for role, pid in cluster.roles.items()}
+    first, last = load.answered[0], load.answered[-1]
+    return costs, BURST[case] / (last.moment - first.moment + first.latency)
 
 
 if __name__ == "__main__":

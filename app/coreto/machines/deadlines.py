@@ -45,7 +45,7 @@ class Deadlines(Generic[T]):
         while self._heap and self._heap[0][0] <= now:
             due.append(heapq.heappop(self._heap))
         # The counter makes each item unique, so sorting never compares keys.
-        return [key for _moment, _number, key in sorted(due)]
+        return [key for _moment, _number, key in sorted(due)] if due else []
 
     def next(self) -> float:
         """Return the earliest deadline that is still needed, or infinity if there is none."""
@@ -53,4 +53,4 @@ class Deadlines(Generic[T]):
             self._queue.popleft()
         while self._heap and not self._is_relevant(self._heap[0][2]):
             heapq.heappop(self._heap)
-        return min(waiting[0][0] if waiting else inf for waiting in (self._queue, self._heap))
+        return min(self._queue[0][0] if self._queue else inf, self._heap[0][0] if self._heap else inf)

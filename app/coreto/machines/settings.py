@@ -19,6 +19,8 @@ class Settings(msgspec.Struct, frozen=True):
     """Send followers a new commit index after this many seconds, unless an APPEND has carried it already."""
     spare_delay: float = 0.01
     """Minimum seconds between two APPENDs with entries to a follower whose disk is not needed for a majority."""
+    busy_after: int = 16
+    """A server is busy after this many messages in quick succession that only pass entries on (`TimerPause`)."""
     suspect_min: float = 0.8
     """A coordinator counts as alive for this long after its last message."""
     suspect_low: float = 1.0

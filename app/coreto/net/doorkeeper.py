@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import math
 import socket as system
 import struct
 import sys
@@ -65,6 +66,8 @@ class Doorkeeper:
         self.monitor.rcvhwm = 0
         self.monitor.connect(address)
         self._next_measure = 0.0
+        self.due = math.inf
+        """The time at which `measure` must be called next, in monotonic seconds."""
         self._had_endless = False
         """Whether the memory of an endless message must be returned to the system."""
 
@@ -81,12 +84,12 @@ class Doorkeeper:
                 close_connection(descriptor)
             elif not self.limits.add(descriptor, _host(descriptor)):
                 close_connection(descriptor)
+        self._plan()
         return has_lost
 
-    def deadline(self) -> float:
-        """Return the time at which `measure` must be called next, in monotonic seconds."""
+    def _plan(self) -> None:
         is_needed = self._had_endless or (len(self.limits) and sys.platform == "linux")
-        return self._next_measure if is_needed else float("inf")
+        self.due = self._next_measure if is_needed else math.inf
 
     def measure(self, now: float, *, is_empty: bool) -> None:
         """Close connections that send an endless message.
@@ -108,6 +111,7 @@ class Doorkeeper:
         self._had_endless = bool(endless)
         self.read = 0
         self._next_measure = now + max(MEASURE_SECONDS, len(self.limits) * MEASURE_COST)
+        self._plan()
 
     def close(self) -> None:
         """Stop counting connections. Call this before the socket closes."""

@@ -44,12 +44,13 @@ class Link:
         self._receive = receive
         self._sent = sent
         self._new_id = new_id
+        self._faults = faults
         self._out = Lane(faults, own, peer)
         self._in = Lane(faults, peer, own)
 
     def send(self, *frames: bytes) -> bool:
         """Send a message; return False if the peer is known to be disconnected."""
-        if self._out.is_clear:
+        if not self._faults.was_used or self._out.is_clear:
             self._sent(self.socket)
             return send(self.socket, frames)
         now = time.monotonic()
@@ -60,7 +61,7 @@ class Link:
     def receive(self, limit: int) -> list[Frames]:
         """Read up to `limit` new messages from the socket. Return all messages that are due, including delayed ones."""
         arrived = self._receive(self.socket, limit)
-        if self._in.is_clear:
+        if not self._faults.was_used or self._in.is_clear:
             return arrived
         now = time.monotonic()
         for frames in arrived:

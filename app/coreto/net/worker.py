@@ -6,7 +6,6 @@ The thread creates, uses and closes its own sockets. It receives commands on its
 from __future__ import annotations
 
 import itertools
-import selectors
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -18,7 +17,8 @@ from coreto.faults.links import FaultTable
 from coreto.net.doorkeeper import Doorkeeper, usual_limits
 from coreto.net.links import Link
 from coreto.net.machines import Machines
-from coreto.net.sockets import Context, Frames, Socket, has_message, receive_all
+from coreto.net.selector import Selector
+from coreto.net.sockets import Context, Frames, Socket, has_message, send
 
 STOP, PAUSE, RESUME = b"stop", b"pause", b"resume"
 START_SECONDS = 20.0
@@ -43,7 +43,7 @@ class Worker:
         self.name = name
         self._number = next(_numbers)
         self._context = context
-        self._watch = Watch()
+        self._selector = Selector()
         self._sockets: list[Socket] = []
         self._links: list[Link] = []
         self._doors: dict[Socket, Doorkeeper] = {}
@@ -154,16 +154,25 @@ class Worker:
     def listen(self, socket: Socket, *, tells: bool = False) -> Socket:
         """Call `turn` whenever a message arrives on this socket. The thread closes the socket when it stops.
 
-        `tells`: True if `Watch.sent` is called after each message sent on this socket, or if the socket only receives.
+        `tells`: True if messages leave this socket only through `send` or a link, or if the socket only receives.
         """
         self._sockets.append(socket)
-        self._watch.add(socket, tells=tells)
+        self._selector.add(socket, tells=tells)
         return socket
+
+    def send(self, socket: Socket, frames: Sequence[bytes]) -> bool:
+        """Send a message on a socket for which `listen` was told `tells`; see `sockets.send`."""
+        self._selector.sent(socket)
+        return send(socket, frames)
+
+    def touched(self, socket: Socket) -> None:
+        """Report any other use of a socket for which `listen` was told `tells`."""
+        self._selector.sent(socket)
 
     def machines(self, socket: Socket) -> Machines:
         """Return the addresses of the computers that send messages to this ROUTER."""
         machines = Machines()
-        self._watch.pass_first_frames(socket, machines.meet)
+        self._selector.pass_first_frames(socket, machines.meet)
         return machines
 
     def receive(self, socket: Socket, limit: int) -> list[Frames]:
@@ -171,8 +180,8 @@ class Worker:
         `turn`)."""
         door = self._doors.get(socket)
         if door is None:
-            return self._watch.receive(socket, limit)
-        messages = self._watch.receive(socket, limit, door.limits.suspects)
+            return self._selector.receive(socket, limit)
+        messages = self._selector.receive(socket, limit, door.limits.suspects)
         door.read += len(messages)
         return messages
 
@@ -182,7 +191,7 @@ class Worker:
         if not any(address.startswith("tcp:") for address in addresses):
             return None
         door = self._doors[socket] = Doorkeeper(self._context, socket, usual_limits(addresses, int(socket.maxmsgsize)))
-        self._watch.add(door.monitor, tells=True)
+        self._selector.add(door.monitor, tells=True)
         return door
 
     def has_lost(self, socket: Socket) -> bool:
@@ -196,7 +205,7 @@ class Worker:
 
     def link(self, socket: Socket, peer: str, address: str = "", new_id: Callable[[], bytes] = bytes) -> Link:
         """Create a link to another role over this socket. For `address` and `new_id`, see `Link`."""
-        made = Link(socket, self.faults, self.name, peer, address, self.receive, self._watch.sent, new_id)
+        made = Link(socket, self.faults, self.name, peer, address, self.receive, self._selector.sent, new_id)
         self._links.append(made)
         return made
 
@@ -212,7 +221,7 @@ class Worker:
     def drop(self, socket: Socket) -> None:
         """Close a socket now, instead of when the thread ends."""
         self._sockets.remove(socket)
-        self._watch.remove(socket)
+        self._selector.remove(socket)
         socket.close()
 
     # The thread.
@@ -235,7 +244,7 @@ class Worker:
 
     def _open_and_loop(self, control: Socket) -> None:
         control.connect(self._control_address)
-        self._watch.add(control, tells=True)
+        self._selector.add(control, tells=True)
         self.open()
         self._ready.set()
         if not self._stopping.is_set():
@@ -252,16 +261,20 @@ class Worker:
             now = time.monotonic()
             self._look_at_doors(ready, now)
             self.turn(ready, now)
-            for link in self._links_with_faults():
-                link.release(now)
+            if self.faults.was_used:
+                for link in self._links:
+                    link.release(now)
         if self._killed.is_set():
             self.perish()
 
     def _wait_for_something(self) -> set[Socket]:
         now = time.monotonic()
-        doors = (door.deadline() for door in self._doors.values())
-        until = min([self.deadline(now), *doors, *(link.deadline() for link in self._links_with_faults())])
-        return self._watch.wait(min(max(until - now, 0.0), IDLE_SECONDS))
+        until = min(self.deadline(now), now + IDLE_SECONDS)
+        for door in self._doors.values():
+            until = min(until, door.due)
+        if self.faults.was_used:
+            until = min([until, *(link.deadline() for link in self._links)])
+        return self._selector.wait(max(until - now, 0.0))
 
     def _look_at_doors(self, ready: set[Socket], now: float) -> None:
         self._broken.clear()
@@ -272,12 +285,9 @@ class Worker:
                     self._broken.add(socket)
                 if door.is_short_of_files:
                     self.on_files_scarce()
-            if now >= door.deadline():
+            if now >= door.due:
                 door.measure(now, is_empty=not has_message(socket))
-                self._watch.sent(socket)
-
-    def _links_with_faults(self) -> list[Link]:
-        return self._links if self.faults.was_used else []
+                self._selector.sent(socket)
 
     def _hear(self, control: Socket) -> bool:
         """Handle all control messages; return False if one of them is the command to stop."""
@@ -307,88 +317,10 @@ class Worker:
         except BaseException as error:  # no caller could handle it
             self.failure = self.failure or error
         finally:
-            self._watch.close()
+            self._selector.close()
             for door in self._doors.values():
                 door.close()
             for socket in (*self._sockets, *([control] if control else [])):
                 socket.close()
             self._ready.set()
             self.on_end(self)
-
-
-class Watch:
-    """Waits for messages on the sockets of one thread, with few system calls.
-
-    A ZeroMQ socket has a file descriptor that becomes readable after an event: a message, a connection, or space for
-    writing. The option EVENTS shows which one it was, but reading it costs two system calls. `zmq_poll` reads it twice
-    for every socket in each wait. This class waits on the file descriptors, and reads EVENTS only for sockets that may
-    have a message.
-
-    A descriptor signals each event only once. Any operation on the socket, even `send`, can consume the signal. So
-    EVENTS is also read before a wait, for each socket that was used since the previous wait. The caller calls `sent`
-    after sending a message. Sockets for which nobody calls `sent` are checked before every wait.
-    """
-
-    def __init__(self) -> None:
-        self._selector: selectors.BaseSelector | None = None
-        """Created at the first use."""
-        self._descriptors: dict[Socket, int] = {}
-        self._untold: set[Socket] = set()
-        """Sockets to check before every wait."""
-        self._again: set[Socket] = set()
-        """Sockets to check before the next wait."""
-        self._ready: set[Socket] = set()
-        self._meet: dict[Socket, Callable[[zmq.Frame], None]] = {}
-        """Functions that receive the first frame of each message, by socket."""
-
-    def add(self, socket: Socket, *, tells: bool) -> None:
-        """Start watching a socket. `tells`: whether the caller calls `sent` after each message that it sends."""
-        self._descriptors[socket] = descriptor = socket.fileno()
-        self._made().register(descriptor, selectors.EVENT_READ, socket)
-        (self._again if tells else self._untold).add(socket)
-
-    def pass_first_frames(self, socket: Socket, meet: Callable[[zmq.Frame], None]) -> None:
-        """From now on, call `meet` with the first frame of each message from a socket."""
-        self._meet[socket] = meet
-
-    def sent(self, socket: Socket) -> None:
-        """Report that a message was sent on a socket, or that its connections changed."""
-        if socket in self._descriptors:
-            self._again.add(socket)
-
-    def remove(self, socket: Socket) -> None:
-        """Stop watching a socket; call this before it is closed."""
-        self._meet.pop(socket, None)
-        descriptor = self._descriptors.pop(socket, None)
-        if descriptor is not None and self._selector is not None:
-            self._selector.unregister(descriptor)
-        for sockets in (self._untold, self._again, self._ready):
-            sockets.discard(socket)
-
-    def wait(self, seconds: float) -> set[Socket]:
-        """Wait up to `seconds` for a message on any socket; return the sockets with messages."""
-        selector, until = self._made(), time.monotonic() + seconds
-        self._ready = ready = {socket for socket in self._untold | self._again if has_message(socket)}
-        while True:
-            found = selector.select(0 if ready else max(0.0, until - time.monotonic()))
-            ready |= {key.data for key, _events in found if has_message(key.data)}
-            # The event may not have been a message; then continue waiting.
-            if ready or not found:
-                break
-        self._again = set(ready)
-        return set(ready)
-
-    def receive(self, socket: Socket, limit: int, suspects: set[int] | None = None) -> list[Frames]:
-        """Return up to `limit` messages from a socket, or an empty list if the latest `wait` did not return this
-        socket."""
-        if socket not in self._ready:
-            return []
-        return receive_all(socket, limit, expected=True, meet=self._meet.get(socket), suspects=suspects)
-
-    def close(self) -> None:
-        if self._selector is not None:
-            self._selector.close()
-
-    def _made(self) -> selectors.BaseSelector:
-        self._selector = self._selector or selectors.DefaultSelector()
-        return self._selector

@@ -17,7 +17,7 @@ from coreto.net.machines import Machines
 from coreto.net.orders import AnyOrder, RecordMessages
 from coreto.net.reach import has_address
 from coreto.net.security import BROKER, WINDOW, ClusterKey, OwnerSecret, is_open
-from coreto.net.sockets import Socket, bound_socket, inner_socket, send
+from coreto.net.sockets import Socket, bound_socket, inner_socket
 from coreto.recording.traffic import BrokerTraffic
 from coreto.roles.foreign_servers import ForeignServers
 from coreto.roles.role import DRAIN_MAX, MachineClock, Role, Shared
@@ -78,7 +78,7 @@ class BrokerRole(Role):
         has_other_machines = self._shared.settings.client_rate or any(map(is_open, self._frontends))
         self._machines = self.machines(frontend) if has_other_machines else Machines()
         backend = inner_socket(self._context, zmq.ROUTER, self._backends, "--backend", self._key, guard=self.guard)
-        self._backend = self.listen(backend)
+        self._backend = self.listen(backend, tells=True)
         self._foreign: ForeignServers | None = None
         if self._foreign_backends:
             foreign = ForeignDispatch(clock, self._shared.settings, self._shared.catalogue, is_alone=not self._backends)
@@ -87,8 +87,9 @@ class BrokerRole(Role):
     def turn(self, ready: set[Socket], now: float) -> None:
         if self.has_lost(self._backend):
             self._machine.on_disconnected(now)
-        for link, raw in (frames for frames in self.receive(self._backend, DRAIN_MAX) if len(frames) == 2):
-            self._from_server(link, raw, now)
+        for frames in self.receive(self._backend, DRAIN_MAX) if self._backend in ready else ():
+            if len(frames) == 2:
+                self._from_server(frames[0], frames[1], now)
         for frames in self._clients.receive(DRAIN_MAX):
             self._from_client(frames, now)
         if self._traffic:
@@ -170,7 +171,7 @@ class BrokerRole(Role):
                 case SendServer(link, message):
                     if self._traffic:
                         self._traffic.to_server(link, message)
-                    if not send(self._backend, (link, write_backend(message))):
+                    if not self.send(self._backend, (link, write_backend(message))):
                         self._machine.on_unsent(link, message, now)
                         self._perform(self._machine.flush(now), now)
                 case Probe(link):
@@ -179,6 +180,6 @@ class BrokerRole(Role):
                     self._recorder.note(event)
 
     def _probe(self, link: bytes, now: float) -> None:
-        if not send(self._backend, (link, PROBE)):
+        if not self.send(self._backend, (link, PROBE)):
             self._machine.on_broken(link, now)
             self._perform(self._machine.flush(now), now)

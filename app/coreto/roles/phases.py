@@ -268,16 +268,20 @@ class Serving:
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Pass the received messages and the expired timers to the node, and perform the node's effects."""
-        node = self.node
-        heard = list(self._lines.from_anybody())
-        foreign_clocks = list(self._lines.from_strangers(ready))
+        node, lines = self.node, self._lines
+        has_rare_input = lines.has_rare_input(ready)
+        heard = list(lines.from_anybody())
+        foreign_clocks = list(lines.from_strangers(ready)) if has_rare_input else ()
         # All messages with clock readings have arrived, so their error is at most half a round trip (Berkeley).
         now = time.monotonic()
         node.wake(now, wall_time(now))
-        for replica in self._lines.peers.broken(ready):
+        for replica in lines.peers.broken(ready) if has_rare_input else ():
             node.on_disconnected(replica, now)
-        self._receive_requests(heard, now)
-        self._receive_others(now)
+        self._receive_usual(heard, now)
+        if has_rare_input or now >= self._requests.deadline():
+            self._receive_rare(now)
+        if self._stream is not None and not node.is_applying:  # messages read too early would fill the memory
+            self._read_stream(self._stream, now)
         for number, data in foreign_clocks:
             node.berkeley.on_answer(number, data, now)
         node.tick(now)
@@ -302,7 +306,7 @@ class Serving:
             if isinstance(effect, SendPeer) and isinstance(effect.message, Leave):
                 self._lines.peers.send_last(effect.to, write_peer(effect.message))
 
-    def _receive_requests(self, heard: list[AnyPeerMessage | Asked], now: float) -> None:
+    def _receive_usual(self, heard: list[AnyPeerMessage | Asked], now: float) -> None:
         for item in heard:
             if isinstance(item, PeerMessage):
                 taken = self.node.on_peer(item, now)
@@ -314,26 +318,12 @@ class Serving:
             self.node.on_backend(message, now)
             if self._traffic:
                 self._traffic.from_broker(message)
+
+    def _receive_rare(self, now: float) -> None:
         for route, raw in self._requests.admitted(now):
             self._on_request(route, raw, now, self._lines.machine_of(route), trusted=False)
         for route, raw in self._lines.from_foreign_broker():
             self._on_request(route, raw, now, "", trusted=False)
-
-    def _on_request(self, route: Route, raw: bytes, now: float, source: str, *, trusted: bool = True) -> None:
-        self.node.on_request(route, raw, now, trusted=trusted, source=source)
-        if self._traffic:
-            self._traffic.from_anybody(raw)
-
-    def _receive_others(self, now: float) -> None:
-        if self._stream is not None and not self.node.is_applying:  # messages read too early would fill the memory
-            for item in self._stream.messages():
-                if not isinstance(item, tuple):
-                    self.node.on_stream_trouble(item, now)
-                    continue
-                place, batches = item
-                self.node.on_stream(place, batches, now)
-                if self._traffic:
-                    self._traffic.from_stream(batches)
         for data in self._lines.from_reference():
             self.node.on_reference(data, now)
             if self._traffic:
@@ -343,18 +333,34 @@ class Serving:
             if self._traffic:
                 self._traffic.announced(announcement)
 
+    def _on_request(self, route: Route, raw: bytes, now: float, source: str, *, trusted: bool = True) -> None:
+        self.node.on_request(route, raw, now, trusted=trusted, source=source)
+        if self._traffic:
+            self._traffic.from_anybody(raw)
+
+    def _read_stream(self, stream: StreamLink, now: float) -> None:
+        for item in stream.messages():
+            if not isinstance(item, tuple):
+                self.node.on_stream_trouble(item, now)
+                continue
+            place, batches = item
+            self.node.on_stream(place, batches, now)
+            if self._traffic:
+                self._traffic.from_stream(batches)
+
     def _perform_all(self, now: float) -> None:
         """Perform the node's effects, and all further effects that result from them."""
-        while self._has_more(now):
-            for effect in self.node.take(now):
-                self._perform(effect, now)
+        node = self.node
+        while True:
+            if node.has_effects:
+                for effect in node.take(now):
+                    self._perform(effect, now)
+            elif node.unfinished:
+                node.flush(now)
+            else:
+                break
         if self._traffic:
             self._traffic.report_publications()
-
-    def _has_more(self, now: float) -> bool:
-        while not self.node.has_effects and self.node.unfinished:
-            self.node.flush(now)
-        return self.node.has_effects
 
     def _perform(self, effect: Effect, now: float) -> None:
         if self._traffic:

@@ -87,7 +87,7 @@ class Entrance(Worker):
         self._publishers = self.listen(publishers)
         publishers.subscribe(b"")
         self._proxy = self.own(connected_socket(self._context, zmq.PUB, self._inward))
-        self._watch.add(self._subscribers.monitor, tells=True)
+        self._selector.add(self._subscribers.monitor, tells=True)
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self.receive(self._publishers, DRAIN_MAX):
@@ -98,7 +98,7 @@ class Entrance(Worker):
         if now >= self._settle:
             self._settle = now + SETTLE_SECONDS
             self._subscribers.limits.suspects.clear()
-        if now >= self._subscribers.deadline():
+        if now >= self._subscribers.due:
             self._subscribers.measure(now, is_empty=True)
         if self.detailed and now >= self._next_report:
             self._next_report = now + REPORT_SECONDS
@@ -109,7 +109,7 @@ class Entrance(Worker):
         """Return the time of the next check of the subscribers' connections or of the next report, whichever is
         earlier."""
         report = self._next_report if self.detailed else float("inf")
-        return min(super().deadline(now), self._subscribers.deadline(), report)
+        return min(super().deadline(now), self._subscribers.due, report)
 
 
 class ProxyRole(Worker):

@@ -15,7 +15,7 @@ from coreto.net.frames import DELIMITER, UnframedError, split
 from coreto.net.links import Link
 from coreto.net.reach import host_of, with_host
 from coreto.net.security import BROKER, PEER_PORT_STEP, ClusterKey, OwnerSecret, has_proof, inner_address
-from coreto.net.sockets import AddressError, Context, Socket, bind_soon, connected_socket, inner_socket, send
+from coreto.net.sockets import AddressError, Context, Socket, bind_soon, connected_socket, inner_socket
 from coreto.net.worker import Worker
 from coreto.roles.peers import Peers
 from coreto.roles.role import DRAIN_MAX
@@ -111,8 +111,14 @@ class ServerLines:
         self.strangers = Strangers(worker, context)
         self.members = Strangers(worker, context, addresses.key)
         """Sends requests to the cluster's servers before this server is a member."""
+        self._usual = {self._router, self._broker.socket} if self._broker else {self._router}
 
     # Input.
+
+    def has_rare_input(self, ready: set[Socket]) -> bool:
+        """Whether anything may have arrived besides what `from_anybody` and `from_broker` yield. A fault can hold a
+        message back and deliver it at any time."""
+        return not ready <= self._usual or self._worker.faults.was_used
 
     def from_anybody(self) -> Iterator[AnyPeerMessage | Asked]:
         """Yield the messages from the peers' port. If the cluster has no key, clients use this port too."""
@@ -175,6 +181,7 @@ class ServerLines:
         if self._announcements and topic not in self._topics:
             self._topics.add(topic)
             self._announcements.socket.subscribe(topic)
+            self._worker.touched(self._announcements.socket)
         for frames in self._announcements.receive(DRAIN_MAX) if self._announcements else ():
             if len(frames) == 2 and frames[0] == topic:
                 yield frames[1]
@@ -207,9 +214,9 @@ class ServerLines:
         if route[0] == _FOREIGN and self._foreign:
             self._foreign.send(*route[1:], body)
         elif route[0] == _DOOR and self._door:
-            send(self._door, (*route[1:], body))
+            self._worker.send(self._door, (*route[1:], body))
         else:
-            send(self._router, (*route, body))
+            self._worker.send(self._router, (*route, body))
 
     def meet(self, replica: str, name: str, address: str) -> None:
         """Connect to a peer. For a voter, an address in `ServerAddresses.peers` takes precedence over `address`."""
@@ -226,6 +233,7 @@ class ServerLines:
                 with suppress(zmq.ZMQError):  # the system may have closed it already
                     socket.unbind(bound)
                 bind_soon(socket, with_host(bound, host))
+                self._worker.touched(socket)
         if host_of(self.address) == former:
             self.address = with_host(self.address, host)
 
@@ -258,9 +266,9 @@ class ServerLines:
             router = inner_socket(context, zmq.ROUTER, addresses, "--bind", None, guard=worker.guard)
             # A peer reconnects with the same routing id, perhaps before its old connection is closed here.
             router.router_handover = True
-            return worker.listen(router), None
+            return worker.listen(router, tells=True), None
         router, door = bind_entrances(context, addresses, "--bind", self._key, worker.guard)
-        return worker.listen(router), worker.listen(door)
+        return worker.listen(router, tells=True), worker.listen(door, tells=True)
 
     def _advertised(self, advertise: str) -> str:
         if not advertise.endswith(":*"):

@@ -13,7 +13,7 @@ import msgspec
 from coreto.machines.settings import DEFAULTS, Settings
 
 SMALL = msgspec.structs.replace(
-    DEFAULTS, batch_bytes=400, window_batches=4, window_bytes=600, flush_entries=4, search_segment=8
+    DEFAULTS, batch_bytes=400, window_batches=4, window_bytes=600, flush_entries=4, busy_after=1, search_segment=8
 )
 """Limits small enough to be reached in a run of a few seconds."""
 

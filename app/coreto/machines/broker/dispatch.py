@@ -153,6 +153,8 @@ class Dispatch:
         self._effects: list[EffectMaker | Effect] = []
         self._rate_limit: RateLimit[tuple[Route, Incoming]] = RateLimit(settings.client_rate)
         self._next_probe = float("-inf")
+        self._heard_all_at = float("-inf")
+        """No server's latest heartbeat is older than this."""
         self._last_iteration_at = float("inf")
         self._suspension = float("inf"), float("-inf")
         """When the latest suspension began, and until when delayed requests may arrive after it."""
@@ -247,9 +249,8 @@ class Dispatch:
         Call this once in each loop iteration, after handling the input.
         """
         self._detect_suspension(now)
-        for server in list(self._servers.values()):
-            if now - server.heard_at > self._settings.broker_silent:
-                self._lose_server(server.link, "silence", now)
+        if now - self._heard_all_at > self._settings.broker_silent:
+            self._lose_silent_servers(now)
         for number in self._deadlines.due(now):
             request = self._find(number)
             if request is not None:
@@ -528,6 +529,12 @@ class Dispatch:
     def _find_coordinator(self) -> None:
         claims = [server for server in self._servers.values() if server.ready.role == "coordinator"]
         self._coordinator = max(claims, key=lambda server: server.ready.epoch, default=None)
+
+    def _lose_silent_servers(self, now: float) -> None:
+        for server in list(self._servers.values()):
+            if now - server.heard_at > self._settings.broker_silent:
+                self._lose_server(server.link, "silence", now)
+        self._heard_all_at = min((server.heard_at for server in self._servers.values()), default=now)
 
     def _lose_server(self, link: bytes, reason: str, now: float) -> None:
         server = self._servers.pop(link, None)

@@ -35,6 +35,7 @@ from coreto.machines.server.inquiries import Inquiries
 from coreto.machines.server.publisher import Publisher
 from coreto.machines.server.requests import Requests
 from coreto.machines.server.snapshots import Snapshots
+from coreto.machines.server.timer_pause import TimerPause
 from coreto.machines.server.writer import Writer
 from coreto.texts import Sentence
 from coreto.wire.backend import BackendMessage, Open, Opened, OtherCluster, Work
@@ -133,6 +134,7 @@ class Node:
         self._announced_epoch = Epoch(0, "")
         self._last_turn = float("-inf")
         self._halted = False
+        self._pause = TimerPause(settings.busy_after)
         self._apply_next = False
         """Whether the next `flush` must apply entries, because the latest one postponed this."""
         self.unfinished = False
@@ -182,11 +184,17 @@ class Node:
             return False
         self.lamport.receive(message.clock)
         self._outbox.cause = message
+        kind, replica = type(message), self.replica
+        before = replica.role, replica.coordinator, replica.promised, self.log.config
         try:
-            self._handlers[type(message)](message, now)
+            self._handlers[kind](message, now)
         except TruncationError as error:
             self._halt("committed_truncated", index=error.index, commit=error.commit)
         self._outbox.cause = None
+        if kind in (Append, Ack) and before == (replica.role, replica.coordinator, replica.promised, self.log.config):
+            self._pause.on_routine(now)
+        else:
+            self._pause.end()
         return True
 
     @property
@@ -197,6 +205,7 @@ class Node:
 
     def on_stream_trouble(self, trouble: Sentence | None, now: float) -> None:
         """Handle a problem with the stream, or with None its end."""
+        self._pause.end()
         assert isinstance(self.replica, StreamReplica)
         if trouble is not None and trouble.code in FATAL:
             self._halted = True
@@ -206,6 +215,7 @@ class Node:
 
     def on_stream(self, place: int, batches: Sequence[Batch], now: float) -> None:
         """Handle message number `place` in the stream that holds the log."""
+        self._pause.end()
         assert isinstance(self.replica, StreamReplica)
         try:
             self.replica.on_stream(place, batches, now)
@@ -214,6 +224,10 @@ class Node:
 
     def on_backend(self, message: BackendMessage, now: float) -> None:
         self.lamport.receive(message.clock)
+        if isinstance(message, Work) and self.replica.is_established:
+            self._pause.on_routine(now)
+        else:
+            self._pause.end()
         if isinstance(message, OtherCluster):
             self._halt("other_cluster", name=self.identity.name)
             return
@@ -235,6 +249,7 @@ class Node:
         `trusted`: whether the sender has the key, or needs none. `source`: the address of the computer that sent the
         request, or `TEACHER` for the teacher's own programs.
         """
+        self._pause.end()
         incoming = read(raw)
         incoming.source = source
         if incoming.level == "session" and incoming.min_index == 0:
@@ -246,6 +261,7 @@ class Node:
     def on_reference(self, data: dict[str, Any], now: float) -> None:
         """Handle a reply of the reference. It may be another group's program, and anybody can send it requests. So it
         can stop this server only before it has given it a rank (M7)."""
+        self._pause.end()
         self.lamport.receive_external(as_clock(data.get("clock")))
         if data.get("rule") == "other_cluster" and not self._contact.is_registered:
             self._halt("other_cluster", name=self.identity.name)
@@ -255,11 +271,13 @@ class Node:
             self.on_list(data["list"], now)
 
     def on_rank(self, rank: int, now: float) -> None:
+        self._pause.end()
         if rank > 0:
             self._contact.on_rank(rank)
             self._join_elections(now)
 
     def on_list(self, rows: list[dict[str, Any]], now: float) -> None:
+        self._pause.end()
         self._contact.on_list(rows, now)
         self.membership.on_list(rows)
         self.berkeley.on_list(rows)
@@ -271,6 +289,7 @@ class Node:
 
     def on_disconnected(self, peer: str, now: float) -> None:
         """Handle a broken connection to a peer. If the peer was the coordinator, call an election (E5)."""
+        self._pause.end()
         if peer == self.replica.coordinator and not self.replica.coordinates:
             self.replica.coordinator = ""
             self.replica.reports.suspected(peer, "link_broken")
@@ -278,6 +297,7 @@ class Node:
 
     def change_address(self, address: str) -> None:
         """Send our new address to the reference and to every server."""
+        self._pause.end()
         self._contact.change_address(address)
         self.membership.change_address(address)
         self._introduction.change_address(address)
@@ -288,7 +308,9 @@ class Node:
             self.membership.leave()
 
     def tick(self, now: float) -> None:
-        """Run all timers. Call this once in each iteration, after handling the input."""
+        """Run the timers. Call this once in each iteration, after handling the input."""
+        if self._pause.skips(now):
+            return
         self.replica.tick(now)
         self.election.tick(now)
         self._start_wanted_candidacy(now)
@@ -309,7 +331,7 @@ class Node:
         self.unfinished = False
         if self._halted:
             return
-        if not self.replica.coordinates:
+        if self._opening and not self.replica.coordinates:
             # Another coordinator may replace these entries; the broker repeats its request.
             self._opening.clear()
         self._start_wanted_candidacy(now)
@@ -325,18 +347,23 @@ class Node:
         self._apply_next = False
         self._apply(now)
         self.unfinished = self.requests.has_proposals  # writes that waited for the entries just applied
-        if self._indexer.fill(now):
-            self._writer.hurry()
-        self._contact.report_change(now)
+        if not self._pause.is_on:
+            if self._indexer.fill(now):
+                self._writer.hurry()
+            self._contact.report_change(now)
         self._compare_states()
         self.replica.flush(now)
         self._outbox.close_answers()
         self._outbox.close_turn(dirty=self._write(now))
 
     def persisted(self, number: int, now: float) -> None:
-        self.unfinished = True
         self._writer.persisted(number)
+        role = self.replica.role
         self.replica.persisted(now)
+        if self.replica.role is not role:
+            self._pause.end()
+        is_idle = not (self.is_applying or self._writer.has_urgent_changes or self.replica.reports.detailed)
+        self.unfinished |= not (self._pause.is_on and is_idle)
 
     @property
     def is_applying(self) -> bool:
@@ -346,6 +373,9 @@ class Node:
     def deadline(self) -> float:
         if self.is_applying:
             return self._last_turn
+        if self._pause.is_on:
+            tenure = self.replica.tenure
+            return self._pause.until if tenure is None else min(self._pause.until, tenure.next_heartbeat())
         return min(
             self.replica.deadline(),
             self.election.deadline(),

@@ -189,7 +189,7 @@ class Requests:
 
     def resume(self, now: float) -> None:
         """Continue the requests that are waiting for a coordinator, for a majority, or for entries to be applied."""
-        if not self._shared.coordinates:
+        if (self._proposed or self._to_propose or self._own_start) and not self._shared.coordinates:
             self._lose_proposals()
         if self._held and (self._shared.takes_commands or self._coordinator()):
             for item in [item for item in self._held.values() if self._may_move_on(item)]:

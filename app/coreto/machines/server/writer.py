@@ -63,6 +63,11 @@ class Writer:
         self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes))
         return False
 
+    @property
+    def has_urgent_changes(self) -> bool:
+        """Whether the log or an urgent value has changed since the latest disk write began, or a message waits."""
+        return self._log.has_writes or self._outbox.has_meta or self._outbox.awaits_disk
+
     def hurry(self) -> None:
         """Write the rows of derived tables as soon as possible, because they take much memory."""
         self._waiting_since = -inf
