@@ -55,6 +55,8 @@ OLD_ID_EVICTIONS = 2
 OLD_SESSION_CHARACTERS = 22
 """`OldCommand`: characters of a session name."""
 
+_WITH_MACHINE = (SourcedCommand, ChannelCommand)
+
 
 class Outcome(NamedTuple):
     """The result of a command."""
@@ -108,7 +110,7 @@ class Chat:
         self.applied = tables.checkpoint
         self.digest = tables.digest
         """The state hash: a running hash of all changes since the first entry (invariant I12)."""
-        self._put = tables.put
+        self._get, self._put = tables.get, tables.put
         self._starts, self._outcomes = tables.resident("starts"), tables.resident("outcomes")
         self._has_old_ids = bool(tables.resident("sessions") or tables.scan("id_order", (), limit=1))
 
@@ -135,12 +137,12 @@ class Chat:
         row = self._starts.get((start,))
         if row is None or n < row[0]:
             return None
-        self._raise_floor(start, row[0], max(row[0], floor), index)
-        stored = self._outcomes.get((start, n))
-        if stored is not None:
-            return Outcome._make(stored)
+        self._raise_floor(start, row[0], floor, index)
+        key = start, n
+        if key in self._outcomes:
+            return Outcome._make(self._outcomes[key])
         outcome = self._execute_once(index, entry, command)
-        self._put("outcomes", (start, n), outcome)
+        self._put("outcomes", key, outcome)
         return outcome
 
     def _open(self, index: int) -> Outcome:
@@ -155,16 +157,16 @@ class Chat:
         return Outcome("ok", "", index, 0)
 
     def _raise_floor(self, start: int, old: int, new: int, index: int) -> None:
-        self._put("starts", (start,), (new, index))
-        if new == old:
+        """Raise the floor of a start from `old` to `new`, if that is higher, and delete the outcomes below it."""
+        if new <= old:
+            self._put("starts", (start,), (old, index))
             return
+        self._put("starts", (start,), (new, index))
         outcomes = self._outcomes
-        if new - old > len(outcomes):
-            ended = sorted(key for key in outcomes if key[0] == start and int(key[1]) < new)
-        else:
-            ended = [(start, n) for n in range(old, new) if (start, n) in outcomes]
-        for key in ended:
-            self._put("outcomes", key, None)
+        is_far = new - old > len(outcomes)
+        for n in sorted(n for of, n in outcomes if of == start and int(n) < new) if is_far else range(old, new):
+            if (start, n) in outcomes:
+                self._put("outcomes", (start, n), None)
 
     def _execute_once(self, index: int, entry: Entry, command: Command) -> Outcome:
         if not command.id:
@@ -172,27 +174,28 @@ class Chat:
         if isinstance(command, OldCommand):
             return self._execute_old_once(index, entry, command)
         taken = command.key.start, command.key.n
-        seen = self._earlier_attempt(index, command)
+        digest = content_digest(command)
+        seen = self._earlier_attempt(index, command, digest)
         # A late copy of an earlier attempt is not executed: its sender already has the refusal.
         if seen is not None and (seen[0] == "ok" or taken < seen[4:]):
             return Outcome._make(seen[:4])
         outcome = self._execute(index, entry, command)
-        self._put("requests", (index // ID_WINDOW, command.id, content_digest(command)), (*outcome, *taken))
+        self._put("requests", (index // ID_WINDOW, command.id, digest), outcome + taken)
         return outcome
 
     def has_outcome(self, command: Command) -> bool:
         """Whether the log would answer this command with the outcome of an earlier copy, or of a successful attempt."""
         if command.key[:2] in self._outcomes:
             return True
-        seen = self._earlier_attempt(self.applied, command) if command.id else None
+        seen = self._earlier_attempt(self.applied, command, content_digest(command)) if command.id else None
         return seen is not None and seen[0] == "ok"
 
-    def _earlier_attempt(self, index: int, command: Command) -> Value | None:
+    def _earlier_attempt(self, index: int, command: Command, digest: int) -> Value | None:
         """Return the outcome of the latest request with the same id and content, or None if there is none."""
-        age, name = index // ID_WINDOW, (command.id, content_digest(command))
-        seen = self.tables.get("requests", (age, *name))
+        age = index // ID_WINDOW
+        seen = self._get("requests", (age, command.id, digest))
         if seen is None and age:
-            seen = self.tables.get("requests", (age - 1, *name))
+            seen = self._get("requests", (age - 1, command.id, digest))
         if seen is None and self._has_old_ids:
             seen = self._seen_by_version_1(index, command)
         return seen
@@ -206,10 +209,11 @@ class Chat:
     # Execution.
 
     def _execute(self, index: int, entry: Entry, command: Command) -> Outcome:
-        if isinstance(command, ChannelCommand | PlaceCommand) and command.uses_ids:
-            begin_using_ids(self.tables)
-        outcome = self._execute_kind(index, entry, command)
-        if isinstance(command, SourcedCommand | ChannelCommand) and command.machine and outcome.code == "ok":
+        if command.kind == "publish":
+            outcome = self._message(index, "channel", "channel_unknown", command)
+        else:
+            outcome = self._execute_other(index, entry, command)
+        if isinstance(command, _WITH_MACHINE) and command.machine and outcome.code == "ok":
             self._note_machine(command.user, command.machine, is_login=command.kind == "login")
         return outcome
 
@@ -220,15 +224,15 @@ class Chat:
         if user and known != machine and not (is_login and known):
             self._put("machines", (user,), (machine,))
 
-    def _execute_kind(self, index: int, entry: Entry, command: Command) -> Outcome:
+    def _execute_other(self, index: int, entry: Entry, command: Command) -> Outcome:
+        if isinstance(command, ChannelCommand | PlaceCommand) and command.uses_ids:
+            begin_using_ids(self.tables)
         if command.kind == "login":
             return self._login(index, entry, command)
         if isinstance(command, ChannelCommand) and command.change != "create":
             return self._change_channel(index, command)
         if command.kind == "channel":
             return self._channel(index, entry, command)
-        if command.kind == "publish":
-            return self._message(index, "channel", "channel_unknown", command)
         if isinstance(command, PlaceCommand):
             return self._place(index, command)
         if isinstance(command, ModerateCommand):
@@ -304,17 +308,18 @@ class Chat:
 
     def messages_key(self, topic: str) -> str:
         """Return the key under which the messages in a channel or to a user are stored."""
-        row = self.tables.get("channels", (topic,))
+        row = self._get("channels", (topic,))
         return str(row[2]) if row else topic
 
     def _message(self, index: int, kind: str, unknown: str, command: Command) -> Outcome:
-        if self.tables.get("topics", ("user", command.user)) is None:
+        if self._get("topics", ("user", command.user)) is None:
             return Outcome("refused", "sender_unknown", index, 0)
-        row = self.tables.get("topics", (kind, command.target))
+        topic = kind, command.target
+        row = self._get("topics", topic)
         if row is None:
             return Outcome("refused", unknown, index, 0)
         seq = int(row[0]) + 1
-        self._put("topics", (kind, command.target), (seq, *row[1:]))
+        self._put("topics", topic, (seq, row[1], row[2]))
         key = self.messages_key(command.target) if kind == "channel" else command.target
         self._put("messages", (key, seq), (index,))
         if kind == "user":

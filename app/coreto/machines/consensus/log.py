@@ -174,10 +174,8 @@ class MachineLog:
         while at <= last:
             batch = self._batch_at(at)
             assert batch is not None, at
-            for index, entry in enumerate(batch.entries(), batch.first):
-                if first <= index <= last:
-                    yield index, entry
-            at = batch.last + 1
+            yield from enumerate(batch.entries()[at - batch.first : last + 1 - batch.first], at)
+            at = batch.first + batch.count
 
     def read_range(self, after: int, upto: int) -> tuple[Batch, ...]:
         """Return the entries after index `after`, up to index `upto`. Stop earlier if they reach `batch_bytes`

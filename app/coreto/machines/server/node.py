@@ -337,6 +337,9 @@ class Node:
         self._start_wanted_candidacy(now)
         self.requests.resume(now)
         self.requests.propose(now)
+        if self._may_apply_later:
+            self._outbox.close_turn(dirty=self._write(now))
+            return
         if self.replica.reports.detailed:
             self._snapshots.report(now)
         if self.log.has_writes and self.chat.applied < self.replica.commit and not self._apply_next:
@@ -356,13 +359,20 @@ class Node:
         self._outbox.close_answers()
         self._outbox.close_turn(dirty=self._write(now))
 
+    @property
+    def _may_apply_later(self) -> bool:
+        """Whether we are a busy follower whose state nobody waits for. It applies entries when its timers run."""
+        replica = self.replica
+        return self._pause.is_on and replica.tenure is None and not (self.requests.are_open or replica.reports.detailed)
+
     def persisted(self, number: int, now: float) -> None:
         self._writer.persisted(number)
         role = self.replica.role
         self.replica.persisted(now)
         if self.replica.role is not role:
             self._pause.end()
-        is_idle = not (self.is_applying or self._writer.has_urgent_changes or self.replica.reports.detailed)
+        must_apply = self.is_applying and not self._may_apply_later
+        is_idle = not (must_apply or self._writer.has_urgent_changes or self.replica.reports.detailed)
         self.unfinished |= not (self._pause.is_on and is_idle)
 
     @property
@@ -371,7 +381,7 @@ class Node:
         return self.chat.applied < self.replica.commit
 
     def deadline(self) -> float:
-        if self.is_applying:
+        if self.is_applying and not self._may_apply_later:
             return self._last_turn
         if self._pause.is_on:
             tenure = self.replica.tenure
@@ -516,23 +526,31 @@ class Node:
     # Applying and publishing.
 
     def _apply(self, now: float) -> None:
-        executed: list[Executed] = []
-        if self.chat.applied < self.replica.commit:
-            upto = min(self.replica.commit, self.chat.applied + APPLY_MAX)
-            for index, entry in self.log.entries(self.chat.applied + 1, upto):
-                executed.append((index, entry, self.chat.apply(index, entry)))
-                self._audit.record(index, self.chat.digest)
-                if self.replica.reports.detailed:
-                    self.replica.reports.applied(index, self.chat.digest, entry)
-            if self.replica.coordinates:
+        replica = self.replica
+        executed = self._execute(min(replica.commit, self.chat.applied + APPLY_MAX)) if self.is_applying else []
+        if executed:
+            if replica.coordinates:
                 if acknowledged := self.requests.answer(executed):
-                    self.replica.reports.acknowledged(self.replica.epoch, acknowledged)
+                    replica.reports.acknowledged(replica.epoch, acknowledged)
                 if self._opening:
                     self._send_start_numbers()
             self.requests.resume(now)
+        elif self._pause.is_on:
+            return
         self._announce_if_new(now)
-        self.replica.reports.turn_applied()
+        replica.reports.turn_applied()
         self._publisher.publish(executed)
+
+    def _execute(self, last: int) -> list[Executed]:
+        """Apply the entries up to index `last`."""
+        chat, reports = self.chat, self.replica.reports
+        executed: list[Executed] = []
+        for index, entry in self.log.entries(chat.applied + 1, last):
+            executed.append((index, entry, chat.apply(index, entry)))
+            self._audit.record(index, chat.digest)
+            if reports.detailed:
+                reports.applied(index, chat.digest, entry)
+        return executed
 
     def _send_start_numbers(self) -> None:
         for index in [index for index in self._opening if index <= self.chat.applied]:

@@ -204,6 +204,11 @@ class Requests:
             self._doubt_lost_forwards(now)
 
     @property
+    def are_open(self) -> bool:
+        """Whether any request has not been answered yet."""
+        return bool(self._open)
+
+    @property
     def has_proposals(self) -> bool:
         """Whether `propose` would do anything."""
         return bool(self._to_propose)
