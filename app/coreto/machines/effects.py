@@ -148,8 +148,9 @@ EffectMaker = Callable[[float], Effect | Iterator[Effect]]
 def make_effects(waiting: Iterable[EffectMaker | Effect], now: float) -> Iterator[Effect]:
     """Yield the effects in order. The caller must perform each one before it takes the next."""
     for item in waiting:
-        made = item(now) if callable(item) else item
-        if isinstance(made, Effect):
+        if isinstance(item, Effect):
+            yield item
+        elif isinstance(made := item(now), Effect):
             yield made
         else:
             yield from made

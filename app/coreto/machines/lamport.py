@@ -23,9 +23,9 @@ class Lamport:
         self.heard = value
         """The value right after the latest receipt."""
         self._ahead = CLOCK_AHEAD_MAX
-        """How far external values can still move the clock, without the messages sent since the last one."""
+        """How far external values can still move the clock, without the messages sent since one last tried."""
         self._sent = 0
-        """Number of messages sent since the last external value."""
+        """Number of messages sent since an external value was last ahead of the clock."""
 
     def send(self) -> int:
         """Return the value for a message that is sent now."""
@@ -43,10 +43,13 @@ class Lamport:
     def receive_external(self, value: int | None) -> None:
         """Update the clock with the value of a message from a client or an external server. Ignore a value that is too
         far ahead."""
+        if value is None or value <= self.value:
+            self.heard = self.value
+            return
         self._ahead = min(CLOCK_AHEAD_MAX, self._ahead + AHEAD_PER_SEND * self._sent)
         self._sent = 0
         before = self.value
-        if value is not None and value <= before + self._ahead:
+        if value <= before + self._ahead:
             self.receive(value)
         self._ahead -= self.value - before
         self.heard = self.value

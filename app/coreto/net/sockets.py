@@ -46,7 +46,7 @@ ASK_UNTIL = 3
 """After this many messages, `receive_all` tries to receive the next one without checking first whether there is one."""
 
 _EVENTS, _POLLIN, _DONTWAIT = int(zmq.EVENTS), int(zmq.POLLIN), int(zmq.DONTWAIT)
-_SNDMORE, _SOURCE = int(zmq.SNDMORE), int(zmq.SRCFD)
+_MORE_FOLLOWS, _SOURCE = int(zmq.SNDMORE | zmq.DONTWAIT), int(zmq.SRCFD)
 """Plain integers are faster than `IntFlag`."""
 
 _send = zmq.backend.Socket.send
@@ -192,7 +192,7 @@ def send(socket: Socket, frames: Sequence[bytes]) -> bool:
     """Send a message without waiting; return False if the peer is disconnected or its queue is full."""
     try:
         for frame in frames[:-1]:
-            _send(socket, frame, _SNDMORE | _DONTWAIT)
+            _send(socket, frame, _MORE_FOLLOWS)
         _send(socket, frames[-1], _DONTWAIT)
     except zmq.Again:
         return False

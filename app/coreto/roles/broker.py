@@ -21,7 +21,7 @@ from coreto.net.sockets import Socket, bound_socket, inner_socket
 from coreto.recording.traffic import BrokerTraffic
 from coreto.roles.foreign_servers import ForeignServers
 from coreto.roles.role import DRAIN_MAX, MachineClock, Role, Shared
-from coreto.wire.backend import PROBE, Answers, Opened, Ready, read_backend, write_backend
+from coreto.wire.backend import PROBE, Answers, BackendMessage, Opened, Ready, read_backend, write_backend
 from coreto.wire.limits import FRAMES_PER_MESSAGE
 from coreto.wire.services import TEACHER
 
@@ -53,6 +53,7 @@ class BrokerRole(Role):
         """
         super().__init__("broker", shared.context)
         self._shared = shared
+        self._dialect = shared.settings.dialect
         self._key = key
         self._owner = owner
         self._sources: dict[bytes, str] = {}
@@ -120,8 +121,8 @@ class BrokerRole(Role):
         except UnframedError as error:
             self._machine.refuse(error.route, error.rule, {"limit": FRAMES_PER_MESSAGE}, now)
             return
-        if self._shared.settings.dialect:
-            raw = self._shared.settings.dialect.read_request(raw)
+        if self._dialect:
+            raw = self._dialect.read_request(raw)
         if not (self._foreign and self._foreign.take(route, raw, now)):
             self._machine.on_request(route, raw, now, self._source(route[0]))
         if self._traffic:
@@ -161,23 +162,24 @@ class BrokerRole(Role):
 
     def _perform(self, effects: Iterable[Effect], now: float) -> None:
         for effect in effects:
-            match effect:
-                case ReplyTo(route, body):
-                    if self._shared.settings.dialect:
-                        body = self._shared.settings.dialect.write_reply(body)
-                    self._clients.send(*route, body)
-                    if self._traffic:
-                        self._traffic.to_client(route, body)
-                case SendServer(link, message):
-                    if self._traffic:
-                        self._traffic.to_server(link, message)
-                    if not self.send(self._backend, (link, write_backend(message))):
-                        self._machine.on_unsent(link, message, now)
-                        self._perform(self._machine.flush(now), now)
-                case Probe(link):
-                    self._probe(link, now)
-                case Report(event):
-                    self._recorder.note(event)
+            if isinstance(effect, ReplyTo):  # several times as fast as `match`
+                body = self._dialect.write_reply(effect.body) if self._dialect else effect.body
+                self._clients.send(*effect.route, body)
+                if self._traffic:
+                    self._traffic.to_client(effect.route, body)
+            elif isinstance(effect, SendServer):
+                self._to_server(effect.link, effect.message, now)
+            elif isinstance(effect, Probe):
+                self._probe(effect.link, now)
+            elif isinstance(effect, Report):
+                self._recorder.note(effect.event)
+
+    def _to_server(self, link: bytes, message: BackendMessage, now: float) -> None:
+        if self._traffic:
+            self._traffic.to_server(link, message)
+        if not self.send(self._backend, (link, write_backend(message))):
+            self._machine.on_unsent(link, message, now)
+            self._perform(self._machine.flush(now), now)
 
     def _probe(self, link: bytes, now: float) -> None:
         if not self.send(self._backend, (link, PROBE)):

@@ -33,16 +33,12 @@ def read_clock(envelope: dict[Any, Any], data: dict[Any, Any]) -> int | None:
 
 def as_clock(value: object) -> int | None:
     """Convert a received value to a Lamport value; return None if the value is invalid."""
-    if isinstance(value, bool):
-        return None
+    if type(value) is int:  # and not a bool
+        return value if 0 <= value <= CLOCK_MAX else None
     if isinstance(value, str) and len(value) <= _DIGITS_MAX and value.isascii() and value.isdigit():
-        value = int(value)
-    if isinstance(value, float):
-        if not value.is_integer():
-            return None
-        value = int(value)
-    if isinstance(value, int) and 0 <= value <= CLOCK_MAX:
-        return value
+        return as_clock(int(value))
+    if isinstance(value, float) and value.is_integer():
+        return as_clock(int(value))
     return None
 
 

@@ -24,6 +24,7 @@ So a session read waits until the broker has this number.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
@@ -143,11 +144,11 @@ class Dispatch:
         self._read_number = 0
         self._unsent: dict[int, Pending] = {}
         """Requests that must be sent, or sent again, by number."""
-        self._deadlines: Deadlines[int] = Deadlines(lambda number: self._find(number) is not None)
+        self._deadlines: Deadlines[int] = Deadlines(lambda number: number in self._writes or number in self._reads)
         self._first_timer = min(*settings.copy_after, settings.broker_budget)
         self._shown = 0
         """The highest log index that a reply has reflected, or 0 until this run has a number."""
-        self._turn: dict[tuple[bytes, int], list[WorkItem]] = {}
+        self._turn: defaultdict[tuple[bytes, int], list[WorkItem]] = defaultdict(list)
         """The copies to send at the end of this loop iteration, by connection and `incarnation` of the server."""
         self._frames = 0
         self._effects: list[EffectMaker | Effect] = []
@@ -169,11 +170,12 @@ class Dispatch:
         incoming = read(raw)
         incoming.source = source
         self._lamport.receive_external(incoming.clock)
-        if not self._rate_limit.admits(route[0], now, source if incoming.is_write and source != TEACHER else ""):
+        is_write = incoming.is_write
+        if not self._rate_limit.admits(route[0], now, source if is_write and source != TEACHER else ""):
             self._rate_limit.refuse(route[0], (route, incoming), now)
         elif isinstance(incoming.request, Refused):
             self._reply(route, incoming, refusal_data(incoming.request, self._catalogue) | self._epoch_data(), now)
-        elif incoming.is_write:
+        elif is_write:
             self._take_write(route, incoming, now)
         else:
             self._take_read(route, incoming, now)
@@ -270,13 +272,13 @@ class Dispatch:
     def flush(self, now: float) -> Iterator[Effect]:
         """End the loop iteration, and return its effects in order. The caller must carry out each effect before it
         takes the next."""
-        turn, self._turn = self._turn, {}
-        for (link, incarnation), items in turn.items():
+        for (link, incarnation), items in self._turn.items():
             for at in range(0, len(items), ITEMS_PER_FRAME):
                 self._frames += 1
                 part = tuple(items[at : at + ITEMS_PER_FRAME])
                 work = Work(broker=self._name, number=self._frames, incarnation=incarnation, items=part)
                 self._effects.append(self._make_send(link, work))
+        self._turn.clear()
         effects, self._effects = self._effects, []
         return make_effects(effects, now)
 
@@ -302,13 +304,14 @@ class Dispatch:
         if len(self._writes) >= WRITES_OPEN_MAX or self._n + 1 - self._floor >= SPREAD_MAX:
             self._refuse_now(route, incoming, "overloaded", now)
             return
-        self._n += 1
-        request = self._request(self._n, route, incoming, now)
-        self._writes[self._n] = request
+        self._n = number = self._n + 1
+        request = self._writes[number] = self._unsent[number] = self._request(number, route, incoming, now)
         if incoming.id:
             self._by_id.setdefault(incoming.id, request)
-        self._unsent[self._n] = request
-        self._try_to_send(request, now)
+        if self._start and self._coordinator is not None:
+            self._send_copy(request, self._coordinator, now)
+        else:
+            self._try_to_send(request, now)
 
     def _joins_open(self, route: Route, incoming: Incoming) -> bool:
         """If an earlier attempt of this request is still waiting for a reply, let this attempt wait for that reply too,
@@ -340,7 +343,8 @@ class Dispatch:
     def _arrived_at(self, now: float) -> float:
         """Return the time at which a request arrived. If the broker was suspended shortly before, this is an
         estimate."""
-        self._detect_suspension(now)
+        if now != self._last_iteration_at:
+            self._detect_suspension(now)
         since, until = self._suspension
         return max(since, now - self._settings.broker_budget + self._settings.copy_left_min) if now < until else now
 
@@ -410,9 +414,10 @@ class Dispatch:
 
     def _finish(self, request: Pending, body: bytes, index: int) -> None:
         self._forget(request)
-        if self._shown:
-            self._shown = max(self._shown, index)
-        self._effects.extend(ReplyTo(route, body) for route in request.routes)
+        if 0 < self._shown < index:
+            self._shown = index
+        for route in request.routes:
+            self._effects.append(ReplyTo(route, body))
 
     def _fail(self, request: Pending, code: str, now: float) -> None:
         self._forget(request)
@@ -435,14 +440,15 @@ class Dispatch:
         self._effects.append(ReplyTo(route, body))
 
     def _forget(self, request: Pending) -> None:
-        self._unsent.pop(request.number, None)
-        if request.number < 0:
-            del self._reads[request.number]
+        number = request.number
+        self._unsent.pop(number, None)
+        if number < 0:
+            del self._reads[number]
             return
-        del self._writes[request.number]
-        if self._by_id.get(request.incoming.id) is request:
+        del self._writes[number]
+        if self._by_id and self._by_id.get(request.incoming.id) is request:
             del self._by_id[request.incoming.id]
-        while self._floor <= self._n and self._floor not in self._writes:
+        while self._floor not in self._writes and self._floor <= self._n:
             self._floor += 1
 
     # Sending.
@@ -484,14 +490,14 @@ class Dispatch:
         return min(servers, key=lambda s: (s.link in tried, s.ready.epoch < newest, not s.keeps_up))
 
     def _send_copy(self, request: Pending, server: Server, now: float) -> None:
-        del self._unsent[request.number]
-        request.sent += 1
-        request.copies.append(Copy(request.sent, server.link, server.ready.incarnation))
-        request.start = request.start or self._start
-        key = BrokerKey(request.start, request.number, self._floor) if request.number > 0 else None
-        left = max(0, int((request.deadline - now) * 1000))
-        item = WorkItem(request.number, key, left, self._shown, request.incoming, request.sent)
-        self._turn.setdefault((server.link, server.ready.incarnation), []).append(item)
+        number, receiver = request.number, (server.link, server.ready.incarnation)
+        del self._unsent[number]
+        request.sent = copy = request.sent + 1
+        request.copies.append(Copy(copy, *receiver))
+        request.start = start = request.start or self._start
+        key = BrokerKey(start, number, self._floor) if number > 0 else None
+        left = int((request.deadline - now) * 1000) if now < request.deadline else 0
+        self._turn[receiver].append(WorkItem(number, key, left, self._shown, request.incoming, copy))
 
     def _open_if_needed(self, now: float) -> None:
         if self._start or now < self._open_again:
