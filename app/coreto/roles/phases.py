@@ -365,31 +365,30 @@ class Serving:
     def _perform(self, effect: Effect, now: float) -> None:
         if self._traffic:
             self._traffic.performed(effect)
+        if isinstance(effect, Publish):  # several times as fast as `match`
+            self._lines.publish(effect.topic, effect.body)
+        elif isinstance(effect, SendPeer):
+            self._send_peer(effect.to, effect.message)
+            self._storage_faults.after_send()
+        elif isinstance(effect, SendBroker):
+            self._lines.to_broker(effect.message)
+            self._storage_faults.after_send()
+        elif isinstance(effect, Persist):
+            self._persist(effect, now)
+        else:
+            self._perform_rare(effect)
+
+    def _perform_rare(self, effect: Effect) -> None:
         match effect:
-            case SendPeer(to, message):
-                self._send_peer(to, message)
-                self._storage_faults.after_send()
-            case SendBroker(message):
-                self._lines.to_broker(message)
-                self._storage_faults.after_send()
-            case Publish(topic, body):
-                self._lines.publish(topic, body)
             case ReplyTo(route, body):
                 self._lines.reply(route, body)
-            case Persist():
-                self._persist(effect, now)
             case AppendStream(after, batches):
                 assert self._stream is not None
                 self._stream.append(after, batches)
-            case AskReference() | AskServer() | Connect():
-                self._reach_others(effect)
             case Report(event):
                 self._recorder.note(event)
             case Halt(reason):
                 self._halt(reason)
-
-    def _reach_others(self, effect: AskReference | AskServer | Connect) -> None:
-        match effect:
             case AskReference(request, clock, timestamp):
                 self._lines.to_reference(request, clock, timestamp)
             case AskServer(address, number, request, clock, timestamp):

@@ -28,14 +28,13 @@ def command_for(incoming: Incoming, key: BrokerKey) -> Command:
     request, request_id = incoming.request, incoming.id
     by_teacher = incoming.source == TEACHER
     machine = "" if by_teacher else incoming.source
-    kind: CommandKind
+    if isinstance(request, PublishText):  # several times as fast as `match`
+        return _plain("publish", key, request_id, request.user, request.channel, request.message, machine)
     match request:
-        case PublishText(user, target, text):
-            kind = "publish"
         case DirectText(user, target, text):
-            kind = "message"
+            return _plain("message", key, request_id, user, target, text, machine)
         case Login(user):
-            kind, target, text = "login", "", ""
+            return _plain("login", key, request_id, user, "", "", machine)
         case CreateChannel(channel, user):
             return ChannelCommand("channel", key, request_id, user, channel, uses_ids=True, machine=machine)
         case ChangeChannel(user, channel, change, text):
@@ -49,6 +48,11 @@ def command_for(incoming: Incoming, key: BrokerKey) -> Command:
             return ModerateCommand("moderate", key, request_id, target=user, action=action, number=number)
         case _:
             raise AssertionError(f"not a write: {request!r}")
+
+
+def _plain(
+    kind: CommandKind, key: BrokerKey, request_id: str, user: str, target: str, text: str, machine: str
+) -> Command:
     if machine:
         return SourcedCommand(kind, key, request_id, user, target, text, machine)
     return Command(kind, key, request_id, user, target, text)

@@ -109,6 +109,11 @@ class Moderation:
         self._wrote: OrderedDict[tuple[str, str], tuple[float, object]] = OrderedDict()
         """When each user and each computer last wrote in slow mode, and the identity of that write."""
 
+    @property
+    def has_decisions(self) -> bool:
+        """Whether `judge` could refuse anything."""
+        return bool(self._tables.resident("moderation"))
+
     def judge(self, incoming: Incoming, identity: object, now: float) -> None:
         """Raise `RefusalError` if a write is not allowed now. `identity` is the same for all copies of the write."""
         request, source = incoming.request, incoming.source

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 
@@ -42,7 +42,7 @@ _FOR_ANY_REPLICA = (Join, MendAsk)
 """Messages whose sender does not know which replica runs at the address."""
 
 
-class BrokerOrigin(NamedTuple):
+class BrokerOrigin(msgspec.Struct, frozen=True):
     """The origin of a request that came from the broker. `broker` identifies one run of the broker."""
 
     broker: str
@@ -50,14 +50,14 @@ class BrokerOrigin(NamedTuple):
     copy: int
 
 
-class PeerOrigin(NamedTuple):
+class PeerOrigin(msgspec.Struct, frozen=True):
     """The origin of a request that a follower forwarded."""
 
     peer: str
     number: int
 
 
-class DirectOrigin(NamedTuple):
+class DirectOrigin(msgspec.Struct, frozen=True):
     """The origin of a request that arrived on our own port."""
 
     route: Route
@@ -124,7 +124,7 @@ class Outbox:
     def publish(self, item: Publication) -> None:
         """Publish a message, with the Lamport value and time of its log entry."""
         self._lamport.send()
-        self._now.append(Publish(*write_publication(item)))
+        self._now.append(lambda _now: Publish(*write_publication(item)))
 
     def announce(self, name: str, rank: int, epoch: int) -> None:
         """Announce a coordinator on the topic `servers`."""

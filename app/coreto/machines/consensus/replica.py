@@ -142,7 +142,7 @@ class Replica:
     def own_noop(self) -> Position:
         """The first entry of this coordinator's epoch. It inherited all entries before this one."""
         assert self.tenure is not None
-        return Position(self.tenure.epoch, self.tenure.noop)
+        return self.tenure.first
 
     @property
     def takes_commands(self) -> bool:

@@ -16,13 +16,17 @@ from a majority for `quorum_timeout` seconds, it must step down, because it may 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from math import inf
+from operator import attrgetter
 
 from coreto.machines.consensus.audit import NO_MARK
 from coreto.machines.consensus.context import Context
 from coreto.machines.settings import IN_FLIGHT_MAX
-from coreto.wire.log import Batch, Config, Epoch, majority
+from coreto.wire.log import Batch, Config, Epoch, Position, majority
 from coreto.wire.peer import Ack, Append, Mismatch
+
+_MATCH, _ACKED_NONCE = attrgetter("match"), attrgetter("acked_nonce")
 
 
 class Progress:
@@ -59,6 +63,7 @@ class Tenure:
         self._timeouts = context.timeouts
         self.noop = self._log.last.index
         """Index of our noop. When it is committed, we are the coordinator."""
+        self.first = Position(epoch, self.noop)
         self.commit = commit
         self._committed = commit, now
         """The latest commit index that `flush` has seen, and when it first saw it."""
@@ -75,10 +80,11 @@ class Tenure:
         self._nonce = 0
         self._confirmed = 0
         self._peers: dict[str, Progress] = {}
+        self._next_due = now
         self._prompt: set[str] = set()
         """The followers that get new entries immediately."""
-        self._quorum_cache: tuple[float, Config, bool] | None = None
-        """Cached result of `has_quorum`, with its time and configuration, or None after a new answer."""
+        self._quorum: tuple[Config | None, float] = (None, -inf)
+        """A configuration, and the time until which the answers so far are a quorum in it."""
         self._built_for: tuple[Config | None, tuple[str, ...]] = (None, ())
         """The configuration and the learners for which `_peers` was built."""
         self._follow_config(now, self.noop - 1)
@@ -129,11 +135,15 @@ class Tenure:
 
     def has_quorum(self, now: float) -> bool:
         """Whether a majority, including us, has answered in the last `quorum_timeout` seconds."""
-        if self._quorum_cache is None or self._quorum_cache[0] != now or self._quorum_cache[1] is not self._log.config:
-            heard = self.heard(now)
-            heard.add(self._me)
-            self._quorum_cache = (now, self._log.config, majority(heard, self._log.config))
-        return self._quorum_cache[2]
+        config, until = self._quorum
+        if now < until and config is self._log.config:
+            return True
+        heard = self.heard(now)
+        if not majority(heard | {self._me}, self._log.config):
+            return False
+        oldest = min((self._peers[peer].acked_at for peer in heard), default=now)
+        self._quorum = self._log.config, min(oldest, now) + self._settings.quorum_timeout
+        return True
 
     def is_late(self, now: float) -> bool:
         """Whether our noop is not committed, and the voters make no progress."""
@@ -157,7 +167,6 @@ class Tenure:
 
     def extend_timers(self, gap: float) -> None:
         """Extend the timers by `gap` seconds, because this process was suspended."""
-        self._quorum_cache = None
         for progress in self._peers.values():
             if not progress.is_extended:
                 progress.is_extended = True
@@ -189,7 +198,6 @@ class Tenure:
         progress = self._peers.get(peer)
         if progress is None:
             return None
-        self._quorum_cache = None
         progress.acked_at = progress.answered_at = now
         progress.is_extended = False
         progress.acked_nonce = max(progress.acked_nonce, nonce)
@@ -201,18 +209,20 @@ class Tenure:
 
     def _confirm(self) -> None:
         """Find the newest APPEND that a majority has answered, or a later one."""
-        answered = {peer: progress.acked_nonce for peer, progress in self._peers.items()} | {self._me: self._nonce}
-        nonces = sorted(answered.get(voter.replica, 0) for voter in self._log.config.voters)
-        self._confirmed = max(self._confirmed, nonces[(len(nonces) - 1) // 2])
+        self._confirmed = max(self._confirmed, self._of_majority(self._nonce, _ACKED_NONCE))
+
+    def _of_majority(self, own: int, of_peer: Callable[[Progress], int]) -> int:
+        """Return the greatest value that a majority of the voters has reached; `own` is ours."""
+        peers = self._peers
+        values = [own if v == self._me else of_peer(peers[v]) if v in peers else 0 for v in self._log.voters]
+        values.sort()
+        return values[(len(values) - 1) // 2]
 
     def count(self) -> None:
         """Move the commit index to the last entry of our epoch that a majority has on disk (C1, D2)."""
         if self.commit >= self._log.last.index:
             return
-        holds = {peer: progress.match for peer, progress in self._peers.items()}
-        holds[self._me] = self._log.durable
-        marks = sorted(holds.get(voter.replica, 0) for voter in self._log.config.voters)
-        held = marks[(len(marks) - 1) // 2]
+        held = self._of_majority(self._log.durable, _MATCH)
         if held >= self.noop and held > self.commit:
             self.commit = held
 
@@ -224,9 +234,11 @@ class Tenure:
         self._choose_prompt()
         if self.commit > self._committed[0]:
             self._committed = self.commit, now
+        self._next_due = inf
         for peer, progress in self._peers.items():
-            while now >= self._due(peer, progress):
+            while now >= (due := self._due(peer, progress)):
                 self._send(peer, progress, now)
+            self._next_due = min(self._next_due, due)
 
     def heartbeat(self, now: float) -> None:
         """Send an APPEND to every peer now, so that a read can be confirmed."""
@@ -234,8 +246,8 @@ class Tenure:
             self._send(peer, progress, now)
 
     def next_heartbeat(self) -> float:
-        """Return the time at which the next APPEND is due."""
-        return min([self._due(peer, progress) for peer, progress in self._peers.items()], default=inf)
+        """Return the time at which the next APPEND is due, as of the latest `flush`."""
+        return self._next_due
 
     def _choose_prompt(self) -> None:
         """Choose the followers that get new entries immediately: just enough to form a majority with us. Prefer those
@@ -291,7 +303,6 @@ class Tenure:
         if self._built_for[0] is self._log.config and self._built_for[1] is self.learners:
             return
         self._built_for = (self._log.config, self.learners)
-        self._quorum_cache = None
         wanted = [voter.replica for voter in self._log.config.voters if voter.replica != self._me]
         wanted.extend(self.learners)
         if list(self._peers) == wanted:

@@ -19,14 +19,18 @@ class Doubts:
 
     def __init__(self) -> None:
         self._since: OrderedDict[tuple[int, int], float] = OrderedDict()
+        self._latest = float("-inf")
+        """When old keys were last deleted."""
 
     def begin(self, key: BrokerKey | None, now: float) -> None:
         """Record that a copy of the write with this key was proposed or forwarded."""
         if key is None:
             return
         self._since[key.start, key.n] = now
-        while next(iter(self._since.values())) < now - DOUBT_SECONDS:
-            self._since.popitem(last=False)
+        if now != self._latest:
+            self._latest = now
+            while next(iter(self._since.values())) < now - DOUBT_SECONDS:
+                self._since.popitem(last=False)
 
     def end(self, key: BrokerKey | None) -> None:
         """Delete the key of a write whose log entry was applied or can no longer be committed."""

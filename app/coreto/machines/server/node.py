@@ -539,6 +539,8 @@ class Node:
             return
         self._announce_if_new(now)
         replica.reports.turn_applied()
+        if len(executed) > 1:
+            self._outbox.close_answers()  # the clients can send their next requests while we publish
         self._publisher.publish(executed)
 
     def _execute(self, last: int) -> list[Executed]:

@@ -245,13 +245,13 @@ class Requests:
 
     def _write(self, item: Open, now: float) -> None:
         self._held.pop(item.number, None)
-        if self._shared.coordinates and not self._shared.takes_commands:
-            self._hold(item, now)
-        elif self._shared.coordinates:
+        if self._shared.takes_commands:
             if self._shared.lacks_quorum(now):
                 self._give_up(item, "no_quorum")
             else:
                 self._admit(item, now)
+        elif self._shared.coordinates:
+            self._hold(item, now)
         elif isinstance(item.origin, PeerOrigin):
             self._fail(item, "no_coordinator")
         elif self._coordinator() and self._may_move_on(item) and not (item.doubtful and item.key is None):
@@ -274,7 +274,8 @@ class Requests:
 
     def _judge(self, item: Open, now: float) -> None:
         try:
-            self._moderation.judge(item.incoming, _identify(item), now)
+            if self._moderation.has_decisions:
+                self._moderation.judge(item.incoming, _identify(item), now)
         except RefusalError as refusal:
             if self._chat.has_outcome(command_for(item.incoming, item.key or BrokerKey(0, 0, 0))):
                 self._accept(item)  # the log answers a retry with the outcome of the earlier attempt
@@ -372,10 +373,11 @@ class Requests:
             if item.key is None:
                 item.key = self._own_key(first, commands)
             item.command = command_for(item.incoming, item.key)
+            index = first + len(commands)
             if isinstance(item.command, ModerateCommand):
-                self._decisions.proposed(first + len(commands))
-            self._doubts.begin(item.key if item.incoming.is_write else None, now)
-            places.append((first + len(commands), item))
+                self._decisions.proposed(index)
+            self._doubts.begin(item.key, now)
+            places.append((index, item))
             commands.append(item.command)
         if commands:
             self._shared.propose(now, commands)
@@ -476,9 +478,10 @@ class Requests:
 
     def _forget(self, item: Open) -> None:
         self._open.pop(item.number, None)
-        self._held.pop(item.number, None)
-        self._reading.pop(item.number, None)
-        self._forwarded.pop(item.attempt, None)
+        if self._held or self._reading or self._forwarded:
+            self._held.pop(item.number, None)
+            self._reading.pop(item.number, None)
+            self._forwarded.pop(item.attempt, None)
 
 
 def _identify(item: Open) -> object:
