@@ -46,7 +46,7 @@ def main() -> None:
 
 
 def _measure(messages: int) -> tuple[float, float, float]:
-    with tempfile.TemporaryDirectory() as name, _at_the_prompt(Path(name)) as (pid, broker):
+    with tempfile.TemporaryDirectory() as name, at_the_prompt(Path(name)) as (pid, broker):
         before = _memory(pid)
         done = run_elsewhere(Job("publish", broker, window=WINDOW, messages=messages), "en")
         assert not done.void, done.void
@@ -60,7 +60,7 @@ def _memory(pid: int) -> float:
 
 
 @contextmanager
-def _at_the_prompt(data: Path) -> Iterator[tuple[int, str]]:
+def at_the_prompt(data: Path) -> Iterator[tuple[int, str]]:
     """Run `coreto up` in a terminal until its prompt appears; yield its process id and the address of its broker."""
     outside, inside = pty.openpty()
     command = [*COMMAND, "up", "--data", str(data), "--base-port", str(free_base_port()), "--lang", "en"]

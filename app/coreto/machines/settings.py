@@ -21,6 +21,8 @@ class Settings(msgspec.Struct, frozen=True):
     """Minimum seconds between two APPENDs with entries to a follower whose disk is not needed for a majority."""
     busy_after: int = 16
     """A server is busy after this many messages in quick succession that only pass entries on (`TimerPause`)."""
+    idle_after: float = 3.0
+    """A server is idle when its role and its log have not changed for this long (`Contact`)."""
     suspect_min: float = 0.8
     """A coordinator counts as alive for this long after its last message."""
     suspect_low: float = 1.0

@@ -157,12 +157,17 @@ def _bytes_received(descriptor: int) -> int | None:
     import termios
 
     waiting = bytearray(4)
-    with _borrowed(descriptor) as connection, contextlib.suppress(OSError):
-        if connection is not None:
+    try:
+        # Much faster than `_borrowed`. If the descriptor is not a TCP connection any more, one of the calls fails.
+        connection = system.SocketType(system.AF_INET, system.SOCK_STREAM, 0, descriptor)
+        try:
             told = connection.getsockopt(system.IPPROTO_TCP, system.TCP_INFO, _RECEIVED_AT + _RECEIVED.size)
-            fcntl.ioctl(descriptor, termios.FIONREAD, waiting)
-            return int(_RECEIVED.unpack_from(told, _RECEIVED_AT)[0]) - int.from_bytes(waiting, sys.byteorder)
-    return None
+        finally:
+            connection.detach()
+        fcntl.ioctl(descriptor, termios.FIONREAD, waiting)
+    except (OSError, ValueError):
+        return None
+    return int(_RECEIVED.unpack_from(told, _RECEIVED_AT)[0]) - int.from_bytes(waiting, sys.byteorder)
 
 
 @contextlib.contextmanager

@@ -50,10 +50,10 @@ from coreto.wire.services import Incoming, ListServers
 if TYPE_CHECKING:
     from coreto.roles.stream import StreamLink
 
-SCRUB_SECONDS = 0.1
+SCRUB_SECONDS = 1.0
 """Minimum seconds between two steps of the scrub (see `StoredLog.scrub`)."""
-SCRUB_ROWS = 16
-"""Rows of the log that one step verifies. A busy server writes fewer new rows in the same time."""
+SCRUB_ROWS = 32
+"""Rows of the log that one step verifies."""
 
 
 class WithoutCluster:
@@ -287,7 +287,7 @@ class Serving:
         node.tick(now)
         node.flush(now)
         self._perform_all(now)
-        if not ready and now >= self._next_scrub:
+        if now >= self._next_scrub:
             self._next_scrub = now + SCRUB_SECONDS
             self._store.scrub(SCRUB_ROWS)
 

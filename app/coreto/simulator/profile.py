@@ -13,7 +13,14 @@ import msgspec
 from coreto.machines.settings import DEFAULTS, Settings
 
 SMALL = msgspec.structs.replace(
-    DEFAULTS, batch_bytes=400, window_batches=4, window_bytes=600, flush_entries=4, busy_after=1, search_segment=8
+    DEFAULTS,
+    batch_bytes=400,
+    window_batches=4,
+    window_bytes=600,
+    flush_entries=4,
+    busy_after=1,
+    idle_after=0.0,
+    search_segment=8,
 )
 """Limits small enough to be reached in a run of a few seconds."""
 

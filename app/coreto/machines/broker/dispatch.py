@@ -266,8 +266,12 @@ class Dispatch:
         self._send_unsent(now)
 
     def deadline(self) -> float:
-        busy = bool(self._writes or self._reads or self._servers)
-        return min(self._deadlines.next(), self._rate_limit.deadline(), self._next_probe if busy else float("inf"))
+        if self._writes or self._reads or not self._start:
+            look = self._next_probe
+        else:
+            look = self._heard_all_at + self._settings.broker_silent + self._settings.heartbeat
+        is_alone = not (self._writes or self._reads or self._servers)
+        return min(self._deadlines.next(), self._rate_limit.deadline(), float("inf") if is_alone else look)
 
     def flush(self, now: float) -> Iterator[Effect]:
         """End the loop iteration, and return its effects in order. The caller must carry out each effect before it
@@ -349,7 +353,7 @@ class Dispatch:
         return max(since, now - self._settings.broker_budget + self._settings.copy_left_min) if now < until else now
 
     def _detect_suspension(self, now: float) -> None:
-        # Heartbeats normally cause ten loop iterations a second.
+        # Heartbeats cause at least three loop iterations a second.
         if self._servers and now - self._last_iteration_at > SUSPENDED_HEARTBEATS * self._settings.heartbeat:
             self._suspension = self._last_iteration_at, now + CATCH_UP
         self._last_iteration_at = now

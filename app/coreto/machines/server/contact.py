@@ -23,6 +23,11 @@ LIST_MISSING = 0.2
 """Seconds between two requests for the list of servers while the address of a voter is unknown."""
 LIST_AGAIN = 2.0
 """Seconds between two requests for the list while all addresses are known."""
+READY_IDLE = 2.5
+"""Heartbeat intervals between two READYs of an idle server."""
+WAKE_IDLE = 1.2
+"""An idle server sends its regular messages in the turn of a heartbeat. It wakes up by itself only after this many
+heartbeat intervals without a turn. After a longer sleep it would believe that it was suspended (E6)."""
 NON_VOTERS_MAX = 64
 """Maximum remembered addresses of servers that are not voters."""
 
@@ -59,6 +64,10 @@ class Contact:
         self._non_voters: dict[str, str] = {}
         """Addresses of servers that are not voters, by replica id."""
         self._next_ready = float("-inf")
+        self._latest_ready: Ready | None = None
+        self._news_at = self._ticked_at = float("-inf")
+        self._is_idle = False
+        """Whether we have a coordinator, and READY has said nothing new for a while."""
         self._next_reference = float("-inf")
         self._next_list = float("-inf")
         self.is_registered = False
@@ -88,14 +97,21 @@ class Contact:
         self._next_list = now + (LIST_MISSING if self._is_missing() else LIST_AGAIN)
 
     def deadline(self) -> float:
+        if self._is_idle:
+            return self._ticked_at + WAKE_IDLE * self._settings.heartbeat
         return min(self._next_ready, self._next_reference, self._next_list if self._look_up else float("inf"))
 
     def tick(self, now: float) -> None:
         """Send the heartbeats and requests that are due."""
         self.connect_voters()
+        self._ticked_at = now
         if now >= self._next_ready:
-            self._next_ready = now + self._settings.heartbeat
-            self._outbox.send_broker(self._ready())
+            ready = self._ready()
+            if ready != self._latest_ready or not self._replica.coordinator:
+                self._latest_ready, self._news_at = ready, now
+            self._is_idle = now > self._news_at + self._settings.idle_after
+            self._next_ready = now + self._settings.heartbeat * (READY_IDLE if self._is_idle else 1)
+            self._outbox.send_broker(ready)
         if now >= self._next_reference:
             self._next_reference = now + self._settings.reference_heartbeat
             self._ask_reference()
