@@ -22,6 +22,9 @@ class OneQuestion:
         self.arrived = time.monotonic()
         return [ClockAsk(epoch=Epoch(1, "r-a"), round=1, attempt=1)]
 
+    def has_rare_input(self, _ready: object) -> bool:
+        return True
+
     def from_strangers(self, _ready: object) -> tuple[()]:
         return ()
 
@@ -52,5 +55,6 @@ def test_clock_is_not_read_before_the_request_has_arrived():
     lines, node = OneQuestion(), Listening()
     before = time.monotonic()
     recorder = SimpleNamespace(detailed=False)
-    Serving(*cast("Any", (node, lines, None, None, recorder, None))).turn({cast("Any", "port")}, before)
+    store = SimpleNamespace(scrub=lambda _rows: None)
+    Serving(*cast("Any", (node, lines, store, None, recorder, None))).turn({cast("Any", "port")}, before)
     assert node.heard_at >= lines.arrived >= before
