@@ -32,6 +32,7 @@ FAULTY = (
     Student("client", "bot crashes-on-list", {"C17": "envelope"}, BOT),
     Student("client", "bot creates-without-clock", {"C3": "clock-field"}, BOT),
     Student("client", "bot ignores-published-clock", {"C7": "clock-receive"}, BOT),
+    Student("client", "bot ignores-created-clock ignores-published-clock", {"C6": "clock-receive"}, "C6"),
     Student("client", "bot one-channel", {"C16": "bot-cycle"}, BOT),
     Student("client", "bot ends", {"C16": "bot-cycle"}, BOT),
     Student("reference", "lists-twice", {"R2": "list"}),

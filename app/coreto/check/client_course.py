@@ -136,7 +136,7 @@ class ClientCourse:
             yield Step(self._publish_garbage, {"C15"}, tries=1)
         yield Step(self._withhold_reply, {"C13", "C14"}, tries=1)  # the client may hang for ever
         if self._is_bot:
-            yield Step(self._offer_no_channel, {"C2", "C3"}, tries=1)
+            yield Step(self._offer_no_channel, {"C2", "C3", "C5", "C6"}, tries=1)
 
     # The start.
 
@@ -309,6 +309,11 @@ class ClientCourse:
         self._start()
         if self._operator.pursue("login", "", lambda _seen: self._answered("channels"), GOAL_SECONDS * 2):
             self._recorder.wait(SHOWN_SECONDS, lambda _seen: self._answered("channel", *WRITES))
+        if created := self._answered("channel"):  # the next request shows what the reply did to the bot's clock
+            self._recorder.wait(
+                self._recorder.allowed(BOT_SECONDS),
+                lambda seen: seen.calls("broker")[-1].asked != created[0].asked or not self._operator.is_alive,
+            )
 
     # Messages from other users.
 

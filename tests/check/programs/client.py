@@ -46,8 +46,11 @@ def ask(service, **data):
         req = connect()
     req.send(json.dumps(request).encode() if HAS("json") else msgpack.packb(request))
     reply = (json.loads if HAS("json") else msgpack.unpackb)(req.recv())
-    with lock:
-        clock = max(clock, reply["data"]["clock"])
+    if service == "channel" and HAS("ignores-created-clock"):
+        time.sleep(1)
+    else:
+        with lock:
+            clock = max(clock, reply["data"]["clock"])
     is_good = reply.get("success") if HAS("wants-success") else reply["data"].get("status") != "erro"
     if HAS("wants-sucesso") and service == "publish":
         is_good = reply["data"]["status"] == "sucesso"
