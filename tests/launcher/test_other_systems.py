@@ -13,6 +13,8 @@ import pytest
 from coreto.check.limits import process_table
 from coreto.cli.doctor import check_folder, check_versions
 from coreto.journal import file as journal_file
+from coreto.lab.guide import documents
+from coreto.launcher import nats_server
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import KEY_FILE, KeyFileError, exposure, own_key, read_key
 from coreto.launcher.offline import back_up
@@ -99,3 +101,24 @@ def test_journal_beyond_the_limit_is_refused(tmp_path, monkeypatch, grows):
         monkeypatch.setattr(Path, "stat", lambda _path, **_how: os.stat_result((0,) * 10))
     with pytest.raises(journal_file.JournalError, match="has more than"):
         journal_file.read_journal(path)
+
+
+@pytest.mark.skipif(os.name != "posix", reason="the folders are those of Debian and Homebrew")
+def test_nats_server_is_found_where_debian_puts_it_although_a_user_has_no_sbin_in_the_path(monkeypatch):
+    monkeypatch.setenv("PATH", "/usr/bin:/bin")
+    program = "/usr/sbin/nats-server"
+    monkeypatch.setattr(os.path, "exists", lambda path: path == program)
+    monkeypatch.setattr(os, "access", lambda path, _mode: path == program)
+    assert nats_server.find_program() == program
+
+
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_manual_says_how_to_start_a_download_that_the_system_holds_back(language):
+    page = documents()[f"{language}/running.md"].decode()
+    assert [cure for cure in ("chmod +x", "com.apple.quarantine") if cure not in page] == []
+
+
+def test_no_workflow_needs_a_runner_whose_end_is_announced():
+    workflows = list(Path(__file__).parents[2].glob(".github/workflows/*.yml"))
+    assert workflows
+    assert [path.name for path in workflows if "ubuntu-22.04" in path.read_text("utf-8")] == []

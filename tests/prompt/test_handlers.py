@@ -474,6 +474,14 @@ def test_export_that_fails_half_way_changes_no_file(run, chat, message, tmp_path
     assert {path.name: path.read_bytes() for path in folder.iterdir()} == saved == {"a.txt": saved["a.txt"]}
 
 
+def test_export_has_no_limit_on_its_pages(run, chat, message, tmp_path, monkeypatch):
+    monkeypatch.setattr("coreto.prompt.messages.HISTORY_ROWS_MAX", 1)
+    chat.rooms["geral"] = [message("geral", "bia", "text", n, index=n) for n in range(1, 4102)]
+    run("/login ana")
+    assert run(f"/export {tmp_path}/a.txt geral").startswith("4101 messages")
+    assert len((tmp_path / "a.txt").read_text("utf-8").splitlines()) == 4101
+
+
 def test_export_ends_although_others_go_on_writing(run, chat, message, tmp_path, monkeypatch):
     monkeypatch.setattr("coreto.prompt.messages.HISTORY_ROWS_MAX", 1)
     room = chat.rooms["geral"] = [message("geral", "bia", "text", 1, index=1)]

@@ -100,7 +100,7 @@ def test_muted_student_cannot_come_back_under_another_name(lesson):
 
 def test_machines_are_told_apart_without_a_limit_on_requests(new_cluster):
     flags = ("--servers", "1", "--listen", "0.0.0.0", "--advertise", "127.0.0.1", "--client-rate", "0")
-    with new_cluster(*flags) as unlimited, ExitStack() as stack:
+    with new_cluster("--ephemeral", *flags) as unlimited, ExitStack() as stack:
         lesson = Lesson(unlimited, stack)
         ana = lesson.student(ANAS)
         ana.write("login", user="ana")

@@ -220,3 +220,11 @@ def test_idle_broker_has_no_deadline():
     assert broker.machine.deadline() == float("inf")
     broker.request(READ)
     assert broker.machine.deadline() < float("inf")
+
+
+@pytest.mark.parametrize("raw", [request("login"), b"\xc1"], ids=["a field is missing", "no message"])
+def test_refusal_by_the_broker_has_the_keys_of_a_refusal_by_a_server(broker, raw):
+    broker.request(raw)
+    ((_client, data),) = broker.replies
+    assert (data["code"], data["server"]) == ("bad_request", "a")
+    assert data.keys() >= {"epoch", "epoch_id"}

@@ -5,7 +5,7 @@ import pytest
 from coreto.machines.consensus.replica import Role
 from coreto.wire.backend import Open, WorkItem
 from coreto.wire.envelope import read
-from coreto.wire.log import POSITION_ZERO, BrokerKey, Command, Noop, make_batch
+from coreto.wire.log import POSITION_ZERO, BrokerKey, Command, ModerateCommand, Noop, make_batch
 from coreto.wire.peer import Append, Refuse
 from coreto.wire.publication import read_publication
 from tests.machines.server.chatting import Town
@@ -77,19 +77,24 @@ def test_direct_message_is_published_to_its_receiver():
     assert (item.topic, item.direct, item.user, item.seq) == ("bia", True, "ana", 1)
 
 
-def talk(count, start=2):
-    """The entries of a user, a channel and some messages."""
+def talk(count, start=2, then=()):
+    """The entries of a user, a channel, some messages, and the commands in `then`."""
     bodies: list[Noop | Command] = [Noop(), Command("open", BrokerKey(0, 0, 0), text="x")]
     bodies.append(Command("login", BrokerKey(start, 1, 1), user="ana"))
     bodies.append(Command("channel", BrokerKey(start, 2, 1), target="geral"))
     bodies += [Command("publish", BrokerKey(start, n + 2, 1), "", "ana", "geral", str(n)) for n in range(1, count + 1)]
-    return make_batch(1, epoch(1, "c"), [entry(body, lamport) for lamport, body in enumerate(bodies)], 0)
+    return make_batch(1, epoch(1, "c"), [entry(body, lamport) for lamport, body in enumerate([*bodies, *then])], 0)
 
 
-def follower(count, commit, published):
+def follower(count, commit, published, then=()):
     server = Server("b", VOTERS)
     made = Append(
-        epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(talk(count),), commit=commit, published=published, nonce=1
+        epoch=epoch(1, "c"),
+        prev=POSITION_ZERO,
+        batches=(talk(count, then=then),),
+        commit=commit,
+        published=published,
+        nonce=1,
     )
     server.hear(from_peer("c", made))
     return server
@@ -121,6 +126,14 @@ def test_message_committed_with_the_noop_is_published():
     server = follower(4, 6, 6)
     take_over(server)
     assert texts(server) == [("geral", 3, "3"), ("geral", 4, "4")]
+
+
+@pytest.mark.parametrize("commit", [6, 7], ids=["hiding not known to be committed", "hiding committed"])
+@pytest.mark.parametrize("hidden", [{"number": 5}, {"target": "ana"}], ids=["message", "user"])
+def test_new_coordinator_publishes_a_hidden_message_again_without_its_text(commit, hidden):
+    server = follower(2, commit, 4, then=[ModerateCommand("moderate", BrokerKey(2, 5, 1), action="hide", **hidden)])
+    take_over(server)
+    assert texts(server)[0] == ("geral", 1, "(hidden by the teacher)")
 
 
 def test_published_message_is_not_published_again():
