@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import gc
 import signal
 import sys
 from typing import NoReturn
 
 from coreto.launcher.signals import ignore, install
+
+COLLECT_AFTER = 10_000
+"""New objects between two runs of the garbage collector. Loading the program creates many objects and no garbage."""
 
 
 def program() -> NoReturn:
@@ -14,6 +18,7 @@ def program() -> NoReturn:
     status = 128 + signal.SIGINT  # for a signal that arrives during the start
     try:
         install()
+        gc.set_threshold(COLLECT_AFTER)
         # A stop signal may arrive while this is loading.
         from coreto.cli import main
 
