@@ -1,9 +1,19 @@
 """On a busy machine programs have more time, and a failure counts only if it comes again."""
 
-import pytest
+import itertools
+import os
+import sys
+import time
+from types import SimpleNamespace
 
+import pytest
+import zmq
+
+from coreto.check.asker import Asker
+from coreto.check.caller import Caller
 from coreto.check.course import TRIES, Step, take_steps
 from coreto.check.exchange import Ended, Exchange, Message
+from coreto.check.limits import process_table
 from coreto.check.network import Network, Packet
 from coreto.check.pace import Patience, TooSlowError
 from coreto.check.recorder import Recorder, StuckError
@@ -93,3 +103,24 @@ def test_request_for_the_time_that_the_reference_has_not_recorded_yet_is_no_exch
     eavesdropper.see(Packet("10.77.0.11", asked, port, is_opening=False, payload=payload, source_port=40000))
     eavesdropper.see(Packet(asked, "10.77.0.11", 40000, is_opening=False, payload=payload, source_port=port))
     assert eavesdropper.time_exchange(Exchange(())) == exchange
+
+
+def test_program_that_spins_is_given_up_although_its_deadline_is_extended_for_ever(context):
+    class Stalled(StallMeter):
+        extension = property(lambda _self: time.monotonic())
+
+    used, recorder = itertools.count(), Recorder(Stalled())
+    spinning = SimpleNamespace(is_alive=True, processor_seconds=lambda: next(used), kill=lambda: None)
+    with context.socket(zmq.DEALER) as socket:
+        socket.linger = 0
+        socket.connect("inproc://spinning")
+        caller = Caller(Asker(socket, "server", "reference", recorder), recorder, lambda: spinning)
+        assert caller.ask_odd(b"\xc1") is None
+    assert next(used) > 30, "it had the processor for twice the wait"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells it")
+def test_processor_time_of_a_process_is_known():
+    before = time.process_time()
+    (own,) = (process for process in process_table() if process.pid == os.getpid())
+    assert before - 0.1 <= own.seconds <= time.process_time() + 0.1

@@ -79,8 +79,8 @@ class Asker:
         name = next((theirs for theirs, ours in self.words.services.items() if ours == service), service)
         return encode({"service": name, "data": fields}, self.manner.encoding)
 
-    def ask_raw(self, raw: bytes, seconds: float) -> Content | None:
-        """Send raw bytes; return the reply, or None if none arrives in time."""
+    def ask_raw(self, raw: bytes, seconds: float, is_hopeless: Callable[[], bool] = lambda: False) -> Content | None:
+        """Send raw bytes; return the reply, or None if none arrives in time, or before `is_hopeless` returns True."""
         self.collect()
         self._number += 1
         self.latest = (self._note(raw, self._number, sent=False),)
@@ -88,7 +88,7 @@ class Asker:
         send(self.socket, (*route, DELIMITER, raw))
         self.is_waiting, patience = True, self._recorder.patience(seconds)
         while len(self.latest) == 1:
-            is_over = patience.is_over or not self.is_alive()
+            is_over = patience.is_over or not self.is_alive() or is_hopeless()
             self.socket.poll(int(LOOK_SECONDS * 1000))
             self.collect()
             self._recorder.meanwhile()

@@ -17,6 +17,9 @@ READY_SECONDS, AGAIN_SECONDS = 15.0, 1.0
 """A program that has just started may refuse requests for this time, for example until it has a coordinator."""
 ODD_SECONDS = 3.0
 """Maximum wait for the reply to a request that makes no sense."""
+SPINNING = 2
+"""That wait also ends when the program has used this multiple of it in processor time. A loop that fails on a stuck
+socket for ever always waits for a processor on a busy computer, so its deadline would be extended again and again."""
 SILENCES_MAX = 3
 """The check ends after this many valid requests without a reply."""
 
@@ -96,8 +99,11 @@ class Caller:
         """Send a request on which the assignment is silent. The rules for valid requests do not judge the reply."""
         if not self.is_alive:
             self.restart()
-        since = self._recorder.now
-        reply = self.line.ask_raw(raw, self._recorder.at_least(ODD_SECONDS * 5) if self.line.is_fresh else ODD_SECONDS)
+        since, program = self._recorder.now, self.program
+        assert program is not None
+        seconds = self._recorder.at_least(ODD_SECONDS * 5) if self.line.is_fresh else ODD_SECONDS
+        enough = program.processor_seconds() + SPINNING * seconds
+        reply = self.line.ask_raw(raw, seconds, lambda: program.processor_seconds() > enough)
         if reply is None:
             self.kill()
         self._recorder.excuse(since)

@@ -46,6 +46,8 @@ class Process(NamedTuple):
     parent: int
     session: int
     memory: int
+    seconds: float = 0.0
+    """The processor time that it has used; known only on Linux."""
 
 
 class ProcessTree:
@@ -162,11 +164,12 @@ def process_files(folder: str, name: str) -> Iterator[tuple[str, bytes]]:
 def process_table() -> Iterator[Process]:
     """Yield the processes that the checker can see."""
     if sys.platform == "linux":
-        page = os.sysconf("SC_PAGE_SIZE")
+        page, ticks = os.sysconf("SC_PAGE_SIZE"), os.sysconf("SC_CLK_TCK")
         for pid, stat in process_files("/proc", "stat"):
             words = stat.rpartition(b")")[2].split()
             if len(words) > 21 and words[0] != b"Z":
-                yield Process(int(pid), int(words[1]), int(words[3]), int(words[21]) * page)
+                seconds = (int(words[11]) + int(words[12])) / ticks
+                yield Process(int(pid), int(words[1]), int(words[3]), int(words[21]) * page, seconds)
         return
     if sys.platform == "win32":
         return  # a job object limits the processes there

@@ -16,8 +16,7 @@ from coreto.texts import _
 LOOK_SECONDS = 0.25
 """Seconds between two measurements of the threads."""
 EXTENSION_MAX = 300.0
-"""A wait is extended by at most this many seconds, plus three times its length. A program that spins needs a
-processor for all of a wait, and at a load of 50 for each processor 3 s take 150 s."""
+"""A wait is extended by at most this many seconds, plus three times its length."""
 
 
 class TooSlowError(Exception):

@@ -106,6 +106,10 @@ class Program:
         """Whether the first process of the program is still running."""
         return self._process.poll() is None
 
+    def processor_seconds(self) -> float:
+        """Return the processor time that the running processes of the program have used; 0 except on Linux."""
+        return sum(process.seconds for process in self._tree.members()) if sys.platform == "linux" else 0.0
+
     def why_ended(self) -> str:
         """Return why the program has exited by itself, or an empty string if it has not."""
         if self.is_alive or self._wanted:
