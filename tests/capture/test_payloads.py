@@ -49,6 +49,8 @@ def decoder(text=""):
         (msgpack.packb({"service": "login", "data": {}}), "msgpack", {"service": "login", "data": {}}, "login"),
         (msgpack.packb(["a", 2]), "msgpack", ["a", 2], ""),
         (b' {"type": "PING"}', "json", {"type": "PING"}, "PING"),
+        (b'{"type": "request", "action": "login"}', "json", {"type": "request", "action": "login"}, "login"),
+        (b'{"type": "REPLY"}', "json", {"type": "REPLY"}, "REPLY"),
         ("LOGIN joão".encode(), "text", "LOGIN joão", "LOGIN"),
         ("é".encode(), "text", "é", "é"),
         (b"Hi", "text", "Hi", "Hi"),  # also valid Protobuf: field 9

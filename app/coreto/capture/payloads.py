@@ -28,6 +28,8 @@ _KIND_KEYS = ("service", "type", "action", "op", "operation", "cmd", "command", 
               "function", "msg_type", "message_type", "tipo", "acao", "servico", "operacao", "comando",
               "funcao")  # fmt: skip
 _KIND_SET = frozenset(_KIND_KEYS)
+_DIRECTIONS = frozenset(("request", "req", "response", "reply", "rep", "res", "requisicao", "pedido", "resposta"))
+"""Words that say only which way a message goes. Another key may say what it is for."""
 _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
 _NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
 _MAY_BEGIN = frozenset([*range(0x80, 0xE0), *b"{[\xef"])
@@ -165,11 +167,14 @@ def _key(key: object) -> str:
 
 
 def _kind(value: object) -> str:
+    direction = ""
     if type(value) is dict and not _KIND_SET.isdisjoint(value):
         for key in _KIND_KEYS:
             if key in value and type(kind := value[key]) is str:
-                return kind[:WORD_MAX]
-    return ""
+                if kind.lower() not in _DIRECTIONS:
+                    return kind[:WORD_MAX]
+                direction = direction or kind
+    return direction
 
 
 class _Shortener:
