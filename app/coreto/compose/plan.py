@@ -10,6 +10,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 from collections.abc import Collection, Mapping
 from copy import deepcopy
 from pathlib import Path, PurePosixPath
@@ -212,6 +213,8 @@ class Plan:
                 if name not in held
             },
         }
+        if settings.get("healthcheck"):
+            service["healthcheck"] = _patient(settings["healthcheck"])
         if mode := settings.get("network_mode"):
             kind, _colon, other = mode.partition(":")
             return service | {"network_mode": f"{kind}:{self._first_of(other)}" if other else mode}
@@ -279,6 +282,13 @@ class Plan:
         if not self._names_of(service):
             raise ComposeError(_("The project has no service {name}.", name=service))
         return self._names_of(service)[0] + colon + mode
+
+
+def _patient(check: Model) -> Model:
+    """Give a health check at least a minute, or a busy computer makes a sound container unhealthy and Compose gives up.
+    Compose writes only a minute or more with `m` or `h`."""
+    short = [key for key in ("timeout", "start_period") if not re.search("m(?!s)|h", check.get(key, ""))]
+    return check | dict.fromkeys(short, "1m")
 
 
 def _replicas(settings: Model) -> int:
