@@ -95,3 +95,8 @@ def test_list_has_the_rules_about_systems_with_the_demand_of_each_edition():
     title, old, new = listed("p27").splitlines()
     assert title == "P27  Servers ask the coordinator for the time"
     assert (old.split(",")[0].strip(), new.split(",")[0].strip()) == ("Assignment 2025", "Assignment 2026")
+
+
+def test_edition_with_an_empty_name_has_that_of_its_file(tmp_path):
+    (tmp_path / "2027.toml").write_text('based_on = "2026"\nname = ""\n')
+    assert read_edition(str(tmp_path / "2027.toml")).name == "2027"

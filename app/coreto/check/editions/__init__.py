@@ -162,7 +162,7 @@ def _own(file: TomlFile, name: str) -> Edition:
     data = {} if based_on is None else _built_in(str(based_on))
     for demand in without:
         data.get("demands", {}).pop(demand, None)
-    data = _overlaid(data, own | {"name": str(own.get("name", name))})
+    data = _overlaid(data, own | {"name": str(own.get("name", "")).strip() or name})
     if not data.get("demands"):
         file.refuse([((), _("it has no demands. Begin it with this line: {line}", line='based_on = "2026"'))])
     file.refuse(differences(data, _Written))
