@@ -90,7 +90,7 @@ class World:
         if kind is programs.Server:
             self.link(name, "REP", "broker", "DEALER", 5556)
             self.turns.append(name)
-        if kind is programs.Server and "proxy" in self.addresses:
+        if kind is programs.Server and "proxy" in self.addresses and "no-publisher" not in self.habits:
             far = self.link(name, "PUB", "proxy", "XSUB", self.ports[0])[1]
             for topic in {topic for topics in self.topics.values() for topic in topics}:
                 far.send(b"\1" + topic.encode())
@@ -141,6 +141,8 @@ class World:
                 far.send(b"\1" + topic.encode())
 
     def publish(self, name, topic, body):
+        if "no-publisher" in self.habits:
+            return
         if name not in self.cut and any(topic.startswith(one) for topics in self.topics.values() for one in topics):
             self.links[name, "proxy", self.ports[0]][0].send(topic.encode(), body)
             self.publications.append((topic, body))
@@ -208,6 +210,7 @@ class World:
         return True
 
     def files(self, name):
+        self.wire.now += 60 if "busy-engine" in self.habits else 0
         return dict(self.disk(name)), True
 
 

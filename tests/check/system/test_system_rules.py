@@ -8,6 +8,7 @@ import pytest
 
 from coreto.check.editions import read_edition
 from coreto.check.group import Group
+from coreto.check.system.course import SECONDS_MAX
 from coreto.check.system.report import judge
 from coreto.check.tables import group_page
 from tests.check.system.simulation import not_ok, recorded, small_edition
@@ -28,6 +29,7 @@ OLD = {"edition": "2025", "servers": 3}
         ("no-proxy no-reference no-clock", {"part": 1}),
         ("no-reference no-clock no-replication", {"part": 2}),
         ("no-sync no-replication", {"part": 3}),
+        ("copies-last whole-times offsets", {"part": 4}),
     ],
 )
 def test_correct_system_follows_every_rule(habits, how):
@@ -45,6 +47,7 @@ def test_correct_system_follows_every_rule(habits, how):
         ("envelope json", OLD | {"part": 3}, "P9"),
         ("server-no-timestamp", {"part": 1}, "P10"),
         ("protobuf bot-no-timestamp", {"part": 1}, "P10"),
+        ("server-echoes-time", {"part": 2}, "P10"),
         ("keeps-no-login", {"part": 1}, "P11"),
         ("forgets no-catch-up", {"part": 1}, "P11"),
         ("one-volume one-file", {"part": 2}, "P12"),
@@ -52,6 +55,7 @@ def test_correct_system_follows_every_rule(habits, how):
         ("drops-publish", {"part": 2}, "P14"),
         ("topic-prefix", {"part": 2}, "P14"),
         ("envelope drops-message", OLD | {"part": 2}, "P15"),
+        ("envelope refuses-message", OLD | {"part": 2}, "P15"),
         ("no-subscription", {"part": 2}, "P16"),
         ("prints-nothing", {"part": 2}, "P17"),
         ("creates-nothing", {"part": 2}, "P18"),
@@ -60,13 +64,17 @@ def test_correct_system_follows_every_rule(habits, how):
         ("ends", {"part": 2}, "P19"),
         ("keeps-no-publish", {"part": 2}, "P20"),
         ("bot-no-clock", {"part": 3}, "P21"),
+        ("bot-no-clock whole-times", {"part": 3}, "P21"),
         ("shares-a-tick", {"part": 3}, "P22"),
+        ("shares-a-tick copies-last", {"part": 3}, "P22"),
+        ("server-deaf-to-peers no-replication", {"part": 4}, "P23"),
         ("bot-deaf-clock", {"part": 3}, "P23"),
         ("server-deaf-clock", {"part": 3}, "P23"),
         ("one-rank", {"part": 3}, "P24"),
         ("no-reference", {"part": 3}, "P24"),
         ("no-heartbeat", {"part": 3}, "P26"),
         ("rare-heartbeat", {"part": 3}, "P26"),
+        ("late-heartbeat", {"part": 3}, "P26"),
         ("rare-sync", {"part": 4}, "P27"),
         ("announces-once", {"part": 4, "servers": 3}, "P29"),
         ("no-election", {"part": 4, "servers": 3}, "P28"),
@@ -101,9 +109,39 @@ def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, 
     assert not_ok(recorded(habits, **how)) == expected
 
 
-def test_requests_for_the_time_that_begin_after_the_kill_get_no_verdict():
-    verdict = next(one for one in judge(recorded("late-sync", part=4)).verdicts if one.rule == "P27")
+def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from_a_second_try():
+    record = recorded("late-sync", part=4)
+    assert judge(record).results()["P27"] == "ok"
+    first_try = msgspec.structs.replace(record, acts=record.acts[:3])
+    verdict = next(one for one in judge(first_try).verdicts if one.rule == "P27")
     assert (verdict.result, "only after" in verdict.cause) == ("no verdict", True)
+
+
+def test_reference_that_sends_back_the_clock_neither_adds_one_nor_takes_the_maximum():
+    assert not_ok(recorded("envelope reference-echoes-clock", **OLD, part=4)) == {"P22": "wrong", "P23": "wrong"}
+
+
+@pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
+def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky_start(habits):
+    record = recorded(habits, part=4)
+    assert not_ok(record) == {}
+    assert "No coordinator was at work after the start" in " ".join(judge(record).remarks)
+
+
+def test_election_is_withheld_if_no_server_can_announce_its_result():
+    results = not_ok(recorded("no-publisher", part=4))
+    assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})
+
+
+def test_slow_engine_changes_no_verdict():
+    record = recorded("no-catch-up busy-engine")
+    assert record.looks[-1].time - record.acts[0].time > SECONDS_MAX
+    assert not_ok(record) == not_ok(recorded("no-catch-up"))
+
+
+def test_first_cause_is_named_even_if_its_rule_comes_later():
+    verdicts = judge(recorded("envelope server-flat refuses-channel", **OLD, part=1)).verdicts
+    assert [(one.result, one.needs) for one in verdicts if one.rule == "P6"] == [("not reached", ("P8",))]
 
 
 def test_report_says_what_a_cut_cost():
@@ -128,9 +166,11 @@ def test_missing_part_names_its_first_cause_and_withholds_what_follows():
 def test_wrong_verdict_has_its_demand_its_messages_and_their_moment():
     verdict = next(one for one in judge(recorded("bot-deaf-clock", part=3)).verdicts if one.result == "wrong")
     assert verdict.demand.startswith("Assignment 2026, part 3: A program that receives a message")
-    reply, request = verdict.messages
+    assert verdict.cause.endswith(("So did b1.", "So did b2."))
+    reply, request, _other_reply, other_request = verdict.messages
+    assert {request.sender, other_request.sender} == {"b1", "b2"}
     assert (reply.receiver, request.receiver) == (request.sender, "broker")
-    assert 0 < reply.time <= request.time == verdict.time
+    assert 0 < reply.time <= request.time <= other_request.time == verdict.time
 
 
 def test_record_is_judged_again_for_an_earlier_part_but_not_for_a_later_one():

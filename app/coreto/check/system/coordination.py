@@ -148,6 +148,16 @@ class System(Seen):
             return asked.pop()
         return askers.pop() if len(askers) == 1 and len(asked) > 1 else ""
 
+    def is_coordinated(self, at: float = NEVER) -> bool:
+        """Whether a coordinator was at work. An announcement alone may have reached nobody."""
+        return bool(self.coordinator(at)) and any(said.time < at for said in self.time_requests)
+
+    def for_election(self) -> System:
+        """Return the recording around the last kill if that hit a coordinator at work, and else around the first."""
+        last = self.around_last_kill()
+        killed = last.time_of("kill")
+        return last if last.is_coordinated(killed) and last.coordinator(killed) == last.victim else self
+
     def _keyed(self, said: Said) -> str:
         for leaf in said.leaves:
             is_about = _COORDINATOR_KEY.search(leaf.key) and not _FORMER_KEY.search(leaf.key)
@@ -178,6 +188,12 @@ class System(Seen):
             for said in sorted((*direct, *published), key=lambda said: said.number)
             if data.isdisjoint(said.texts) and not MARK.search(said.body.decode("latin-1"))
         ]
+
+    @cached_property
+    def sideways(self) -> list[Said]:
+        """The requests between servers that the assignment names."""
+        requests = [said for said in self.between if said.pattern == "request"]
+        return [said for said in requests if said.is_called(TIME_WORDS) or said.is_called(ELECTION_WORDS)]
 
     @cached_property
     def time_requests(self) -> list[Said]:

@@ -22,9 +22,11 @@ from coreto.check.system.seen import Call, listed_in
 from coreto.compose.plan import VISITOR
 from coreto.texts import _
 
-SECONDS_MAX = 240.0
-"""No wait goes on after this time since the first container started."""
-START_SECONDS, QUIET_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 15.0, 60.0, 45.0
+SECONDS_MAX, BUSY_SECONDS_MAX = 250.0, 600.0
+"""All steps together. On a busy computer, the limit grows from the first to the second."""
+ENGINE_SECONDS, BUSY_FACTOR = 2.0, 4
+"""A computer is busy if its engine takes longer for a command. The limit grows by a multiple of the excess."""
+START_SECONDS, QUIET_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 15.0, 90.0, 45.0
 OUTAGE_SECONDS = 80.0
 """Real projects notice a dead server after 2 to 70 s."""
 SETTLE_SECONDS = 25.0
@@ -35,9 +37,11 @@ BATCH = 12
 """Requests between two readings of the recording."""
 CLOCK_LEAD = 100
 """The check's logical clock runs this far ahead, so that a program that ignores it falls behind."""
+STAMP_AGE = 5.0
+"""The timestamps of the check's copies are this many seconds old, so that a reply that repeats one can be told."""
 TEXTS_MAX = 60
 BROKER_PORT = 5555
-PERSON, CHANNEL = "visitante", "visitas"
+PERSON, FRIEND, CHANNEL = "visitante", "colega", "visitas"
 
 
 class Target(NamedTuple):
@@ -82,10 +86,12 @@ class Course:
         self._tell = tell
         self._sent = self._clock = 0
         self._seen = stage.read()
+        self._began, self._limit = stage.now(), SECONDS_MAX
 
     def run(self) -> None:
         self._tell(_("waiting for the bots"))
-        self._wait(START_SECONDS, self._is_up)
+        # If the engine was slow to start the containers, so are the programs in them.
+        self._wait(START_SECONDS + 2 * (self._began - self._seen.began), self._is_up)
         if not self._seen.servers:
             return
         self._listen()
@@ -98,6 +104,8 @@ class Course:
         self._work_calmly()
         if victim := self._victim():
             self._kill_and_restart(victim)
+            self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
+            self._try_the_election_again()
         self._cut()
         if "display" in self._demands and "envelope" not in self._demands:
             self._wait(SETTLE_SECONDS, self._bots_had_time_to_print)
@@ -143,7 +151,7 @@ class Course:
         if "publish" in self._demands:
             requests.append(("publish", {"user": PERSON, "channel": CHANNEL, "message": ""}))
         if "direct" in self._demands:
-            requests.append(("message", {"src": PERSON, "dst": PERSON, "message": ""}))
+            requests += [("login", {"user": FRIEND}), ("message", {"src": FRIEND, "dst": PERSON, "message": ""})]
         if (front := self._front()) is not None:
             for service, data in requests:
                 if not all(self._ask_by_name(front, service, data) for _try in range(2 * len(self._seen.servers))):
@@ -170,29 +178,48 @@ class Course:
         coordinator = self._seen.coordinator()
         return coordinator if coordinator in alive else next(iter(alive), "")
 
-    def _kill_and_restart(self, victim: str) -> None:
+    def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
         self._tell(_("killing {name}", name=victim))
         self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last look must come before the kill
         killed = self._stage.now()
-        if not self._stage.do("kill", victim):
+        if not self._do("kill", victim):
             return
         self._note("kill", victim, killed)
         self._wait(POLL_SECONDS, lambda: False)
-        if self._seen.survivors:
+        if self._seen.survivors and not at_once:
             self._work(OUTAGE_SECONDS, self._outage_is_understood, asks_for_list=True)
             self._look(self._seen.survivors)
         self._tell(_("restarting {name}", name=victim))
         self._note("restart", victim)
-        self._stage.do("restart", victim)
-        since = self._seen.time_of("restart")
+        self._do("restart", victim)
+        since = self._record.acts[-1].time
         wanted = 2 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
-        self._work(SETTLE_SECONDS + QUIET_SECONDS, lambda: self._have_answered([victim], wanted, since))
-        self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
+        self._work(WORK_SECONDS, lambda: self._have_answered([victim], wanted, since))
+
+    def _try_the_election_again(self) -> None:
+        """Servers that start together may miss each other's first announcement in one start, and hear it in the next.
+        A server that starts while the others run and listen takes that race out of the verdicts."""
+        seen = self._seen
+        if "election" not in self._demands or not (seen.reference and seen.survivors and seen.has_publisher):
+            return
+        killed = seen.time_of("kill")
+        is_replaced = seen.coordinator(seen.time_of("restart")) in seen.survivors
+        if seen.coordinator(killed) == seen.victim and (is_replaced or seen.is_coordinated(killed)):
+            return
+        for server in seen.survivors:
+            if not self._seen.is_coordinated() and self._left() > 2 * SETTLE_SECONDS:
+                self._kill_and_restart(server, at_once=True)
+        if self._seen.is_coordinated() and self._left() > SETTLE_SECONDS:
+            coordinator = self._seen.coordinator()
+            wanted, since = 3 * ((self._numbers.sync_messages or 0) + 1), self._stage.now()
+            self._work(SETTLE_SECONDS, lambda: self._have_answered(self._seen.servers, wanted, since))
+            self._kill_and_restart(self._seen.coordinator() or coordinator)
 
     def _cut(self) -> None:
         """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
         seen = self._seen
-        if not self._replicates() or not seen.survivors or self._left() < WORK_SECONDS:
+        is_late = self._stage.now() - seen.began > SECONDS_MAX - 3 * SETTLE_SECONDS
+        if not self._replicates() or not seen.survivors or is_late:
             return
         alone = seen.survivors[0]
         others = [*(set(seen.servers) - {alone}), *seen.having("proxy"), *seen.having("reference")]
@@ -235,6 +262,8 @@ class Course:
     def _bots_have_cycled(self) -> bool:
         if "bot-cycle" not in self._demands:
             return True
+        if not self._seen.calls_for("publish") and self._seen.act("listen") is None:
+            return True  # there is not even a proxy
         wanted = 2 * (self._numbers.burst or 1) + 2
         gone = {entry.name for entry in self._seen.exits}
         bots = [calls for name, calls in self._seen.bots.items() if name not in gone]
@@ -264,16 +293,19 @@ class Course:
         return all(wanted <= held(look for look in self._record.looks if look.server == one) for one in servers)
 
     def _outage_is_understood(self) -> bool:
-        seen, since = self._seen, self._seen.time_of("kill")
+        seen = self._seen.around_last_kill()
+        since = seen.time_of("kill")
         if not self._have_answered(seen.survivors, 3, since):
             return False
         has_waited = self._stage.now() - since > SETTLE_SECONDS
-        if "election" in self._demands and seen.coordinator(since) == seen.victim:
+        if "election" in self._demands and seen.has_publisher and seen.coordinator(since) == seen.victim:
             announced = [naming for naming in seen.announcements if naming.said.time > since]
             if not announced or announced[-1].server == seen.victim:
                 return False
             if not self._have_answered(seen.survivors, (self._numbers.sync_messages or 0) + 1, announced[-1].said.time):
                 return False
+        if seen.calm_since:
+            return True  # the first outage has shown the rest
         if "list" in self._demands and seen.listings and seen.removal is None:
             return False
         going_on = [
@@ -291,7 +323,17 @@ class Course:
     # Waiting, sending and looking.
 
     def _left(self) -> float:
-        return 0.0 if self._record.is_cut_short else self._seen.began + SECONDS_MAX - self._stage.now()
+        return 0.0 if self._record.is_cut_short else self._began + self._limit - self._stage.now()
+
+    def _allow_for_engine(self, began: float) -> None:
+        excess = max(0.0, self._stage.now() - began - ENGINE_SECONDS)
+        self._limit = min(self._limit + BUSY_FACTOR * excess, BUSY_SECONDS_MAX)
+
+    def _do(self, what: Deed, name: str) -> bool:
+        began = self._stage.now()
+        is_done = self._stage.do(what, name)
+        self._allow_for_engine(began)
+        return is_done
 
     def _wait(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
         end = self._stage.now() + min(seconds, self._left())
@@ -323,7 +365,7 @@ class Course:
     def _models(self) -> list[Call]:
         """Return the requests to repeat: for each channel, the accepted one with the longest text."""
         seen = self._seen
-        dead = {seen.victim} if seen.act("restart") is None else set()
+        dead = {act.name for act in self._record.acts[-1:] if act.what == "kill"}
         calls = [call for call in seen.calls if call.is_accepted and call.request.receiver not in dead]
         usable = [call for call in calls if call.purpose == "publish" and marks.can_mark(call.request, call.text)]
         usable = [call for call in usable if not call.mark] or usable[:1]
@@ -339,7 +381,7 @@ class Course:
         leaf = self._seen.clock(request)
         text = call.text if call.purpose == "publish" and marks.can_mark(request, call.text) else ""
         clock = None if leaf is None else (leaf, self._next_clock())
-        body = marks.repeated(request, self._sent, self._stage.now(), text=text, clock=clock)
+        body = marks.repeated(request, self._sent, self._stage.now() - STAMP_AGE, text=text, clock=clock)
         frames = [body if frame == request.body else frame for frame in wire.frames]
         is_req = wire.sender_socket == "REQ"
         target = Target(request.receiver, wire.port, "REQ" if is_req else "DEALER")
@@ -367,7 +409,7 @@ class Course:
         is_json = model.wire.format == "json" if model else "format" not in self._demands
         message = {"service": service, "data": data}
         body = json.dumps(message).encode() if is_json else msgpack.packb(message, datetime=True)
-        return self._stage.ask(target, [body], REPLY_SECONDS)
+        return self._stage.ask(target, [body], QUIET_SECONDS)
 
     def _ask_for_list(self) -> None:
         """Repeat a survivor's request for the list: one in the name of the dead server could keep it listed."""
@@ -394,6 +436,7 @@ class Course:
         members, time = [member for member in self._record.members if member.name in servers], self._stage.now()
         with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:
             read = list(readers.map(self._stage.files, (member.name for member in members)))
+        self._allow_for_engine(time)
         for member, (files, is_whole) in zip(members, read, strict=True):
             self._record.looks.append(disks.look(member, files, wanted - {""}, time, is_whole=is_whole))
 

@@ -16,7 +16,7 @@ from coreto.capture.files import read_corrections
 from coreto.check.editions import Edition
 from coreto.check.submission import FILE
 from coreto.check.system.coordination import System
-from coreto.check.system.course import SECONDS_MAX, Course, Target
+from coreto.check.system.course import Course, Target
 from coreto.check.system.disks import LITTER
 from coreto.check.system.record import Deed, Member, Record, Recording
 from coreto.compose import files
@@ -27,7 +27,7 @@ from coreto.compose.run import Run
 from coreto.faults.links import Partition
 from coreto.texts import ExplainedError, _
 
-BUILD_SECONDS, START_SECONDS = 900.0, 120.0
+BUILD_SECONDS, START_SECONDS, RUN_SECONDS = 900.0, 300.0, 900.0
 PATHS_MAX = 12
 """Maximum files that are read one by one from a container; if it has written more, their folders are read."""
 PROTOS_MAX, PROTO_BYTES_MAX = 50, 1 << 20
@@ -57,10 +57,10 @@ def record_system(folder: Path, setup: Setup, tell: Callable[[str], None], stop:
         memory_mib=setup.memory_mib,
         build_seconds=setup.build_seconds,
         start_seconds=START_SECONDS,
-        run_seconds=2 * SECONDS_MAX,
+        run_seconds=RUN_SECONDS,
     )
     listeners: list[Recording] = []
-    began = time.monotonic()
+    began, is_finished = time.monotonic(), False
 
     def note(event: object) -> None:
         for listener in listeners:
@@ -81,9 +81,13 @@ def record_system(folder: Path, setup: Setup, tell: Callable[[str], None], stop:
             with closing(_Stage(run, recording, stop)) as stage:
                 Course(stage, recording, tell).run()
             run.finish()
+            is_finished = True
     except ExplainedError as error:
-        record.trouble = str(error)
-        record.trouble_lines = list(getattr(error, "lines", ()))
+        if is_finished:  # only the cleaning up failed, and the next run will do it
+            tell(str(error))
+        else:
+            record.trouble = str(error)
+            record.trouble_lines = list(getattr(error, "lines", ()))
     record.seconds = time.monotonic() - began - record.build_seconds
     return record
 

@@ -98,12 +98,13 @@ def judge(record: Record, edition: Edition | None = None, sink: Sink | None = No
         lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
         return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
     seen = System(Recording.replay(record, sink), edition)
-    verdicts: dict[str, SystemVerdict] = {}
-    for rule in rules_of(edition):
-        verdicts[rule.number] = _verdict(rule, seen, verdicts)
+    election = seen.for_election()
+    found = {rule: _conclusion(rule, election if rule.last_kill else seen) for rule in rules_of(edition)}
+    broken = {rule.number for rule, conclusion in found.items() if conclusion.result == "wrong"}
+    verdicts = [_verdict(rule, conclusion, seen, broken) for rule, conclusion in found.items()]
     return msgspec.structs.replace(
         report,
-        verdicts=tuple(sorted(verdicts.values(), key=lambda verdict: edition.demands[_demand(verdict)].part)),
+        verdicts=tuple(sorted(verdicts, key=lambda verdict: edition.demands[_demand(verdict)].part)),
         roles={one.name: seen.hosts[one.name].role if one.name in seen.hosts else "unknown" for one in record.members},
         events=tuple(sorted(_events(seen))),
         remarks=tuple(_remarks(seen)),
@@ -116,9 +117,8 @@ def _demand(verdict: SystemVerdict) -> str:
     return SYSTEM_RULES[verdict.rule].demand
 
 
-def _verdict(rule: SystemRule, seen: System, before: dict[str, SystemVerdict]) -> SystemVerdict:
-    found = _conclusion(rule, seen)
-    needs = tuple(need for need in rule.needs if need in before and before[need].result == "wrong")
+def _verdict(rule: SystemRule, found: Conclusion, seen: System, broken: set[str]) -> SystemVerdict:
+    needs = tuple(need for need in rule.needs if need in broken)
     if found.result == "no verdict" and needs:
         found = Conclusion("not reached", _("This rule depends on {rules}.", rules=", ".join(needs)))
     shown = tuple(_exhibit(said, seen) for said in found.messages if said is not None)
@@ -186,6 +186,8 @@ def _remarks(seen: System) -> Iterator[str]:
         yield _(
             "The requests have the names of the 2025 assignment. If the project is from that year, add --edition 2025."
         )
+    if sum(act.what == "kill" for act in seen.record.acts) > 1:
+        yield _("No coordinator was at work after the start. The check restarted servers to bring about an election.")
     if seen.record.is_cut_short:
         yield _("The system sent so much that the recording was ended early.")
     yield from seen.summary.problems

@@ -40,6 +40,8 @@ class SystemRule(NamedTuple):
     """Whether it accuses because messages are missing, which proves nothing if the capture has gaps."""
     unless: str = ""
     """A demand with which the rule does not apply."""
+    last_kill: bool = False
+    """Whether it may judge the last kill: if the first did not hit a coordinator, the check tries again."""
 
 
 def ok(sentence: str, *messages: Said | None) -> Conclusion:

@@ -6,7 +6,7 @@ from itertools import groupby, pairwise
 from statistics import median
 
 from coreto.check.system.coordination import System
-from coreto.check.system.course import PERSON, POLL_SECONDS, QUIET_SECONDS
+from coreto.check.system.course import FRIEND, PERSON, POLL_SECONDS, QUIET_SECONDS
 from coreto.check.system.rule import CASES_MIN, Conclusion, checked, doubt, last_lines, names, ok, unsure, wrong
 from coreto.check.system.seen import MARK, Call, listed_in
 from coreto.compose.plan import VISITOR
@@ -35,7 +35,7 @@ def publishes(seen: System) -> Conclusion:
     accepted = [call for call in seen.calls_for("publish", seen.calm_until) if call.is_accepted and call.channel]
     if not accepted:
         return unsure(_("No accepted request to publish was recognised."))
-    if not any("PUB" in socket for name in seen.hosts for socket in seen.hosts[name].sockets if socket[0] != "X"):
+    if not seen.has_publisher:
         sentence = _(
             "The servers accepted {count} messages, but no publishing socket ever connected.", count=len(accepted)
         )
@@ -45,6 +45,12 @@ def publishes(seen: System) -> Conclusion:
 
 def delivers_directly(seen: System) -> Conclusion:
     calls = [call for call in seen.calls_for("direct") if call.request.sender == VISITOR and call.is_accepted]
+    for server in () if calls else seen.servers:
+        own = [one for one in seen.answered(server) if one.call.request.sender == VISITOR]
+        refused = [one for one in own if one.call.purpose == "direct" and one.reply and one.reply.is_refusal]
+        if refused and {PERSON, FRIEND} <= {one.call.user for one in own if one.reply and not one.reply.is_refusal}:
+            sentence = _("{name} refused a direct message between two users who had logged in there.", name=server)
+            return wrong(sentence, refused[0].request, refused[0].reply)
     return _on_its_topic(seen, calls, [], PERSON)
 
 

@@ -36,21 +36,24 @@ def has_clock(seen: System) -> Conclusion:
 
 
 def ticks(seen: System) -> Conclusion:
-    pairs = [pair for pair in _in_sequence(seen) if _have_stamps(seen, pair)]
+    if echo := _echo(seen):
+        sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo[1].sender)
+        return wrong(sentence, *echo)
+    pairs = [pair for pair in (*_in_sequence(seen), *_in_turn(seen)) if _have_stamps(seen, pair)]
     if habit := _habit(pairs, [pair for pair in pairs if not _rises(seen, pair)]):
         sentence = _(
             "{name} sent the clock value {second} after {first}. Such cases: {count}.",
             name=habit[0][1].sender,
             first=seen.stamp(habit[0][0]),
             second=seen.stamp(habit[0][1]),
-            count=len(habit),
+            count=_count(habit),
         )
-        return wrong(sentence, *habit[0])
+        return _accusation(sentence, habit)
     twins = [pair for pair in _published_and_answered(seen) if _have_stamps(seen, pair)]
     if habit := _habit(twins, [(one, other) for one, other in twins if seen.stamp(one) == seen.stamp(other)]):
         sentence = _("{name} sent two messages with the clock value {value}. Such cases: {count}.",
-                     name=habit[0][1].sender, value=seen.stamp(habit[0][0]), count=len(habit))  # fmt: skip
-        return wrong(sentence, *habit[0])
+                     name=habit[0][1].sender, value=seen.stamp(habit[0][0]), count=_count(habit))  # fmt: skip
+        return _accusation(sentence, habit)
     return checked([second for _first, second in pairs], CASES_MIN)
 
 
@@ -63,9 +66,36 @@ def takes_maximum(seen: System) -> Conclusion:
     if habit := _habit(telling, [pair for pair in broken if pair in telling]):
         sentence = _("{name} received the clock value {first}, and then sent {second}. Such cases: {count}.",
                      name=habit[0][1].sender, first=seen.stamp(habit[0][0]), second=seen.stamp(habit[0][1]),
-                     count=len(habit))  # fmt: skip
-        return wrong(sentence, *habit[0])
+                     count=_count(habit))  # fmt: skip
+        return _accusation(sentence, habit)
     return checked([second for _first, second in telling], CASES_MIN)
+
+
+def _echo(seen: System) -> Pair | None:
+    """Return a request and its reply, if a program answers every request with the value that it got. A counter of its
+    own could match by chance only while the values go up in steps of 1."""
+    answers: dict[str, list[Pair]] = defaultdict(list)
+    for pair in _caused(seen):
+        if pair[1].sender not in seen.bots and _have_stamps(seen, pair):
+            answers[pair[1].sender].append(pair)
+    for pairs in answers.values():
+        values = [seen.stamp(request) or 0 for request, _reply in pairs]
+        is_echo = values == [seen.stamp(reply) for _request, reply in pairs]
+        if is_echo and sum(abs(after - before) > 1 for before, after in pairwise(values)) >= CASES_MIN:
+            return pairs[-1]
+    return None
+
+
+def _count(habit: list[Pair]) -> int:
+    return sum(second.sender == habit[0][1].sender for _first, second in habit)
+
+
+def _accusation(sentence: str, habit: list[Pair]) -> Conclusion:
+    """Show the first case, and one of another program."""
+    others = [pair for pair in habit if pair[1].sender != habit[0][1].sender]
+    if others:
+        sentence += " " + _("So did {names}.", names=names(second.sender for _first, second in others))
+    return wrong(sentence, *habit[0], *(others[0] if others else ()))
 
 
 def _have_stamps(seen: System, pair: Pair) -> bool:
@@ -77,7 +107,7 @@ def _rises(seen: System, pair: Pair) -> bool:
 
 
 def _habit(cases: list[Pair], broken: list[Pair]) -> list[Pair]:
-    """Return the broken cases of the first program and kind of message for which they are a habit."""
+    """Return the broken cases of each program and kind of message for which they are a habit."""
 
     def grouped(pairs: Iterable[Pair]) -> dict[object, list[Pair]]:
         found: dict[object, list[Pair]] = defaultdict(list)
@@ -87,7 +117,7 @@ def _habit(cases: list[Pair], broken: list[Pair]) -> list[Pair]:
 
     totals = grouped(cases)
     habits = (own for key, own in grouped(broken).items() if len(own) >= max(CASES_MIN, HABIT_SHARE * len(totals[key])))
-    return next(habits, [])
+    return [pair for own in habits for pair in own]
 
 
 def _in_sequence(seen: System) -> Iterator[Pair]:
@@ -102,19 +132,38 @@ def _in_sequence(seen: System) -> Iterator[Pair]:
         )
 
 
+def _in_turn(seen: System) -> Iterator[Pair]:
+    """Yield each two replies in a row to different connections, if the second was asked for after the first had left.
+    Many programs open a connection for each request."""
+    last: dict[tuple[str, int], Said] = {}
+    for said in governed(seen, with_reference="envelope" in seen.edition.demands):
+        if said.sender == said.author and (request := said.wire.request) is not None:
+            before = last.get((said.sender, said.wire.port))
+            if before and before.wire.connection != said.wire.connection and before.number < request.number:
+                yield before, said
+            last[said.sender, said.wire.port] = said
+
+
 def _published_and_answered(seen: System) -> Iterator[Pair]:
-    """Yield the publication and the reply that a server sent for the same request."""
-    posts = {(said.sender, text): said for said in seen.posts for text in said.texts}
+    """Yield a publication and the reply that a server sent for the same request: one with the reply's clock value, if
+    there is any. A value deep inside a copy for other servers may be data, and not the clock of the message."""
+    posts = set(seen.posts)
+    carriers: dict[tuple[str, str], list[Said]] = defaultdict(list)
+    for said in seen.publications:
+        if said in posts or ((leaf := seen.clock(said)) and len(leaf.path) == 1):
+            for text in said.texts:
+                carriers[said.sender, text].append(said)
     for server, served in seen.served.items():
         for one in served:
-            if one.call.mark and one.reply and (post := posts.get((server, one.call.text))):
-                yield post, one.reply
+            if one.call.mark and one.reply and (own := carriers.get((server, one.call.text))):
+                yield next((said for said in own if seen.stamp(said) == seen.stamp(one.reply)), own[0]), one.reply
 
 
 def _caused(seen: System) -> Iterator[Pair]:
     """Yield each message that a program had certainly read before it made the second one."""
     for served in seen.served.values():
         yield from ((one.request, one.reply) for one in served if one.reply)
+    yield from ((said, seen.replies[said.number]) for said in seen.sideways if said.number in seen.replies)
     if "envelope" in seen.edition.demands:
         for requests in seen.to_reference.values():
             yield from ((said, seen.replies[said.number]) for said in requests if said.number in seen.replies)

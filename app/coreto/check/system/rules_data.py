@@ -244,10 +244,11 @@ def catches_up(seen: System) -> Conclusion:
     if not missing and len(_holders(seen, [owed[-1].mark])) <= len(seen.survivors) <= len(files):
         missing = owed  # a shared folder: these are the survivors' files
     if missing:
+        has_waited = after[-1].time - restart >= SETTLE_SECONDS
         sentence = _("{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
                      "it was down.", seconds=round(after[-1].time - restart), name=seen.victim, count=len(missing),
                      total=len(owed))  # fmt: skip
-        return Conclusion("fragile", sentence, (missing[0].request,), _file_lines(seen))
+        return Conclusion("fragile" if has_waited else "no verdict", sentence, (missing[0].request,), _file_lines(seen))
     return ok(
         _("{name} fetched all {count} messages that were sent while it was down.", name=seen.victim, count=len(owed))
     )

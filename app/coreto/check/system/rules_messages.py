@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 
-from coreto.check.system.coordination import ELECTION_WORDS, TIME_WORDS, System
+from coreto.check.system.coordination import System
 from coreto.check.system.course import PERSON, SETTLE_SECONDS
 from coreto.check.system.rule import CASES_MIN, Conclusion, checked, last_lines, names, ok, unsure, wrong
 from coreto.check.system.said import Said
@@ -36,14 +37,10 @@ def governed(seen: System, *, with_reference: bool = True) -> list[Said]:
     requests = [call.request for calls in seen.bots.values() for call in calls]
     replies = [one.reply for served in seen.served.values() for one in served if one.reply]
     upward = [said for requests in seen.to_reference.values() for said in requests]
-    downward = [seen.replies[said.number] for said in upward if with_reference and said.number in seen.replies]
-    sideways = [
-        said
-        for said in seen.between
-        if said.pattern == "request" and (said.is_called(TIME_WORDS) or said.is_called(ELECTION_WORDS))
-    ]
+    answered = [*seen.sideways, *(upward if with_reference else ())]
+    replies += [seen.replies[said.number] for said in answered if said.number in seen.replies]
     announced = [naming.said for naming in seen.announcements]
-    found = {*requests, *replies, *upward, *downward, *sideways, *announced, *seen.posts}
+    found = {*requests, *replies, *upward, *seen.sideways, *announced, *seen.posts}
     return sorted(found, key=lambda said: said.number)
 
 
@@ -225,4 +222,18 @@ def has_timestamps(seen: System) -> Conclusion:
         sentence = _("Messages without a timestamp: {count} of {total}, from {names}.", count=len(without),
                      total=len(messages), names=names(said.author for said in without))  # fmt: skip
         return wrong(sentence, *examples(without))
+    for server in seen.servers:
+        copies = [one for one in seen.answered(server) if one.call.mark and one.call.purpose == "publish"]
+        if len(copies) > 2 * CASES_MIN and all(one.reply and _echoes_time(one.request, one.reply) for one in copies):
+            sentence = _("{name} repeats the timestamp of the request in its reply, even if that is seconds old.",
+                         name=server)  # fmt: skip
+            return wrong(sentence, copies[-1].request, copies[-1].reply)
     return checked(messages)
+
+
+def _echoes_time(request: Said, reply: Said) -> bool:
+    """Whether nothing in a reply could be a time but the request's own. A time without seconds may just be equal."""
+    asked = {leaf.value for leaf in request.leaves if request.is_time(leaf)}
+    asked = {value for value in asked if not isinstance(value, str) or re.search(r"\d:\d\d:\d\d|^\d{10}", value)}
+    times = {leaf.value for leaf in reply.leaves if reply.may_be_time(leaf)} if reply.is_transparent else set()
+    return bool(times) and times <= asked

@@ -17,6 +17,8 @@ from coreto.texts import _
 
 SILENCE_SECONDS = 65.0
 """Without a number in the assignment, a heartbeat is missing if none came for this long."""
+REGULAR_SHARE = 0.6
+"""Share of the intervals that must be alike, before their length counts as the program's own number."""
 
 
 def _no_reference(seen: System) -> Conclusion | None:
@@ -71,10 +73,11 @@ def _interval(seen: System, server: str, moments: Sequence[Said], wanted: int) -
     gaps = seen.gaps(server, moments)
     fewest = seen.gaps(server, moments, only_publications=True) if seen.calls_for("publish") else gaps
     full = [gap for gap in gaps if gap]
+    # A thread may send it late, and an interval may be full of other requests: go by what is usual.
+    regular = [gap for gap in full if abs(gap - median(full)) <= 1]
     if (
-        len(full) >= 2
-        and max(full) - min(full) <= 2
-        and min(gap for gap in fewest if gap or not any(fewest)) > wanted + 1
+        len(regular) >= max(2, REGULAR_SHARE * len(full))
+        and median(gap for gap in fewest if gap or not any(fewest)) > wanted + 1
     ):
         sentence = _("{name} sends one every {count} client messages.", name=server, count=round(median(full)))
         return wrong(sentence, *moments[1:3])
@@ -168,6 +171,8 @@ def _no_election(seen: System) -> Conclusion | None:
     """Return why the election cannot be judged, or None if the coordinator was killed."""
     if not seen.victim or not seen.survivors:
         return unsure(_("This needs at least two servers."))
+    if not seen.has_publisher:  # then it is left to chance whether they agree
+        return unsure(_("No server can announce a coordinator: no publishing socket ever connected."))
     if seen.coordinator(seen.time_of("kill")) != seen.victim:
         return unsure(_("No coordinator was recognised, so none could be killed."), *seen.on_servers[-2:])
     return None
@@ -262,7 +267,8 @@ def _no_announcement(seen: System) -> Conclusion:
 def keeps_one_coordinator(seen: System) -> Conclusion:
     if found := _no_election(seen):
         return found
-    since, until = seen.time_of("restart"), min(seen.time_of("cut"), seen.time_of("stop"))
+    since = seen.time_of("restart")
+    until = min((act.time for act in seen.record.acts if act.time > since), default=NEVER)
     back = seen.answered(seen.victim, since, until)
     if len(back) <= (seen.edition.numbers.sync_messages or 1):
         return unsure(_("{name} did too little after its restart.", name=seen.victim))
@@ -279,7 +285,9 @@ def keeps_one_coordinator(seen: System) -> Conclusion:
     if used_to_ask and not asked and has_worked:
         sentence = _("After the restart, no server asks another for the time: each acts as the coordinator.")
         return Conclusion("fragile", sentence, [naming.said for naming in seen.announcements[-2:]])
-    if coordinator := seen.coordinator(until):
+    rivals = {one.server for one in seen.announcements if one.server == one.said.author and one.said.time < seen.died}
+    is_unheeded = len(rivals) > 1 and not any(said.is_called(TIME_WORDS) for said in seen.between)
+    if (coordinator := seen.coordinator(until)) and not (is_unheeded and not seen.time_requests):
         last = [naming.said for naming in seen.namings if naming.said.time < until][-1:]
         return ok(_("After the restart, {name} is the coordinator.", name=coordinator), *last)
     return unsure(_("No coordinator was recognised after the restart."))

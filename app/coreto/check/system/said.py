@@ -19,6 +19,7 @@ CLOCK_MAX = 1_000_000_000
 _TIME_KEY = re.compile(r"time|^ts$|^ts_|_ts$|hora|date|tempo|_at$|instant|stamp", re.IGNORECASE)
 _TIME_TEXT = re.compile(r"\d{1,2}:\d\d|\d{4}-\d\d-\d\d|\d\d/\d\d/\d\d")
 _CLOCK_KEY = re.compile(r"lamport|l[oó]gic|clock|rel[oó]gio|^lc$|^rl$", re.IGNORECASE)
+_PHYSICAL_KEY = re.compile(r"offset|a[dj]+ust|di(ff|fer)|delta|drift|skew|desvio|corre|physic|f[ií]sic", re.IGNORECASE)
 _IDENTIFIER = re.compile(r"[0-9a-f]{8}-?[0-9a-f]{4}[0-9a-f-]{4,24}", re.IGNORECASE)
 _STATUS_KEY = re.compile(r"stat|situ|result|code|type|tipo|^\d+$", re.IGNORECASE)
 _REFUSAL = re.compile(r"err|fail|falh|nok|inv[aá]lid|denied|negad|reject|not.?found|recus", re.IGNORECASE)
@@ -95,7 +96,8 @@ class Said:
     @cached_property
     def named_clock(self) -> Leaf | None:
         """The outermost whole number whose key calls it a logical clock."""
-        return next((leaf for leaf in self.counters if _CLOCK_KEY.search(leaf.key)), None)
+        named = (leaf for leaf in self.counters if _CLOCK_KEY.search(leaf.key) and not _PHYSICAL_KEY.search(leaf.key))
+        return next(named, None)
 
     @cached_property
     def counters(self) -> list[Leaf]:
@@ -104,7 +106,8 @@ class Said:
 
     def may_have_clock(self) -> bool:
         """Whether anything in the message could be a logical clock, however it is written."""
-        numbers = any(_is_counter(leaf.value) or str(leaf.value).isdigit() for leaf in self.leaves if _is_plain(leaf))
+        plain = [leaf for leaf in self.leaves if _is_plain(leaf) and not self.is_time(leaf)]
+        numbers = any(_is_counter(leaf.value) or str(leaf.value).isdigit() for leaf in plain)
         return numbers or any(_CLOCK_KEY.search(key) for leaf in self.leaves for key in leaf.path)
 
     def is_time(self, leaf: Leaf) -> bool:
@@ -116,13 +119,15 @@ class Said:
         return isinstance(value, int | float) and scale_of(value, self.time) is not None
 
     def may_have_time(self) -> bool:
-        """Whether anything in the message could be a timestamp, however it is written."""
-        return any(
+        return any(map(self.may_be_time, self.leaves))
+
+    def may_be_time(self, leaf: Leaf) -> bool:
+        """Whether a value could be a timestamp, however it is written."""
+        return (
             self.is_time(leaf)
             or any(_TIME_KEY.search(key) for key in leaf.path)
             or not (leaf.value is None or isinstance(leaf.value, str | int))
             or (isinstance(leaf.value, int) and leaf.value > CLOCK_MAX)
-            for leaf in self.leaves
         )
 
     def is_called(self, words: re.Pattern[str]) -> bool:

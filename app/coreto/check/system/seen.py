@@ -6,10 +6,11 @@ import re
 from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Iterable
+from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise
-from typing import Literal
+from typing import Literal, Self
 
 from coreto.check.editions import Edition
 from coreto.check.system.record import Act, Entry, Recording
@@ -81,6 +82,20 @@ class Seen:
         self.messages = [said for said in self.all if said.pattern != "subscription"]
         self.hosts = {host.name: host for host in self.summary.hosts if host.name != VISITOR}
         self._entries = list(self.record.entries)
+        self._acts = self.record.acts
+        self.calm_since = 0.0
+
+    def around_last_kill(self) -> Self:
+        """Return the same recording as if the last kill were the only one. Otherwise, "the kill" is the first."""
+        kills = [place for place, act in enumerate(self._acts) if act.what == "kill"]
+        if len(kills) < 2:
+            return self
+        view = copy(self)
+        for name in vars(self):
+            if isinstance(getattr(type(self), name, None), cached_property):
+                delattr(view, name)
+        view._acts, view.calm_since = self._acts[kills[-1] :], self._acts[kills[-1] - 1].time
+        return view
 
     # Containers.
 
@@ -120,7 +135,7 @@ class Seen:
         return [one for one in self._entries if one.what == "logged" and one.name == name and one.time <= until]
 
     def act(self, what: str) -> Act | None:
-        return next((act for act in self.record.acts if act.what == what), None)
+        return next((act for act in self._acts if act.what == what), None)
 
     def time_of(self, what: str) -> float:
         act = self.act(what)
@@ -133,7 +148,8 @@ class Seen:
     @cached_property
     def died(self) -> float:
         """When the killed server was dead for certain; on a busy computer, that is seconds after the command."""
-        return next((entry.time for entry in self._entries if entry.what == "killed"), self.time_of("kill"))
+        deaths = (entry.time for entry in self._entries if entry.what == "killed" and entry.time > self.calm_since)
+        return next(deaths, self.time_of("kill"))
 
     def port_of(self, socket: str) -> tuple[str, int] | None:
         """Return the host and the port at which a socket of this type listens."""
@@ -205,7 +221,7 @@ class Seen:
         """Return how many clients' requests a server received between each two of these messages, before any fault."""
         served = [one for one in self.answered(server) if not only_publications or one.call.purpose == "publish"]
         numbers = [one.request.number for one in served]
-        places = [bisect(numbers, said.number) for said in moments if said.time < self.calm_until]
+        places = [bisect(numbers, said.number) for said in moments if self.calm_since < said.time < self.calm_until]
         return [after - before for before, after in pairwise(places)]
 
     def _purpose_by_name(self, said: Said) -> Purpose:
@@ -233,6 +249,11 @@ class Seen:
                 call.purpose = "publish"
 
     # Publications.
+
+    @cached_property
+    def has_publisher(self) -> bool:
+        """Whether any socket that can publish was ever connected, other than the proxy's."""
+        return any("PUB" in socket for host in self.hosts.values() for socket in host.sockets if socket[0] != "X")
 
     @cached_property
     def publications(self) -> list[Said]:

@@ -67,6 +67,7 @@ class Program:
 
     def __init__(self, name, net, habits):
         self.name, self.net, self.habits, self.clock = name, net, habits, 0
+        self.last = {}
 
     def has(self, habit):
         return habit in self.habits or f"{self.role}-{habit}" in self.habits
@@ -75,6 +76,9 @@ class Program:
         self.clock += ticks and not self.has("never-ticks")
         now = self.net.now()
         stamp = datetime.fromtimestamp(now, UTC).isoformat() if self.has("iso-times") else now
+        stamp = int(now * 1000) if self.has("whole-times") else stamp
+        stamp = self.last.get("timestamp", stamp) if self.has("echoes-time") and "status" in fields else stamp
+        self.clock = self.last.get("clock", 0) if self.has("echoes-clock") else self.clock
         fields |= {} if self.has("no-timestamp") else {"timestamp": stamp}
         fields |= {} if self.has("no-clock") else {"clock": self.clock}
         message = {"op": op, **fields}
@@ -104,7 +108,7 @@ class Program:
             english = {word: key for key, word in PORTUGUESE.items()}
             message = {english.get(key, key): value for key, value in message.items()}
             message["op"] = english.get(message["op"], message["op"])
-        if not self.has("deaf-clock"):
+        if not self.has("deaf-clock") and not (self.has("deaf-to-peers") and message["op"] == "clock"):
             self.clock = max(self.clock, message.get("clock", 0)) + self.has("ticks-on-receipt")
         return message
 
@@ -119,7 +123,7 @@ class Reference(Program):
         self.ranks, self.heard = {}, {}
 
     def answer(self, _port, raw):
-        request = self.unpack(raw)
+        self.last = request = self.unpack(raw)
         op, now = request["op"], self.net.now()
         if op in ("rank", "heartbeat"):
             self.ranks.setdefault(
@@ -144,11 +148,15 @@ class Server(Program):
         self.count, self.coordinator, self.announcements = 0, "", 0
         self.path = ("/tmp/" if self.has("no-volume") else "/data/") + ("state" if self.has("one-file") else self.name)
         self.records = [] if self.has("forgets") else self.load()
+        if self.has("split-start") and not self.records:  # its first announcement is lost
+            self.coordinator = self.name
         if not self.has("no-reference"):
             self.ask("reference", 5559, "rank", user=self.name)
         if not self.has("no-proxy"):
             self.net.subscribe("servers")
             self.net.subscribe("copy")
+        if self.has("unheard") and self.coordinator == "s1":  # it is on the wire, but s2 does not listen yet
+            self.net.publish("servers", self.pack("election", coordinator=self.name))
         for peer in (
             self.peers() if not any(map(self.has, ("no-catch-up", "no-replication", "reference-elects"))) else ()
         ):
@@ -188,25 +196,31 @@ class Server(Program):
 
     def hear(self, topic, raw):
         message = self.unpack(raw)
-        if topic == "servers":
+        if topic == "servers" and not (self.has("unheard") and not self.count):
             self.coordinator = message["coordinator"]
             self.announcements += 1
         elif topic == "copy":
             self.keep(message["records"][0])
 
     def answer(self, port, raw):
-        request = self.unpack(raw)
+        self.last = request = self.unpack(raw)
         if port == 5570:
-            fields = {"snapshot": {"records": self.records}, "clock": {"time": self.net.now()}}
+            fields: dict = {"snapshot": {"records": self.records}, "clock": {"time": self.net.now()}}
+            fields["clock"] |= {"clock_offset": 0} if self.has("offsets") else {}
             return self.pack(request["op"], status="OK", **fields.get(request["op"], {}))
         self.count += 1
         self.keep_in_touch()
+        self.last = request
         fields = self.serve(request)
+        if self.has("copies-last") and request["op"] == "publish":
+            self.net.publish("log", self.pack("log", message=request["message"]))
         is_shared = self.has("shares-a-tick") and request["op"] == "publish"
         return self.pack(request["op"], ticks=not is_shared, **{"status": "OK"} | fields)
 
     def serve(self, request):
         op = request["op"]
+        if self.has(f"refuses-{op}"):
+            return {"status": "erro"}
         if op in ("login", "channel"):
             self.store(op, request["user" if op == "login" else "channel"])
         elif op == "channels":
@@ -227,7 +241,9 @@ class Server(Program):
     def keep_in_touch(self):
         if self.has("no-reference"):
             return
-        if self.count % (HEARTBEAT + 4 * self.has("rare-heartbeat")) == 0 and not self.has("no-heartbeat"):
+        if self.count % (
+            HEARTBEAT + 4 * self.has("rare-heartbeat") + 2 * self.has("late-heartbeat")
+        ) == 0 and not self.has("no-heartbeat"):
             self.ask("reference", 5559, "heartbeat", user=self.name)
         if self.count % (SYNC + 4 * self.has("rare-sync")):
             return

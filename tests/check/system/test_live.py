@@ -1,0 +1,22 @@
+"""What becomes of a check if the engine fails."""
+
+import threading
+from unittest.mock import MagicMock
+
+import pytest
+
+from coreto.check.editions import read_edition
+from coreto.check.system import live
+from coreto.compose.engine import ComposeError
+
+
+@pytest.mark.parametrize(("step", "trouble", "told"), [("start", "It failed.", []), ("__exit__", "", ["It failed."])])
+def test_finished_check_is_kept_even_if_its_containers_cannot_be_removed(monkeypatch, tmp_path, step, trouble, told):
+    run = MagicMock(folder=tmp_path, containers={})
+    run.__enter__.return_value = run
+    getattr(run, step).side_effect = ComposeError("It failed.")
+    for name, made in (("Run", run), ("Engine", None), ("Course", MagicMock())):
+        monkeypatch.setattr(live, name, MagicMock(return_value=made))
+    lines = []
+    record = live.record_system(tmp_path, live.Setup(edition=read_edition("2026")), lines.append, threading.Event())
+    assert (record.trouble, lines) == (trouble, told)
