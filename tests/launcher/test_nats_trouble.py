@@ -269,7 +269,8 @@ def own(folder, base):
 @with_nats
 def test_busy_port_of_our_nats_servers_is_named_at_once(tmp_path):
     base = free_base_port()
-    with socket.create_server(("127.0.0.1", base + NATS + 1)), pytest.raises(NatsError, match=str(base + NATS + 1)):
+    cause = rf"another program uses their ports \({base + NATS + 1}\)"
+    with socket.create_server(("127.0.0.1", base + NATS + 1)), pytest.raises(NatsError, match=cause):
         own(tmp_path / "stream", base).open_for("test", OWN, [])
     assert not (tmp_path / "stream").exists()
 
