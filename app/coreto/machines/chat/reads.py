@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import accumulate, takewhile
 from typing import Any
 
@@ -150,11 +150,15 @@ def history(request: History, chat: Chat, log: MachineLog, catalogue: Catalogue)
     more = len(places) > request.limit
     if more:
         places = places[1:] if wanted_last else places[: request.limit]
-    messages = _messages(places, log)
-    for row in messages:
+    kept: list[dict[str, Any]] = []
+    size = 0
+    for row in _messages(reversed(places) if wanted_last else places, log):
         row["message"] = shown_text(chat.tables, row["index"], _author(row), row["message"], catalogue)
-    kept = _fit(messages, from_end=wanted_last)
-    return {"status": "OK", "messages": kept, "more": more or len(kept) < len(messages)}
+        size += message_bytes(row)
+        if size > ANSWER_BYTES_MAX and kept:
+            break
+        kept.append(row)
+    return {"status": "OK", "messages": kept[::-1] if wanted_last else kept, "more": more or len(kept) < len(places)}
 
 
 def _page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[Key, Value]]:
@@ -166,33 +170,17 @@ def _page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[K
     return rows[::-1] if backwards else rows
 
 
-def _messages(places: list[tuple[int, int]], log: MachineLog) -> list[dict[str, Any]]:
-    """Return the stored messages with these values of seq and log index, including texts that nobody may see."""
-    entries = _entries([index for _, index in places], log)
-    return [message_row(seq, index, entries[index]) for seq, index in places]
+def _messages(places: Iterable[tuple[int, int]], log: MachineLog) -> Iterator[dict[str, Any]]:
+    """Yield the stored messages with these values of seq and log index, including texts that nobody may see."""
+    entries: dict[int, Entry] = {}
+    for seq, index in places:
+        if index not in entries:
+            entries = log.neighbours(index)  # so each batch is decoded only once
+        yield message_row(seq, index, entries[index])
 
 
 def _author(row: dict[str, Any]) -> str:
     return str(row.get("src") or row["user"])
-
-
-def _entries(indexes: list[int], log: MachineLog) -> dict[int, Entry]:
-    found: dict[int, Entry] = {}
-    for index in indexes:
-        if index not in found:
-            found.update(log.neighbours(index))  # so each batch is decoded only once
-    return found
-
-
-def _fit(messages: list[dict[str, Any]], *, from_end: bool) -> list[dict[str, Any]]:
-    """Return as many messages as fit into one reply: the newest if `from_end` is true, otherwise the oldest."""
-    size, count = 0, 0
-    for message in reversed(messages) if from_end else messages:
-        size += message_bytes(message)
-        if size > ANSWER_BYTES_MAX and count:
-            break
-        count += 1
-    return messages[len(messages) - count :] if from_end else messages[:count]
 
 
 def places(request: Places, chat: Chat, log: MachineLog) -> dict[str, Any]:
