@@ -30,8 +30,9 @@ from coreto.wire.names import comparable
 
 ENTRIES_MAX = 1 << 16
 """Maximum entries in a segment, because a place in it is stored in two bytes."""
-MEMORY_MAX = 4 * 1024 * 1024
-"""A segment is full when it takes about this many bytes of memory."""
+MEMORY_MAX, LETTERS_MAX = 4 * 1024 * 1024, 200_000
+"""A segment is full when it takes about this many bytes of memory, or its different words have this many bytes. Those
+are copied several times on their way to the disk."""
 TERM_BYTES = 130
 """Bytes of memory that each word takes besides its letters and its places."""
 PAGE_TERMS, PAGE_BYTES = 256, 16 * 1024
@@ -98,26 +99,31 @@ class GrowingSegment:
         self._entries_max = min(entries_max, ENTRIES_MAX)
         self._words: defaultdict[bytes, bytearray] = defaultdict(bytearray)
         self._heads: defaultdict[bytes, bytearray] = defaultdict(bytearray)
-        self.size = 0
+        self._letters = self._places = 0
+
+    @property
+    def size(self) -> int:
         """Bytes of its letters and places."""
+        return self._letters + self._places * _PLACE.size
 
     @property
     def is_full(self) -> bool:
         memory = self.size + TERM_BYTES * (len(self._words) + len(self._heads))
-        return self.last - self.first + 1 >= self._entries_max or memory >= MEMORY_MAX
+        return self.last - self.first + 1 >= self._entries_max or memory >= MEMORY_MAX or self._letters >= LETTERS_MAX
 
     def add(self, text: Text | None) -> None:
         """Add the next entry of the log."""
         self.last += 1
         if text is None:
             return
-        place, known, size = _PLACE.pack(self.last - self.first), self._words, 0
+        place, known, words = _PLACE.pack(self.last - self.first), self._words, text.words.split()
         self._heads[text.head] += place
-        for word in text.words.split():
+        self._places += len(words)
+        for word in words:
             places = known[word]
-            size += _PLACE.size if places else len(word)
+            if not places:
+                self._letters += len(word)
             places += place
-        self.size += size
 
     def with_word(self, part: bytes) -> int:
         self.work += _WORK_OF_TERM * len(self._words)
