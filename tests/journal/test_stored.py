@@ -19,6 +19,7 @@ JOURNAL = PICTURES / "plot-kill.jsonl"
 
 def as_if_large(monkeypatch):
     monkeypatch.setattr(file, "IN_MEMORY_BYTES_MAX", 0)
+    monkeypatch.setattr(file, "IN_MEMORY_EVENTS_MAX", 0)
     monkeypatch.setattr(file, "BLOCK_BYTES", 4000)
 
 

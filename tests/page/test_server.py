@@ -11,10 +11,11 @@ from typing import NamedTuple
 import pytest
 
 from coreto.page import connections, scenarios, server, streams
-from coreto.page.feed import Feed, RecordedFeed
+from coreto.page.feed import Feed
 from coreto.page.invitation import GUESSES_MAX
 from coreto.page.keys import KEY_HEADER, TAB_HEADER, Keys
 from coreto.page.link import listen
+from coreto.page.replay import RecordedFeed
 from coreto.page.server import REQUEST_BYTES_MAX, PageServer
 from tests.page.test_hostile import hostile
 from tests.support.journals import real

@@ -41,7 +41,7 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
     from coreto.journal.file import JournalError, open_journal
     from coreto.net.reach import LOOPBACK
     from coreto.page.browser import open_browser
-    from coreto.page.recording import serve_recording
+    from coreto.page.recording import say_what_is_missing, serve_recording
 
     try:
         _header, events = journal_of([path], options) if is_capture(path) else open_journal(path)
@@ -50,8 +50,10 @@ def _serve_journal(path: Path, options: argparse.Namespace) -> int:
             return fail(str(error))
         say(_("{reason} All events before that line are shown.", reason=error))
         events = error.events
+    gc.freeze()  # what exists now stays to the end
     server, address = serve_recording(events, LOOPBACK, 0, path.stem)
     say(_("See it in your browser: {address}", address=address))
+    say_what_is_missing(events, say)
     say(_("Press Ctrl-C to stop."))
     if not options.no_browser:
         open_browser(address)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import math
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -17,14 +17,14 @@ from coreto.cli.tap import journal_of
 from coreto.journal.event import Event
 from coreto.journal.file import Header, JournalError, open_journal
 from coreto.journal.merge import merge
-from coreto.journal.new_file import picture_path, write_new
+from coreto.journal.new_file import picture_path, write_new, write_new_parts
 from coreto.journal.stored import between
 from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Sent
 from coreto.output.moments import MomentError, read_moment
 from coreto.output.results import Drawing
 from coreto.output.visible import write_lines
-from coreto.page.recording import write_page
+from coreto.page.recording import page_parts, say_what_is_missing
 from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
 from coreto.texts.written import open_as_utf8
@@ -125,7 +125,8 @@ def _export(header: Header, events: Sequence[Event], options: argparse.Namespace
     if options.format == "page":
         inside = _window(events, options, whole(events))
         shown = between(events, -math.inf, inside.until)
-        return _put(write_page(shown, Path(options.files[0]).stem), options)
+        say_what_is_missing(shown, say)
+        return _write_parts(page_parts(shown, Path(options.files[0]).stem), Path(options.output or "-"))
     filters = _filters(events, options, whole(events), most=len(events))
     if not filters.kinds and not filters.entry and not filters.channel:
         filters = msgspec.structs.replace(filters, kinds=(*SORTS,))
@@ -187,6 +188,16 @@ def _window(events: Sequence[Event], options: argparse.Namespace, else_shown: Wi
 
 def _moment(text: str, begun: float) -> float:
     return begun + read_jump(text) if text.startswith("+") else read_moment(text)
+
+
+def _write_parts(parts: Iterable[str], path: Path) -> int:
+    if str(path) == "-":
+        for part in parts:
+            write_lines(sys.stdout, part.splitlines())
+    else:
+        write_new_parts(path, parts, say, private=False)
+        say(_("Saved in {file}.", file=path))
+    return DONE
 
 
 def _write(text: str, path: Path) -> int:

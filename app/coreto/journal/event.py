@@ -5,8 +5,11 @@ from __future__ import annotations
 import msgspec
 
 
-class Event(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_field="event"):
-    """Something that happened to a role. The recorder fills in the fields from `lane` to `id`."""
+class Event(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_field="event", gc=False):
+    """Something that happened to a role. The recorder fills in the fields from `lane` to `id`.
+
+    Events form no cycles, and looking for some would take a quarter of the time of reading a journal (`gc`).
+    """
 
     role: str
     """The kind of role: server, broker, reference, proxy, view or listener. Events about the whole cluster (for example

@@ -11,12 +11,14 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from io import BytesIO
 from pathlib import Path
+from typing import cast
 
 import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent, JournalFull
 from coreto.journal.new_file import open_new
+from coreto.journal.routine import Packer, Routine, unpacked
 from coreto.journal.sink import Sink
 from coreto.journal.stored import StoredEvents
 from coreto.journal.traffic import Traffic
@@ -34,8 +36,10 @@ READ_BYTES_MAX = FILE_BYTES_MAX + FILE_BYTES_MAX // 16
 """Maximum size of a journal that is read. The margin is for the last lines, and for line endings of Windows."""
 BLOCK_BYTES = 256 * 1024
 """Lines are decoded together, about this many bytes at a time."""
-IN_MEMORY_BYTES_MAX = 8 * 1024 * 1024
-"""Size of the largest journal of which `open_journal` keeps all events in memory."""
+IN_MEMORY_BYTES_MAX = 512 * 1024
+"""Size of the largest journal that `open_journal` reads without a temporary file."""
+IN_MEMORY_EVENTS_MAX, LINE_BYTES_USUAL = 32_768, 256
+"""`open_journal` keeps all events in memory if there are at most this many, in at most 8 MiB."""
 
 
 class Header(msgspec.Struct, frozen=True, kw_only=True):
@@ -75,6 +79,7 @@ class JournalFile:
         self._encoder = msgspec.json.Encoder()
         self._file = open_new(path, self._encoder.encode(header), trouble, private=True)
         self._over = False
+        self._packer = Packer()
         self._write(header)
 
     def record(self, event: Event) -> None:
@@ -84,15 +89,18 @@ class JournalFile:
 
     def close(self) -> None:
         with self._lock:
-            self._over = True
+            rest, self._over = () if self._over else self._packer.rest(), True
             try:
+                for line in rest:
+                    self._write(line)
                 self._file.close()
             except OSError as error:
                 self._fail(error)
 
     def _try(self, event: Event) -> None:
         try:
-            self._write(event)
+            for line in self._packer.lines(event):
+                self._write(line)
             if self._left <= 0:
                 self._over = True
                 self._write(JournalFull(role="cluster", time=event.time, bytes=self._file.tell()))
@@ -102,7 +110,7 @@ class JournalFile:
             self._over = True
             self._fail(error)
 
-    def _write(self, line: Header | Event) -> None:
+    def _write(self, line: Header | Event | Routine) -> None:
         self._left -= self._file.write(self._encoder.encode(line) + b"\n")
 
     def _fail(self, error: OSError) -> None:
@@ -124,10 +132,14 @@ def open_journal(path: Path) -> tuple[Header, Sequence[Event]]:
     """Like `read_journal`, but the messages of a large journal do not stay in memory (see `stored`)."""
     try:
         is_small = path.stat().st_size <= IN_MEMORY_BYTES_MAX
-        events = None if is_small else StoredEvents(_decoder().decode_lines)
+        events = None if is_small else StoredEvents(_decode_lines)
     except OSError:
         events = None
-    return read_journal(path) if events is None else (_read(path, events, events.add), events)
+    if events is None:
+        return read_journal(path)
+    header = _read(path, events, events.add)
+    is_short = len(events) <= IN_MEMORY_EVENTS_MAX and events.size <= IN_MEMORY_EVENTS_MAX * LINE_BYTES_USUAL
+    return header, list(events) if is_short else events
 
 
 def fan_out(*sinks: Sink) -> Sink:
@@ -141,8 +153,18 @@ def fan_out(*sinks: Sink) -> Sink:
 
 
 @cache
-def _decoder() -> msgspec.json.Decoder[Event]:
-    return msgspec.json.Decoder(AnyEvent)
+def _decoder() -> msgspec.json.Decoder[Event | Routine]:
+    return msgspec.json.Decoder(AnyEvent | Routine)
+
+
+def _decode_lines(lines: bytes) -> list[Event]:
+    return _events_of(_decoder().decode_lines(lines))
+
+
+def _events_of(lines: list[Event | Routine]) -> list[Event]:
+    if Routine not in map(type, lines):
+        return cast("list[Event]", lines)
+    return [event for line in lines for event in (unpacked(line) if isinstance(line, Routine) else (line,))]
 
 
 def _read(path: Path, events: Sequence[Event], add: Callable[[bytes, list[Event]], None]) -> Header:
@@ -173,18 +195,18 @@ def _read_lines(
     count = lines.count(b"\n")
     with contextlib.suppress(*MALFORMED):
         if len(lines) < LINE_BYTES_MAX and len(more := _decoder().decode_lines(lines)) == count:
-            add(lines, more)
+            add(lines, _events_of(more))
             return count
     # Empty lines, or an error: read one line after the other, to find it.
-    good: list[tuple[bytes, Event]] = []
+    good: list[tuple[bytes, list[Event]]] = []
     try:
         for place, raw in enumerate(BytesIO(lines), number):
             if len(raw) >= LINE_BYTES_MAX:
                 raise _wrong(path, place, _("the line is too long"), events)
             if not raw.isspace():
-                good.append((raw, _read_event(raw, path, place, events)))
+                good.append((raw, _read_line(raw, path, place, events)))
     finally:
-        add(b"".join(raw for raw, _event in good), [event for _raw, event in good])
+        add(b"".join(raw for raw, _events in good), [event for _raw, some in good for event in some])
     return count
 
 
@@ -216,13 +238,12 @@ def _read_header(raw: bytes, path: Path) -> Header:
     return header
 
 
-def _read_event(raw: bytes, path: Path, number: int, events: Sequence[Event]) -> Event:
+def _read_line(raw: bytes, path: Path, number: int, events: Sequence[Event]) -> list[Event]:
     try:
-        event: Event = _decoder().decode(raw)
+        return _events_of([_decoder().decode(raw)])
     except MALFORMED as error:
         cut = _("the line is incomplete: the program that wrote it was stopped, or the disk was full")
         raise _wrong(path, number, str(error) if raw.endswith(b"\n") else cut, events) from None
-    return event
 
 
 def _wrong(path: Path, number: int, reason: str, events: Sequence[Event]) -> JournalError:

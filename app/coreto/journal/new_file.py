@@ -10,6 +10,7 @@ import errno
 import filecmp
 import itertools
 import os
+import shutil
 import tempfile
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -52,8 +53,8 @@ def write_new(path: Path, text: str, tell: Tell, *, private: bool = False) -> No
         file.write(content)
 
 
-def write_new_parts(path: Path, parts: Iterable[str], tell: Tell) -> None:
-    """Like `write_new`, for a private file that is too long for the memory. It gets its name when it is complete, so if
+def write_new_parts(path: Path, parts: Iterable[str], tell: Tell, *, private: bool = True) -> None:
+    """Like `write_new`, for a file that is too long for the memory. It gets its name when it is complete, so if
     `parts` raises an error, nothing has changed."""
     if path.exists() and not path.is_file():  # a pipe or a device cannot be replaced
         with path.open("wb") as file:
@@ -69,7 +70,9 @@ def write_new_parts(path: Path, parts: Iterable[str], tell: Tell) -> None:
                 file.write(part.encode())
         if not (path.is_file() and filecmp.cmp(path, unfinished, shallow=False)):
             with unfinished.open("rb") as written:
-                open_new(path, written.read(KIND_BYTES), tell, private=True).close()
+                open_new(path, written.read(KIND_BYTES), tell, private=private).close()
+            if not private:
+                shutil.copymode(path, unfinished)
             unfinished.replace(path.resolve())
     finally:
         unfinished.unlink(missing_ok=True)

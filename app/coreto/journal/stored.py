@@ -19,7 +19,7 @@ from operator import attrgetter
 from typing import NamedTuple, overload
 
 from coreto.journal.event import Event
-from coreto.journal.traffic import Received, Sent, Traffic
+from coreto.journal.traffic import Received, Sent, Snapshot, Traffic, snapshot_subject
 
 LATE_MAX = 50_000
 """Maximum messages in memory that arrived more than a block after they were sent."""
@@ -38,6 +38,8 @@ class _Block(NamedTuple):
     """The earliest and the latest time of its events."""
     kept: list[Event]
     """Its state events and late arrivals."""
+    subjects: frozenset[object]
+    """What its snapshots are about."""
 
 
 class StoredEvents(Sequence[Event]):
@@ -54,6 +56,7 @@ class StoredEvents(Sequence[Event]):
         """The last message that each lane received, with the place of its block."""
         self._sent: set[str] = set()
         self._late = 0
+        self._subjects: dict[frozenset[object], frozenset[object]] = {}
 
     def add(self, lines: bytes, events: list[Event]) -> None:
         """Append some lines, which hold these events. Raise `OSError` if the disk is full."""
@@ -64,16 +67,28 @@ class StoredEvents(Sequence[Event]):
         self._file.flush()
         before, self._sent = self._sent, {event.message for event in events if type(event) is Sent}
         kept: list[Event] = []
+        sent, latest, subjects = self._sent, {}, set[object]()
         for event in events:
+            if type(event) is Sent:
+                continue
             if type(event) is Received:
-                self._latest[event.lane] = place, event
+                latest[event.lane] = event
                 name = event.message
-                if name and name not in self._sent and name not in before and self._late < LATE_MAX:
+                if name not in sent and name and name not in before and self._late < LATE_MAX:
                     self._late += 1
                     kept.append(event)
+            elif isinstance(event, Snapshot):
+                subjects.add(snapshot_subject(event))
             elif not isinstance(event, Traffic):
                 kept.append(event)
-        self._blocks.append(_Block(place, len(lines), len(events), min(times), max(times), kept))
+        self._latest |= {lane: (place, event) for lane, event in latest.items()}
+        shared = self._subjects.setdefault(frozenset(subjects), frozenset(subjects))
+        self._blocks.append(_Block(place, len(lines), len(events), min(times), max(times), kept, shared))
+
+    @property
+    def size(self) -> int:
+        """The bytes of its lines."""
+        return sum(block.size for block in self._blocks)
 
     def __len__(self) -> int:
         return sum(block.length if self._has_all(block) else len(self._read(block)) for block in self._blocks)
@@ -124,6 +139,33 @@ class StoredEvents(Sequence[Event]):
         """Return a time that is about `count` blocks before `until`."""
         firsts = [block.first for block in self._blocks if block.first <= until]
         return firsts[-count] if len(firsts) > count else -math.inf
+
+    def begin_of_last(self, count: int, seconds: float) -> float:
+        """Return a time after which about `count` periods of this length have events; minus infinity if all events
+        need fewer."""
+        periods, begin = 0.0, math.inf
+        for block in reversed(self._blocks):
+            periods += min(block.length, max(0.0, min(block.last, begin, self._until) - block.first) / seconds)
+            if periods > count and begin < math.inf:
+                return begin
+            begin = min(begin, block.first)
+        return -math.inf
+
+    def time_after(self, since: float, count: int) -> float:
+        """Return a time that is about `count` events after `since`, or infinity if there are fewer."""
+        for block in self._blocks:
+            if block.first >= since and (count := count - block.length) < 0:
+                return block.last
+        return math.inf
+
+    def snapshots_before(self, time: float) -> list[Snapshot]:
+        """Return the latest snapshot of each subject before a time."""
+        found: dict[object, Snapshot] = {}
+        for block in reversed(self._blocks):
+            if block.first < time and not block.subjects <= found.keys():
+                some = (event for event in self._read(block) if isinstance(event, Snapshot) and event.time < time)
+                found = {snapshot_subject(event): event for event in some} | found
+        return list(found.values())
 
     def around(self, since: float, until: float) -> list[Event]:
         blocks = self._blocks

@@ -18,7 +18,7 @@ STREAM = "stream"
 events."""
 
 
-class Item(msgspec.Struct, frozen=True, array_like=True):
+class Item(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One of the requests or replies that a frame carries."""
 
     who: str
@@ -82,7 +82,7 @@ class Received(Message, frozen=True, kw_only=True, tag="received"):
     """Whether the receiver ignored the message."""
 
 
-class AppliedEntry(msgspec.Struct, frozen=True, array_like=True):
+class AppliedEntry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One log entry that a server applied."""
 
     digest: int
@@ -109,7 +109,7 @@ class Snapshot(Traffic, frozen=True, kw_only=True):
     name: str
 
 
-class LoggedEntry(msgspec.Struct, frozen=True, array_like=True):
+class LoggedEntry(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One entry of a server's log, without its text."""
 
     epoch: int
@@ -153,6 +153,11 @@ class TimerSet(Snapshot, frozen=True, kw_only=True, tag="timer_set"):
     timer: str = ""
     seconds: float = 0.0
     rank: int = 0
+
+
+def snapshot_subject(event: Snapshot) -> tuple[str, type[Event], bool]:
+    """Return what a snapshot is about: it replaces an earlier one with the same subject."""
+    return event.name, type(event), isinstance(event, LogChanged) and bool(event.entries)
 
 
 class Logged(Traffic, frozen=True, kw_only=True, tag="logged"):

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Literal
 
 from coreto.journal.event import Event
-from coreto.journal.stored import between
+from coreto.journal.stored import StoredEvents, between
+from coreto.journal.tapped import is_tapped
 from coreto.page.chapters import Chapter
 from coreto.texts import LANGUAGES, speaking
 
@@ -18,6 +19,8 @@ TIME_MAX = 2.0**34
 """A later time, in Unix seconds, comes from a damaged journal and may not be a date at all."""
 BEFORE_SECONDS, AFTER_SECONDS = 0.1, 3.0
 """The diagram of a chapter covers this time around the chapter's beginning."""
+AFTER_EVENTS = 5_000
+"""In a large journal it ends earlier, after about this many events: fifty times what a diagram shows."""
 
 
 def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: str, last: int = 0) -> str:
@@ -48,18 +51,32 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
 
     Each picture has its SVG document in both languages, and the time from which the page shows it.
     """
-    from coreto.views.picture.choice import NothingToShowError
+    from coreto.views.picture.choice import DiagramFilter, NothingToShowError, Window, choose, usual
+    from coreto.views.picture.draw import plot_svg, svg_of
+    from coreto.views.picture.series import Readings
 
-    def usual(kind: Kind) -> dict[str, object]:
-        return {"time": 0.0, **{lang: draw_usual(events, kind, lang) for lang in LANGUAGES}}
-
-    def diagram(time: float) -> dict[str, object]:
-        since, until = time - BEFORE_SECONDS, time + AFTER_SECONDS
-        return {"time": time, **{lang: draw(events, "lanes", since, until, lang) for lang in LANGUAGES}}
+    def diagram(time: float, window: Window) -> dict[str, object]:
+        chosen = choose(events, DiagramFilter(window=Window(window.since, window.until, last=window.last)))
+        return _in_each_language(time, lambda: svg_of(chosen))
 
     try:
         times = [chapter.time for chapter in chapters[:DIAGRAMS_MAX] if 0 <= chapter.time < TIME_MAX]
-        lanes = [diagram(time) for time in times] if len(chapters) > 1 else []
-        return {"lanes": lanes or [usual("lanes")], "plots": [usual("plots")]}
+        windows = [(time, Window(time - BEFORE_SECONDS, _end_of_chapter(events, time))) for time in times]
+        lanes = [diagram(*each) for each in (windows if windows and len(chapters) > 1 else [(0.0, usual(events))])]
+        readings = None if is_tapped(events) else Readings(events)
+        return {"lanes": lanes, "plots": [_in_each_language(0.0, lambda: plot_svg(events, readings=readings))]}
     except NothingToShowError:
         return {}
+
+
+def _end_of_chapter(events: Sequence[Event], time: float) -> float:
+    end = time + AFTER_SECONDS
+    return min(end, events.time_after(time, AFTER_EVENTS)) if isinstance(events, StoredEvents) else end
+
+
+def _in_each_language(time: float, draw_one: Callable[[], str]) -> dict[str, object]:
+    picture: dict[str, object] = {"time": time}
+    for lang in LANGUAGES:
+        with speaking(lang):
+            picture[lang] = draw_one()
+    return picture

@@ -24,8 +24,7 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.page.chapters import describe
-from coreto.page.frames import Frame, Frames, Told, recorded, retimed
+from coreto.page.frames import Frame, Frames, Told
 from coreto.page.link import EventQueue
 from coreto.page.past import Past
 
@@ -88,7 +87,6 @@ class Feed:
         self._pages: deque[Page] = deque(maxlen=PAGES_MAX)
         self._kept: deque[Kept] = deque()
         """The frames after those in `_pages`."""
-        self._recent = RECENT
         self._past_state_events: deque[Event] = deque(maxlen=STATE_EVENTS_KEPT)
         self._past = Past()
         self._standing: dict[tuple[str, ...], Told] = {}
@@ -139,7 +137,7 @@ class Feed:
             while True:
                 newest = self._kept[-1].number if self._kept else 0
                 needs_all = has_all and not last
-                whole = 0 if needs_all else newest - (BEHIND_MAX if last else self._recent)
+                whole = 0 if needs_all else newest - (BEHIND_MAX if last else RECENT)
                 part = bytearray()
                 for kept in self._since(last, needs_all=needs_all):
                     last = kept.number
@@ -181,23 +179,6 @@ class Feed:
             self._standing[key] = told
         if len(self._standing) > STANDING_MAX:
             del self._standing[next(iter(self._standing))]
-
-
-class RecordedFeed(Feed):
-    """The frames of a finished journal; every browser gets all of them, after the journal's title and chapters."""
-
-    def __init__(self, events: Sequence[Event], title: str = "") -> None:
-        super().__init__()
-        self._events = events = retimed(events)
-        self._kept.extend(map(_kept, recorded(events)))
-        self._recent = len(self._kept)
-        if self._kept:
-            about = _encoder.encode({"recording": describe(events, title, len(self._kept))}) + b"\n"
-            self._kept[0] = Kept(self._kept[0].number, about + self._kept[0].line, is_summary=False)
-
-    def events(self, since: float, until: float) -> Sequence[Event]:
-        """Return the whole journal."""
-        return self._events
 
 
 def _time(event: Event) -> float:

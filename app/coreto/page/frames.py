@@ -14,22 +14,22 @@ For the lenses, a frame also has the servers' logs and timers (`page.snapshots`)
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, TypeVar
+from itertools import islice, takewhile
+from typing import Any
 
 import msgspec
 
 from coreto.faults.in_force import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.journal.stored import in_time_order
-from coreto.journal.traffic import STREAM, Message, Snapshot, Traffic
+from coreto.journal.stored import StoredEvents, in_time_order
+from coreto.journal.traffic import STREAM, Applied, Message, Received, Sent, Snapshot, Traffic
 from coreto.page.snapshots import Snapshots
 from coreto.page.stories import Stories, Story
 from coreto.texts import LANGUAGES, speaking
 from coreto.views.wording import say
-
-Anything = TypeVar("Anything")
 
 FRAME_SECONDS = 0.1
 """Seconds in one frame; more while many browsers watch a busy cluster."""
@@ -43,7 +43,8 @@ OPEN_MAX = 10_000
 """Maximum messages whose receipt is awaited; beyond that the oldest count as received."""
 EVENT_SECONDS = 1e-6
 """The time between two events that a journal gives the same time."""
-RETIMED_MAX = 100_000
+RETIMED_MAX, RETIMED_BYTES_MAX = 100_000, 24_000_000
+"""Maximum events and bytes of a journal whose events get times of their own."""
 DELIVERIES_MAX = 20
 """Maximum delivered messages that a frame lists one by one."""
 BEAT, BEAT_ACK = "beat", "beat_ack"
@@ -56,11 +57,13 @@ PLUMBING = frozenset(
 
 CLIENTS = "clients"
 """The name that stands for all clients in events."""
+_SILENT = (CLIENTS, STREAM)
+"""The senders that report no events."""
 ROLES_THAT_REPORT = frozenset({"server", "broker", "reference"})
 """Kinds of roles that report received messages."""
 
 
-class Sample(msgspec.Struct, frozen=True, array_like=True):
+class Sample(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A sample message: when it was sent (Unix seconds), and its contents."""
 
     time: float
@@ -84,7 +87,7 @@ class Way(msgspec.Struct, array_like=True):
     """Seconds that the latest received message was in transit, or 0 if none was received."""
 
 
-class Delivery(msgspec.Struct, frozen=True, array_like=True):
+class Delivery(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A message that arrived; the times are Unix seconds."""
 
     source: str
@@ -155,13 +158,13 @@ class Frames:
         self._number = 0
         self._reporting: set[str] = set()
         """Names of roles that report received messages."""
-        self._open: dict[str, tuple[ev.Sent, str]] = {}
+        self._open: dict[str, tuple[Sent, str]] = {}
         """Messages that have not been received yet, with the kinds that frames give them, by id."""
         self._early: dict[str, float] = {}
         """Times of receipt of messages whose sending has not been reported yet."""
         self._acknowledged: dict[str, tuple[int, int]] = {}
         """The epoch and the log index in each server's latest ack."""
-        self._authors: dict[str, ev.Sent] = {}
+        self._authors: dict[str, Sent] = {}
         """The latest messages of a tapped system as their authors sent them, by the id of each hop."""
         self._snapshots = Snapshots(repeats=repeats)
         self._stories = Stories()
@@ -171,101 +174,92 @@ class Frames:
         seconds."""
         self._number += 1
         made = _Sums()
-        for event in events:
-            self._add(event, made)
+        self._add_all(events, made)
+        for known in (self._open, self._early, self._authors, self._acknowledged):
+            for key in list(islice(known, max(0, len(known) - OPEN_MAX))):
+                del known[key]
         for sent, kind in self._lost(until):
             made.way(sent.lane, sent.peer, kind).lost += 1
         self._forget_early(until)
+        for way in made.ways.values():
+            way.delay = round(max(0.0, way.delay), 4)
         ahead = {lane: round(event.app - event.time, 4) for lane, event in made.latest.items() if event.app}
         return Frame(
             self._number, until, list(made.ways.values()), made.clocks, made.applied, made.told,
             self._snapshots.take(until), made.heard, ahead, made.deliveries, self._stories.take(),
         )  # fmt: skip
 
-    def _add(self, event: Event, made: _Sums) -> None:
-        if event.clock and event.lane:
-            made.clocks[event.lane] = max(made.clocks.get(event.lane, 0), event.clock)
-        if event.role in ROLES_THAT_REPORT:
-            self._reporting.add(event.lane)
-        made.latest[event.lane] = event
-        match event:
-            case ev.Sent():
+    def _add_all(self, events: Iterable[Event], made: _Sums) -> None:
+        # A large journal spends most of its time here, and in `_sent` and `_received`: they make few calls.
+        clocks, latest, reporting = made.clocks, made.latest, self._reporting
+        for event in events:
+            lane = event.lane
+            latest[lane] = event
+            if event.clock > clocks.get(lane, 0) and lane:
+                clocks[lane] = event.clock
+            if lane not in reporting and event.role in ROLES_THAT_REPORT:
+                reporting.add(lane)
+            if type(event) is Sent:
                 self._sent(event, made)
-            case ev.Received():
+            elif type(event) is Received:
                 self._received(event, made)
-            case ev.Applied():
-                made.applied[event.name] = event.first + len(event.entries) - 1
-                self._snapshots.add(event)
-            case Traffic():
-                self._snapshots.add(event)
-            case _:
-                made.told.append(tell(event))
-                self._snapshots.add(event)
-                self._stories.add(event)
+            else:
+                self._add_other(event, made)
 
-    def _received(self, event: ev.Received, made: _Sums) -> None:
+    def _add_other(self, event: Event, made: _Sums) -> None:
+        self._snapshots.add(event)
+        if type(event) is Applied:
+            made.applied[event.name] = event.first + len(event.entries) - 1
+        elif not isinstance(event, Traffic):
+            made.told.append(tell(event))
+            self._stories.add(event)
+
+    def _received(self, event: Received, made: _Sums) -> None:
         if event.kind == "append" and not event.ignored:
             made.heard[event.lane] = event.time
         waiting = self._open.pop(event.message, None)
         if waiting is not None:
-            self._arrived(*waiting, event.time, made)
-        elif event.peer in (CLIENTS, STREAM):  # clients and the stream report no events
+            self._arrived(waiting[0], waiting[1], event.time, made)
+        elif event.peer in _SILENT:
             _count(event, made.way(event.peer, event.lane, event.kind))
         elif event.message:
-            _remember(self._early, event.message, event.time)
+            self._early[event.message] = event.time
 
-    def _sent(self, event: ev.Sent, made: _Sums) -> None:
-        kind = self._kind_of(event)
-        _count(event, made.way(event.lane, event.peer, kind))
+    def _sent(self, event: Sent, made: _Sums) -> None:
+        kind, message = event.kind, event.message
         if event.pattern:
-            _remember(self._authors, event.message, self._authors.get(event.cause, event) if event.forwarded else event)
-        if event.message in self._early:
-            self._arrived(event, kind, self._early.pop(event.message), made)
-        elif event.message and (event.pattern or event.peer in self._reporting):
-            _remember(self._open, event.message, (event, kind))
+            self._authors[message] = self._authors.get(event.cause, event) if event.forwarded else event
+        elif kind == "append":
+            kind = kind if event.last else BEAT
+        elif kind == "ack":
+            position = event.epoch, event.last
+            kind = BEAT_ACK if self._acknowledged.get(event.lane) == position else kind
+            self._acknowledged[event.lane] = position
+        _count(event, made.ways.get((event.lane, event.peer, kind)) or made.way(event.lane, event.peer, kind))
+        if message in self._early:
+            self._arrived(event, kind, self._early.pop(message), made)
+        elif message and (event.peer in self._reporting or event.pattern):
+            self._open[message] = event, kind
 
-    def _kind_of(self, event: ev.Sent) -> str:
-        if event.pattern:
-            return event.kind
-        if event.kind == "append" and not event.last:
-            return BEAT
-        if event.kind == "ack":
-            if self._acknowledged.get(event.lane) == (event.epoch, event.last):
-                return BEAT_ACK
-            _remember(self._acknowledged, event.lane, (event.epoch, event.last))
-        return event.kind
-
-    def _arrived(self, sent: ev.Sent, kind: str, time: float, made: _Sums) -> None:
-        made.way(sent.lane, sent.peer, kind).delay = round(max(0.0, time - sent.time), 4)
-        if kind not in PLUMBING and len(made.deliveries) < DELIVERIES_MAX:
+    def _arrived(self, sent: Sent, kind: str, time: float, made: _Sums) -> None:
+        (made.ways.get((sent.lane, sent.peer, kind)) or made.way(sent.lane, sent.peer, kind)).delay = time - sent.time
+        if len(made.deliveries) < DELIVERIES_MAX and kind not in PLUMBING:
             first = self._authors.get(sent.message, sent)
             made.deliveries.append(Delivery(first.lane, sent.peer, kind, first.time, max(time, sent.time), sent.stamp))
 
-    def _lost(self, now: float) -> Iterator[tuple[ev.Sent, str]]:
-        """Yield each lost message and its kind, oldest first."""
-        while self._open:
-            message, (sent, kind) = next(iter(self._open.items()))
-            if now - sent.time < LOST_SECONDS:
-                return
-            del self._open[message]
-            yield sent, kind
+    def _lost(self, now: float) -> list[tuple[Sent, str]]:
+        """Return each lost message and its kind, oldest first."""
+        lost = list(takewhile(lambda message: now - self._open[message][0].time >= LOST_SECONDS, self._open))
+        return [self._open.pop(message) for message in lost]
 
     def _forget_early(self, now: float) -> None:
-        while self._early:
-            message, time = next(iter(self._early.items()))
-            if now - time < REPORT_SECONDS:
-                return
+        for message in list(takewhile(lambda message: now - self._early[message] >= REPORT_SECONDS, self._early)):
             del self._early[message]
 
 
-def _remember(messages: dict[str, Anything], message: str, what: Anything) -> None:
-    messages[message] = what
-    if len(messages) > OPEN_MAX:
-        del messages[next(iter(messages))]
-
-
-def _count(event: ev.Sent | ev.Received, way: Way) -> None:
-    way.count += max(event.count, len(event.items))
+def _count(event: Sent | Received, way: Way) -> None:
+    listed = len(event.items)
+    way.count += listed if listed > event.count else event.count
     if len(way.samples) < SAMPLES_MAX:
         way.samples.append(Sample(event.time, event.stamp, event.first, event.last))
 
@@ -303,18 +297,23 @@ def with_own_times(events: Iterable[Event], after: float = 0.0) -> list[Event]:
 
 def retimed(events: Sequence[Event]) -> Sequence[Event]:
     """Return a journal `with_own_times`, unless it is too long to be held in memory."""
-    return with_own_times(events) if len(events) <= RETIMED_MAX else events
+    is_short = len(events) <= RETIMED_MAX and not (isinstance(events, StoredEvents) and events.size > RETIMED_BYTES_MAX)
+    return with_own_times(events) if is_short else events
 
 
 def recorded(events: Sequence[Event]) -> Iterator[Frame]:
     """Yield the frames of a journal in order; skip empty ones."""
-    frames, begun, gathered = Frames(), 0.0, list[Event]()
-    for event in in_time_order(events):
-        if gathered and event.time >= begun + FRAME_SECONDS:
-            yield frames.frame(gathered, begun + FRAME_SECONDS)
-            gathered = []
-        if not gathered:
-            begun = event.time
+    return frames_of(in_time_order(events))
+
+
+def frames_of(ordered: Iterable[Event]) -> Iterator[Frame]:
+    """Yield the frames of events that are in the order of time; skip empty ones."""
+    frames, end, gathered = Frames(), -math.inf, list[Event]()
+    for event in ordered:
+        if event.time >= end:
+            if gathered:
+                yield frames.frame(gathered, end)
+            end, gathered = event.time + FRAME_SECONDS, []
         gathered.append(event)
     if gathered:
-        yield frames.frame(gathered, begun + FRAME_SECONDS)
+        yield frames.frame(gathered, end)

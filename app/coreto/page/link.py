@@ -18,7 +18,7 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent
-from coreto.journal.traffic import LogChanged, Snapshot, Traffic
+from coreto.journal.traffic import Snapshot, Traffic, snapshot_subject
 from coreto.page.keys import Keys
 
 CONNECTIONS_MAX = 400
@@ -91,11 +91,6 @@ class EventQueue:
         """Remove and return all events, in two lists: state events, and events about messages."""
         missed = [self._snapshots.pop(subject) for subject in list(self._snapshots)]
         return _emptied(self._state_events), missed + _emptied(self._messages)
-
-
-def snapshot_subject(event: Snapshot) -> tuple[str, type[Event], bool]:
-    """Return what a snapshot is about: it replaces an earlier one with the same subject."""
-    return event.name, type(event), isinstance(event, LogChanged) and bool(event.entries)
 
 
 def _emptied(queue: deque[Event]) -> list[Event]:

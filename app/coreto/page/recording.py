@@ -5,49 +5,55 @@ from __future__ import annotations
 import base64
 import hashlib
 import html
-from collections.abc import Sequence
+import math
+from collections.abc import Callable, Iterator, Sequence
 
 import msgspec
 
 from coreto.journal.event import Event
+from coreto.journal.stored import StoredEvents
+from coreto.journal.tapped import is_tapped
+from coreto.output.moments import with_zone
 from coreto.page.bundle import joined
-from coreto.page.chapters import describe
 from coreto.page.drawing import draw_chapters
-from coreto.page.feed import RecordedFeed
-from coreto.page.frames import recorded, retimed
+from coreto.page.frames import retimed
 from coreto.page.keys import Keys
 from coreto.page.link import listen
+from coreto.page.replay import RecordedFeed, Replay, messages_begin
 from coreto.page.server import PageServer
 from coreto.page.static import text_of
 from coreto.page.tapped import Details
+from coreto.texts import _
 
 
 def serve_recording(events: Sequence[Event], host: str, port: int, title: str = "") -> tuple[PageServer, str]:
     """Serve a journal; return the server and the address to open; raise `OSError` if the port is in use."""
     keys = Keys()
-    server = PageServer(RecordedFeed(events, title), keys, None, parts=[Details(events)])
+    server = PageServer(RecordedFeed(events, title), keys, None, parts=[_details(events)])
     return server, f"http://{host}:{server.start(listen(host, port))}/#k={keys.key('watch')}"
 
 
 def write_page(events: Sequence[Event], title: str = "") -> str:
-    """Return an HTML document that shows a journal without a running program.
+    """Return an HTML document that shows a journal without a running program."""
+    return "".join(page_parts(events, title))
+
+
+def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
+    """Yield `write_page` in parts, each of which ends with a line.
 
     Its Content-Security-Policy allows only its own scripts, so text in a journal cannot run as code.
     """
     events = retimed(events)
-    frames = [msgspec.Raw(msgspec.json.encode(frame)) for frame in recorded(events)]
-    about = describe(events, title, len(frames))
+    replay = Replay(events, title)
+    about = replay.about
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
-    lines = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}, *frames]
-    lines += Details(events).lines()
-    # In a script element only `<` can end the data or start a comment.
-    data = msgspec.json.encode(lines).decode().replace("<", "\\u003c")
+    first = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}]
     script, style = joined("main.js"), joined("main.css")
     policy = (
         f"default-src 'none'; script-src {_hash(script)}; style-src {_hash(style)}; "
         "img-src data:; base-uri 'none'; form-action 'none'"
     )
-    return "\n".join(
+    yield "\n".join(
         [
             "<!doctype html>",
             '<html lang="en" translate="no">',
@@ -58,11 +64,38 @@ def write_page(events: Sequence[Event], title: str = "") -> str:
             f'<link rel="icon" href="data:image/svg+xml;base64,{_base64(text_of("icon.svg"))}">',
             f"<style>{style}</style>",
             "<body>",
-            f'<script type="application/json" id="recording">{data}</script>',
-            f'<script type="module">{script}</script>',
+            f'<script type="application/json" id="recording">{_as_data(msgspec.json.encode(first)[:-1])}',
             "",
         ]
     )
+    for block in replay.blocks():
+        yield _as_data(b"," + block[:-1].replace(b"\n", b",") + b"\n")
+    for line in _details(events).lines():
+        yield _as_data(b"," + msgspec.json.encode(line) + b"\n")
+    yield f']</script>\n<script type="module">{script}</script>\n'
+
+
+def say_what_is_missing(events: Sequence[Event], say: Callable[[str], None]) -> None:
+    """Report it if a journal is too long for the page."""
+    begin = messages_begin(events)
+    if begin > -math.inf:
+        say(
+            _(
+                "The page holds an hour of messages: those from {time} on. `coreto export page --to TIME` shows "
+                "an earlier hour.",
+                time=with_zone(begin),
+            )
+        )
+
+
+def _details(events: Sequence[Event]) -> Details:
+    """Only a tapped system has details, and it takes long to read a large journal once more."""
+    return Details(() if isinstance(events, StoredEvents) and not is_tapped(events) else events)
+
+
+def _as_data(json: bytes) -> str:
+    # In a script element only `<` can end the data or start a comment.
+    return json.replace(b"<", b"\\u003c").decode()
 
 
 def _base64(text: str) -> str:

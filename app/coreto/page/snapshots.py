@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import math
 
+import msgspec
+
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.journal.traffic import LogChanged, LoggedEntry, Snapshot
-from coreto.page.link import snapshot_subject
+from coreto.journal.traffic import LogChanged, LoggedEntry, Snapshot, snapshot_subject
 
 REPEAT_SECONDS = 2.0
 SUBJECTS_MAX = 300
@@ -20,6 +21,8 @@ EPOCHS_MAX = 100
 """Maximum epochs that are remembered for an older journal."""
 ENTRIES_MAX = 12
 """Maximum entries in a rebuilt snapshot."""
+REBUILT_MAX = 5
+"""Maximum rebuilt snapshots of one server in a frame, besides its last. A busy server reports no more either."""
 
 
 class Snapshots:
@@ -30,6 +33,8 @@ class Snapshots:
         self._new: list[Snapshot] = []
         self._latest: dict[object, Snapshot] = {}
         self._has_logs = False
+        self._applied: dict[str, list[ev.Applied]] = {}
+        """What each server has applied in this frame, while no log has been reported."""
         self._epochs: list[ev.RoleChanged] = []
         """The events with which the latest epochs got their first entries."""
 
@@ -41,12 +46,19 @@ class Snapshots:
             case ev.RoleChanged(state="establishing" | "coordinator"):
                 self._epochs = [*self._epochs[-EPOCHS_MAX:], event]
             case ev.Applied() if not self._has_logs:
-                self._keep(self._rebuilt(event))
+                applied = self._applied.setdefault(event.name, [])
+                applied.append(event)
+                if len(applied) <= REBUILT_MAX:
+                    self._keep(self._rebuilt(event))
             case _:
                 pass
 
     def take(self, now: float) -> list[Snapshot]:
         """Return the snapshots for the frame that ends `now`, in Unix seconds."""
+        for applied in self._applied.values():
+            if len(applied) > REBUILT_MAX and not self._has_logs:
+                self._keep(self._rebuilt(_joined(applied[REBUILT_MAX:][-ENTRIES_MAX:])))
+        self._applied.clear()
         snapshots, self._new = self._new, []
         if now >= self._next_repeat:
             self._next_repeat = now + REPEAT_SECONDS
@@ -63,9 +75,16 @@ class Snapshots:
 
     def _rebuilt(self, event: ev.Applied) -> LogChanged:
         last = event.first + len(event.entries) - 1
+        latest = event.entries[-ENTRIES_MAX:]
+        first = last - len(latest) + 1
+        epochs = [self._epoch_at(first)] * len(latest)
+        if epochs and self._epoch_at(last) != epochs[0]:
+            epochs = list(map(self._epoch_at, range(first, last + 1)))
         entries = tuple(
-            LoggedEntry(*self._epoch_at(index), entry.stamp, entry.kind, topic=entry.topic)
-            for index, entry in list(enumerate(event.entries, event.first))[-ENTRIES_MAX:]
+            [
+                LoggedEntry(epoch, owner, entry.stamp, entry.kind, "", entry.topic)
+                for (epoch, owner), entry in zip(epochs, latest, strict=True)
+            ]
         )
         return LogChanged(
             role=event.role, lane=event.lane, time=event.time, name=event.name, last=last, durable=last, commit=last,
@@ -75,3 +94,13 @@ class Snapshots:
     def _epoch_at(self, index: int) -> tuple[int, str]:
         """Return the epoch of a committed entry and its coordinator, or 0 if it began before the journal."""
         return next(((event.epoch, event.name) for event in reversed(self._epochs) if event.index <= index), (0, ""))
+
+
+def _joined(applied: list[ev.Applied]) -> ev.Applied:
+    """Return the last event, with the entries of those that directly precede it in the log."""
+    joined = applied[-1]
+    for event in reversed(applied[:-1]):
+        if event.first + len(event.entries) != joined.first or len(joined.entries) >= ENTRIES_MAX:
+            break
+        joined = msgspec.structs.replace(joined, first=event.first, entries=event.entries + joined.entries)
+    return joined

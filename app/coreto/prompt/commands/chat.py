@@ -214,7 +214,7 @@ def _search(session: ChatSession, text: str) -> Done | Messages:
     places = list(dict.fromkeys([*session.known.joined, *(item.place for item in session.places.unread())]))
 
     def report(share: float) -> None:
-        session.progress = _("searching: {percent} % of the history", percent=int(share * 100))
+        session.progress = _("searching the history ({percent} %)", percent=int(share * 100))
 
     found = session.chat.search(session.user, text, places=places, limit=FOUND_MAX + 1, progress=report)
     where = ", ".join(places)

@@ -10,14 +10,14 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.file import Header
 from coreto.texts import _
-from coreto.views.picture.choice import DiagramFilter, choose
+from coreto.views.picture.choice import Chosen, DiagramFilter, choose
 from coreto.views.picture.history import History, vector_clocks
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.model import Picture
 from coreto.views.picture.panels import PANELS_USUAL
 from coreto.views.picture.place import place
 from coreto.views.picture.plot import COLUMNS_USUAL, place_plot, write_sparks
-from coreto.views.picture.series import series_of
+from coreto.views.picture.series import Readings, series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
 from coreto.views.wording import say
@@ -26,7 +26,16 @@ EVERYTHING_USUAL = DiagramFilter()
 
 
 def picture_of(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> Picture:
-    return lay_out(choose(events, wish), title or _("What happened, message by message"))
+    return _picture(choose(events, wish), title)
+
+
+def _picture(chosen: Chosen, title: str = "") -> Picture:
+    return lay_out(chosen, title or _("What happened, message by message"))
+
+
+def svg_of(chosen: Chosen) -> str:
+    """Like `draw_svg`, for events that are already chosen."""
+    return write_svg(place(_picture(chosen)))
 
 
 def draw_svg(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> str:
@@ -40,9 +49,11 @@ def draw_text(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, t
     return "\n".join([picture.title, picture.subtitle, *lines, *picture.footer]) + "\n"
 
 
-def plot_svg(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL, title: str = "") -> str:
+def plot_svg(
+    events: Sequence[Event], only: Sequence[str] = PANELS_USUAL, title: str = "", readings: Readings | None = None
+) -> str:
     """Return the plots of a journal as an SVG document. `only`: the names of the plots to draw."""
-    return write_svg(place_plot(series_of(events, only), title or _("The journal over time")))
+    return write_svg(place_plot(series_of(events, only, readings), title or _("The journal over time")))
 
 
 def plot_text(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL, columns: int = COLUMNS_USUAL) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from array import array
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from sys import intern
 from typing import Literal, NamedTuple
 
@@ -27,6 +27,8 @@ SLICE_MIN = 0.05
 """Minimum length of a slice, in seconds."""
 POINTS_MAX = 400
 """Maximum points of a curve."""
+EXACT_EVENTS_MAX, MOMENTS_MAX = 50_000, 4_000
+"""A journal with more events is read at this many moments, and at every state event: several for each pixel."""
 FAR_SECONDS = 0.2
 """If a clock offset exceeds this many seconds, the axis is logarithmic."""
 
@@ -87,16 +89,15 @@ _TITLES = {
 }
 
 
-def series_of(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL) -> Series:
-    """Return the plots of a journal, without those that would be empty."""
+def series_of(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL, readings: Readings | None = None) -> Series:
+    """Return the plots of a journal, without those that would be empty. `readings`: those of these events, if known."""
     begun, ended = time_span(events)
     if is_tapped(events):
         only = PANELS_TAPPED if tuple(only) == PANELS_USUAL else only
         makers = {"lamport": _lamport, "latency": _reply_times, "messages": _messages}
         made = {key: make(events, begun, ended - begun) for key, make in makers.items() if key in only}
     else:
-        made = _cluster_panels(events, begun, ended - begun)
-        made |= {"lamport": _lamport(events, begun, ended - begun)} if "lamport" in only else {}
+        made = _cluster_panels(readings or Readings(events), begun, ended - begun)
     panels = [made[key] for key in PANELS if key in only and key in made]
     events = state_events(events)
     faults = tuple(
@@ -130,22 +131,61 @@ class _Step(NamedTuple):
     last: int = 0
 
 
-def _cluster_panels(events: Iterable[Event], begun: float, seconds: float) -> dict[str, Panel]:
-    """Go through the events only once: those of a large journal are decoded each time."""
-    clocks, answers, steps = _Clocks(begun), _Answers(), list[_Step]()
-    for event in events:
-        clocks.take(event)
-        if type(event) is Applied:
-            steps.append(_Step(event.time, intern(event.name), event.first, event.first + len(event.entries) - 1))
-        elif type(event) is Sent or type(event) is Received:
-            answers.take(event)
-        elif isinstance(event, ev.RoleEnded):
-            steps.append(_Step(event.time, event.name))
+class Readings:
+    """What the plots of a cluster need from its events, in no language. The events are read only once, because those
+    of a large journal are decoded each time; and of these, each curve keeps only `MOMENTS_MAX` moments."""
+
+    def __init__(self, events: Sequence[Event]) -> None:
+        begun, ended = time_span(events)
+        self.clocks, self.answers = _Clocks(begun), _Answers(begun, _slice(ended - begun))
+        self.steps: list[_Step] = []
+        self.stamps: list[Event] = []
+        """The events for the plot of Lamport clocks."""
+        self._grain = (ended - begun) / MOMENTS_MAX if len(events) > EXACT_EVENTS_MAX else 0.0
+        self._open: dict[str, tuple[int, float]] = {}
+        """The place of each server's latest step, and the time until which further entries join it."""
+        due: dict[str, float] = defaultdict(lambda: -math.inf)
+        for event in events:
+            if type(event) is Sent or type(event) is Received:
+                if event.items and event.kind in ("requests", "replies"):
+                    self.answers.take(event)
+            elif type(event) is Applied:
+                self._applied(event)
+            elif not isinstance(event, Traffic):
+                due[event.lane] = -math.inf
+                if isinstance(event, ev.RoleEnded):
+                    self.steps.append(_Step(event.time, event.name))
+                    self._open.pop(event.name, None)
+            if event.time >= due[event.lane]:
+                self.clocks.take(event)
+                self._stamp(event)
+                if self._grain:
+                    due[event.lane] = event.time + self._grain
+
+    def _stamp(self, event: Event) -> None:
+        if isinstance(event, ev.RoleEnded):
+            self.stamps.append(event)
+        elif event.role == "server":  # without its items, which may be many
+            self.stamps.append(Event(role="server", lane=intern(event.lane), time=event.time, clock=event.clock))
+
+    def _applied(self, event: Applied) -> None:
+        step = _Step(event.time, intern(event.name), event.first, event.first + len(event.entries) - 1)
+        place, until = self._open.get(event.name, (0, -math.inf))
+        if event.time < until and self.steps[place].last + 1 == step.first:
+            self.steps[place] = _Step(step.time, step.name, self.steps[place].first, step.last)
+        else:
+            if self._grain:
+                self._open[event.name] = len(self.steps), event.time + self._grain
+            self.steps.append(step)
+
+
+def _cluster_panels(readings: Readings, begun: float, seconds: float) -> dict[str, Panel]:
     return {
-        "clocks": _clocks(clocks),
-        "latency": _percentiles(zip(answers.asked, answers.answered, strict=True), _title("latency"), begun, seconds),
-        "commits": _commits(steps, begun, seconds),
-        "log": _log(steps, begun),
+        "clocks": _clocks(readings.clocks),
+        "lamport": _lamport(readings.stamps, begun, seconds),
+        "latency": _percentiles(readings.answers.slices, _title("latency"), seconds),
+        "commits": _commits(readings.steps, begun, seconds),
+        "log": _log(readings.steps, begun),
     }
 
 
@@ -153,7 +193,8 @@ def _clocks(watched: _Clocks) -> Panel:
     values = [value for parts in watched.pieces.values() for part in parts for _time, value in part]
     far = any(abs(value) > FAR_SECONDS * 1000 for value in values)
     scale: Scale = "symmetric" if far else "linear"
-    return Panel("clocks", _title("clocks"), "ms", _curves(watched.pieces), tuple(watched.marks), scale)
+    marks = tuple(mark for round_ in watched.rounds for mark in _round(*round_))
+    return Panel("clocks", _title("clocks"), "ms", _curves(watched.pieces), marks, scale)
 
 
 class _Clocks:
@@ -162,7 +203,8 @@ class _Clocks:
     def __init__(self, begun: float) -> None:
         self._begun = begun
         self.pieces: dict[str, list[list[Point]]] = defaultdict(lambda: [[]])
-        self.marks: list[Mark] = []
+        self.rounds: list[tuple[ev.ClockRound, float, float]] = []
+        """The arguments of `_round`."""
         self._ahead: dict[str, float] = {}
         self._corrected: dict[str, float] = {}
         """Each server's offset before its latest correction."""
@@ -195,7 +237,7 @@ class _Clocks:
     def _read(self, event: Event, ahead: float) -> None:
         self.pieces[event.lane][-1].append((event.time - self._begun, ahead))
         if isinstance(event, ev.ClockRound):
-            self.marks += _round(event, self._begun, self._corrected.pop(event.lane, ahead))
+            self.rounds.append((event, self._begun, self._corrected.pop(event.lane, ahead)))
         self._ahead[event.lane] = ahead
 
 
@@ -229,8 +271,11 @@ def _reply_times(events: Sequence[Event], begun: float, seconds: float) -> Panel
     """Measure each request of a tapped system where its author sent it."""
     sent = [event for event in events if isinstance(event, Sent)]
     asked = {event.message: event.time for event in sent if event.pattern == "request" and not event.forwarded}
-    answers = ((asked[event.request], event.time) for event in sent if event.request in asked)
-    return _percentiles(answers, _title("replies"), begun, seconds)
+    answers = _Answers(begun, _slice(seconds))
+    for event in sent:
+        if event.request in asked:
+            answers.add(asked[event.request], event.time)
+    return _percentiles(answers.slices, _title("replies"), seconds)
 
 
 def _messages(events: Sequence[Event], begun: float, seconds: float) -> Panel:
@@ -244,14 +289,11 @@ def _messages(events: Sequence[Event], begun: float, seconds: float) -> Panel:
     return Panel("messages", _title("messages"), "/s", _curves(pieces, steps=True))
 
 
-def _percentiles(answers: Iterable[tuple[float, float]], title: str, begun: float, seconds: float) -> Panel:
-    slices: dict[int, list[float]] = defaultdict(list)
+def _percentiles(slices: Mapping[int, Sequence[float]], title: str, seconds: float) -> Panel:
     wide = _slice(seconds)
-    for asked, answered in answers:
-        slices[int((asked - begun) / wide)].append((answered - asked) * 1000)
     half, most = [], []
-    for number, values in sorted(slices.items()):
-        values.sort()
+    for number in sorted(slices):
+        values = sorted(slices[number])
         half.append(((number + 0.5) * wide, values[len(values) // 2]))
         most.append(((number + 0.5) * wide, values[min(len(values) * 99 // 100, len(values) - 1)]))
     curves = [Curve(label, _split_at_gaps(points, wide)) for label, points in (("p50", half), ("p99", most)) if points]
@@ -259,10 +301,12 @@ def _percentiles(answers: Iterable[tuple[float, float]], title: str, begun: floa
 
 
 class _Answers:
-    """The times of each request and its reply. Replies on one connection are in the order of the requests."""
+    """The milliseconds from each request to its reply, by the slice in which it was asked. Replies on one connection
+    are in the order of the requests."""
 
-    def __init__(self) -> None:
-        self.asked, self.answered = array("d"), array("d")
+    def __init__(self, begun: float, wide: float) -> None:
+        self._begun, self._wide = begun, wide
+        self.slices: dict[int, array[float]] = defaultdict(lambda: array("d"))
         self._waiting: dict[tuple[str, str], deque[float]] = defaultdict(deque)
 
     def take(self, event: Sent | Received) -> None:
@@ -272,8 +316,10 @@ class _Answers:
         elif event.kind == "replies" and isinstance(event, Sent):
             for item in event.items:
                 if waiting := self._waiting.get((item.who, item.service)):
-                    self.asked.append(waiting.popleft())
-                    self.answered.append(event.time)
+                    self.add(waiting.popleft(), event.time)
+
+    def add(self, asked: float, answered: float) -> None:
+        self.slices[int((asked - self._begun) / self._wide)].append((answered - asked) * 1000)
 
 
 def _commits(steps: Sequence[_Step], begun: float, seconds: float) -> Panel:
