@@ -1,6 +1,7 @@
 """How fast `coreto tap` reads a capture, and in how much memory: for one size, and for ten times that size.
 
-The capture is that of a whole system of the course. Times are processor seconds of the whole command.
+The capture is that of a whole system of the course. Times are processor seconds of the whole command. Even
+these depend on what else the machine does, so the small file is read ten times while the large one is read once.
 With `--live`: how long after its packet a message of a running project is on the page. This needs Docker on Linux.
 """
 
@@ -12,6 +13,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.support.captures import System, pcap
@@ -33,7 +35,8 @@ DELAYS = """(seconds) => new Promise((done) => {
 
 
 def write(path, form, megabytes):
-    system = System(form)
+    """Write a capture, and return its size in bytes when it had reached a tenth of the size."""
+    system, tenth = System(form), 0
     with path.open("wb") as file:
         file.write(pcap([]))
         while file.tell() < megabytes * 10**6:
@@ -42,6 +45,8 @@ def write(path, form, megabytes):
             acks = [one._replace(source=one.target, target=one.source, flags=0x10, data=b"") for one in packets]
             file.write(pcap(one for both in zip(packets, acks, strict=True) for one in both)[24:])
             packets.clear()
+            tenth = tenth or (file.tell() if file.tell() >= megabytes * 10**5 else 0)
+    return tenth
 
 
 def measure(path):
@@ -56,6 +61,20 @@ def measure(path):
         usage.ru_utime + usage.ru_stime,
         usage.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10),
     )
+
+
+def compare(folder, form, megabytes):
+    small, large = folder / "small.pcap", folder / "large.pcap"
+    tenth = write(large, form, 10 * megabytes)
+    with large.open("rb") as file:
+        small.write_bytes(file.read(tenth))
+    with ThreadPoolExecutor(1) as pool:
+        of_large = pool.submit(measure, large)
+        of_small = [statistics.mean(column) for column in zip(*(measure(small) for _run in range(10)), strict=True)]
+    for size, (messages, seconds, memory) in ((megabytes, of_small), (10 * megabytes, of_large.result())):
+        rate = messages / seconds
+        print(f"{form} {size:g} MB: {messages:,.0f} messages, {seconds:.1f} s, {rate:,.0f}/s, {memory:.0f} MiB")
+    print(f"{form}: ten times the file takes {of_large.result()[1] / of_small[1]:.1f} times as long")
 
 
 def measure_live(folder):
@@ -85,18 +104,8 @@ def main():
         if options.live:
             measure_live(Path(folder))
             return
-        path = Path(folder, "system.pcap")
         for form in options.formats.split(","):
-            times = []
-            for megabytes in (options.megabytes, 10 * options.megabytes):
-                write(path, form, megabytes)
-                messages, seconds, memory = measure(path)
-                times.append(seconds)
-                rate = messages / seconds
-                print(
-                    f"{form} {megabytes:g} MB: {messages:,} messages, {seconds:.1f} s, {rate:,.0f}/s, {memory:.0f} MiB"
-                )
-            print(f"{form}: ten times the file takes {times[1] / times[0]:.1f} times as long")
+            compare(Path(folder), form, options.megabytes)
 
 
 if __name__ == "__main__":

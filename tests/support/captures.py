@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import ipaddress
 import json
 import struct
@@ -26,8 +27,13 @@ class Packet(NamedTuple):
     is_udp: bool = False
 
 
+@functools.cache
+def packed(address):
+    return ipaddress.ip_address(address).packed
+
+
 def ip_packet(packet):
-    source, target = (ipaddress.ip_address(end[0]).packed for end in (packet.source, packet.target))
+    source, target = packed(packet.source[0]), packed(packet.target[0])
     ports = struct.pack("!HH", packet.source[1], packet.target[1])
     if packet.is_udp:
         protocol, inner = 17, ports + struct.pack("!HH", 8 + len(packet.data), 0) + packet.data
