@@ -8,8 +8,8 @@ import pytest
 
 from coreto.check.editions import read_edition
 from coreto.check.group import Group
-from coreto.check.system.course import SECONDS_MAX
 from coreto.check.system.report import judge
+from coreto.check.system.visitor import SECONDS_MAX
 from coreto.check.tables import group_page
 from tests.check.system.simulation import not_ok, recorded, small_edition
 

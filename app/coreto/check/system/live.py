@@ -16,9 +16,10 @@ from coreto.capture.files import read_corrections
 from coreto.check.editions import Edition
 from coreto.check.submission import FILE
 from coreto.check.system.coordination import System
-from coreto.check.system.course import Course, Target
+from coreto.check.system.course import Course
 from coreto.check.system.disks import LITTER
 from coreto.check.system.record import Deed, Member, Record, Recording
+from coreto.check.system.visitor import Target
 from coreto.compose import files
 from coreto.compose.builds import Progress
 from coreto.compose.engine import ComposeError, Engine

@@ -6,9 +6,10 @@ from itertools import groupby, pairwise
 from statistics import median
 
 from coreto.check.system.coordination import System
-from coreto.check.system.course import FRIEND, PERSON, POLL_SECONDS, QUIET_SECONDS
+from coreto.check.system.course import FRIEND, PERSON
 from coreto.check.system.rule import CASES_MIN, Conclusion, checked, doubt, last_lines, names, ok, unsure, wrong
 from coreto.check.system.seen import MARK, Call, listed_in
+from coreto.check.system.visitor import POLL_SECONDS, QUIET_SECONDS
 from coreto.compose.plan import VISITOR
 from coreto.texts import _
 

@@ -9,10 +9,11 @@ from itertools import pairwise
 from statistics import median
 
 from coreto.check.system.coordination import ELECTION_WORDS, HEARTBEAT_WORDS, TIME_WORDS, System
-from coreto.check.system.course import OUTAGE_SECONDS, QUIET_SECONDS, SETTLE_SECONDS
+from coreto.check.system.course import OUTAGE_SECONDS, SETTLE_SECONDS
 from coreto.check.system.rule import CASES_MIN, Conclusion, checked, doubt, last_lines, names, ok, unsure, wrong
 from coreto.check.system.said import Said
 from coreto.check.system.seen import NEVER
+from coreto.check.system.visitor import QUIET_SECONDS
 from coreto.texts import _
 
 SILENCE_SECONDS = 65.0
