@@ -124,3 +124,14 @@ def test_processor_time_of_a_process_is_known():
     before = time.process_time()
     (own,) = (process for process in process_table() if process.pid == os.getpid())
     assert before - 0.1 <= own.seconds <= time.process_time() + 0.1
+
+
+@pytest.mark.parametrize(
+    ("fields", "exchange"), [({"clock": 0x6F70, "timestamp": 1}, ""), ({"op": "get_time"}, "other")]
+)
+def test_number_whose_bytes_spell_a_key_is_no_message_about_the_time(fields, exchange):
+    eavesdropper = Eavesdropper(lambda _packet: False)
+    eavesdropper.see(
+        Packet("10.77.0.11", "10.77.0.1", 5557, is_opening=False, payload=encode(fields, "msgpack"), source_port=40000)
+    )
+    assert eavesdropper.time_exchange(Exchange(())) == exchange

@@ -309,11 +309,12 @@ class ClientCourse:
         self._start()
         if self._operator.pursue("login", "", lambda _seen: self._answered("channels"), GOAL_SECONDS * 2):
             self._recorder.wait(SHOWN_SECONDS, lambda _seen: self._answered("channel", *WRITES))
-        if created := self._answered("channel"):  # the next request shows what the reply did to the bot's clock
-            self._recorder.wait(
-                self._recorder.allowed(BOT_SECONDS),
-                lambda seen: seen.calls("broker")[-1].asked != created[0].asked or not self._operator.is_alive,
-            )
+
+        def has_gone_on(seen: Exchange) -> bool:
+            """Only the request after `channel` shows what the reply did to the bot's clock."""
+            return meaning_of(seen.calls("broker")[-1].asked).service != "channel" or not self._operator.is_alive
+
+        self._recorder.wait(self._recorder.allowed(BOT_SECONDS), has_gone_on)
 
     # Messages from other users.
 

@@ -33,10 +33,11 @@ PACKETS_MAX = 2000
 _CLOCK = re.compile(rb'service(\xa5|": ?")clock\b')
 """Matches the assignment's request for the time, or its reply, in MessagePack or JSON."""
 _TIME = re.compile(
-    rb'(service|type|action|op\w*|cmd|event)(?:[\xa0-\xbf]|": ?")[\w-]*(clock|time|berk|relog|hora)|\xa4time|"time"',
+    rb'(service|type|action|event|[\xa2-\xbf"_](?:op\w*|cmd))(?:[\xa0-\xbf]|": ?")[\w-]*(clock|time|berk|relog|hora)'
+    rb'|\xa4time|"time"',
     re.I,
 )
-"""Matches other messages that may be about the time."""
+"""Matches other messages that may be about the time. A short key must begin a word: a number may spell `op`."""
 
 
 class StandInProxy(Worker):
