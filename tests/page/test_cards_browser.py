@@ -30,8 +30,9 @@ def _is_last_and_an_hour_older(page, broker):
     assert last.time < before.time - 3000
 
 
-def _leaves_out(cluster, name):
+def _leaves_out(page, cluster, name):
     wait_until(lambda: name in _corrections(cluster)[-1:], f"{name} is corrected", 60)
+    expect(page.locator(".round .liar th")).to_have_text(name)
 
 
 def _corrections(cluster):
@@ -40,16 +41,20 @@ def _corrections(cluster):
 
 SEEN = {
     ("first-chat", 1): lambda page, _cluster: expect(_row(page, "s3")).to_contain_text("oi, bia"),
+    ("first-chat", 2): lambda page, _cluster: expect(page.locator("h1")).to_contain_text("only a send adds 1"),
     ("first-chat", 3): lambda page, cluster: _is_last_and_an_hour_older(page, cluster.broker),
     ("first-chat", 4): lambda page, _cluster: expect(page.locator(".chat-text").first).to_have_text("que horas são?"),
     ("failover", 1): lambda page, _cluster: expect(_row(page, "s1")).to_contain_text("e agora?"),
     ("failover", 3): lambda page, _cluster: expect(page.locator(".health")).to_contain_text("No majority"),
     ("failover", 5): lambda page, _cluster: expect(_row(page, "s3")).to_contain_text("e agora?"),
-    ("clocks", 1): lambda _page, cluster: _leaves_out(cluster, "s1"),
-    ("clocks", 2): lambda _page, cluster: _leaves_out(cluster, "s3"),
+    ("clocks", 1): lambda page, cluster: _leaves_out(page, cluster, "s1"),
+    ("clocks", 2): lambda page, cluster: _leaves_out(page, cluster, "s3"),
+    ("clocks", 3): lambda page, _cluster: expect(page.locator("h1")).to_contain_text("all are off by +"),
+    ("clocks", 4): lambda page, _cluster: expect(page.locator("h1")).not_to_contain_text("off by"),
     ("partition", 0): lambda page, _cluster: expect(page.locator(".log-grid tfoot")).to_contain_text("2 of 3"),
     ("partition", 1): lambda page, _cluster: expect(_row(page, "s1")).to_contain_text("dois de três"),
     ("partition", 2): lambda page, _cluster: expect(_row(page, "s1")).to_contain_text("quem manda agora?"),
+    ("partition", 3): lambda page, _cluster: expect(page.locator(".promises")).to_contain_text("3 of 4, 3 of 5"),
     ("partition", 5): lambda page, _cluster: expect(_row(page, "s3")).to_contain_text("quem manda agora?"),
 }
 """What the real cluster must show after a card, for the card's answer to be true."""

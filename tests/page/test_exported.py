@@ -1,5 +1,6 @@
 """An exported page in a real browser: its chapters, unusual journals, and use on every screen."""
 
+from itertools import product
 from urllib.parse import unquote
 
 import pytest
@@ -7,7 +8,7 @@ from playwright.sync_api import expect
 
 from coreto.journal.events import Violated
 from tests.page.test_hostile import HTML, hostile
-from tests.support.browser import serious_accessibility_problems
+from tests.support.browser import serious_accessibility_problems, unreadable_texts
 from tests.support.journals import real, sent
 from tests.support.lenses import PHONE, PROJECTOR, TALK, exported, go_to_end, log_on_screen, press, scripted, tab
 
@@ -41,6 +42,7 @@ def test_journal_with_a_violation_opens_there(browser, tmp_path, journal):
     with tab(browser, exported([*journal, broken], tmp_path)) as page:
         expect(page.locator("[data-tab][aria-current]")).to_have_text("Log")
         expect(page.locator(".violation")).to_contain_text("a rule is broken")
+        expect(page.locator(".health.bad")).to_have_text("Rule broken")
 
 
 def test_journal_of_an_earlier_version_has_a_log_and_an_election(browser, tmp_path):
@@ -77,6 +79,22 @@ def smallest_letters(page):
             * Math.hypot(one.getScreenCTM?.().a ?? 1, one.getScreenCTM?.().b ?? 0)))""")
 
 
+def check_readable(page, key):
+    """A lens measures itself before it draws the rest, so wait for its last picture."""
+    page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+    assert unreadable_texts(page) == [], key
+
+
+def test_no_text_of_nine_servers_is_cut_off_on_a_projector_or_a_phone(browser, tmp_path):
+    events = scripted(9, TALK, "clock s1 5", "run 6", "crash s9", "run 4")[0]
+    with tab(browser, exported(events, tmp_path), locale="pt-BR") as page:
+        for viewport, key in product((PROJECTOR, PHONE), "odec"):
+            page.set_viewport_size(viewport)
+            go_to_end(page)
+            press(page, key, *" " * 4 * (key in "ec"))
+            check_readable(page, key)
+
+
 @pytest.mark.parametrize(
     ("viewport", "colours", "locale"),
     [(PROJECTOR, "light", "en"), (PHONE, "dark", "pt-BR"), ({"width": 911, "height": 433}, "light", "pt-BR")],
@@ -90,6 +108,7 @@ def test_every_lens_is_accessible_and_fits_the_screen(browser, tmp_path, journal
             if viewport in (PROJECTOR, PHONE):
                 assert serious_accessibility_problems(page) == [], key
             assert smallest_letters(page) > 17.9, key
+            check_readable(page, key)
             assert page.evaluate("document.documentElement.scrollWidth") <= viewport["width"], key
             lens, footer = (page.locator(part).bounding_box() for part in ("main", "footer"))
             assert lens["y"] + lens["height"] <= footer["y"] + 1, key

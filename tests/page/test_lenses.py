@@ -1,9 +1,11 @@
 """Each lens in a real browser: what is on the screen is recomputed, and compared with the journal."""
 
 import pytest
+from msgspec.structs import replace
 from playwright.sync_api import expect
 
-from coreto.journal.events import ClockRound, Promised, RoleChanged
+from coreto.journal.events import ClockRound, FaultChanged, Promised, RoleChanged
+from coreto.journal.traffic import LogChanged
 from tests.support.lenses import (
     TALK,
     check_log,
@@ -153,7 +155,26 @@ def test_berkeley_round_adds_up_and_has_the_corrections_that_were_sent(browser, 
             assert average == pytest.approx(sum(clock.offset for clock in real.clocks) / 3, abs=0.002)
 
 
+def test_round_is_not_shown_beside_a_clock_that_was_turned_after_it(browser, tmp_path):
+    events, _ = scripted(3, "clock s1 5", "run 6")
+    turned = FaultChanged(role="cluster", fault="skew", target="s2", amount=5, time=events[-1].time + 1)
+    with tab(browser, exported([*events, turned], tmp_path)) as page:
+        press(page, "c")
+        page.evaluate("(time) => (coreto.app.player.goTo(time), coreto.app.draw())", turned.time - 0.5)
+        expect(page.locator(".round .liar th")).to_have_text("s1")
+        expect(page.locator(".dial[data-server=s1] .before")).to_have_text("was +5.00 s")
+        go_to_end(page)
+        expect(page.locator("h1")).to_contain_text("no round has compared them yet")
+        expect(page.locator(".round")).to_have_count(0)
+
+
 # Election.
+ARROWS = {
+    "Pre-vote": "s1 → s2: “I hear no coordinator”",
+    "Promise": "s1 → s2: “I promise”",
+    "First entry": "s1 → s2: “Stored”",
+    "Announcement": "s2 → s1: “I coordinate”",
+}
 
 
 @pytest.mark.parametrize("servers", [3, 9])
@@ -164,10 +185,13 @@ def test_election_goes_through_five_phases_and_shows_the_promises_of_the_journal
     with tab(browser, exported(events, tmp_path)) as page:
         press(page, SPACE)
         expect(page.locator("h1")).to_contain_text(f"s{servers}")
+        assert page.inner_text("h1")[0].isupper()
         for phase in ("Suspicion", "Pre-vote", "Promise", "First entry", "Announcement"):
             press(page, SPACE)
             expect(page.locator(".phases .now")).to_contain_text(phase)
             assert page.locator(".voter .roof").count() == (phase in ("First entry", "Announcement"))
+            if servers == 3 and phase in ARROWS:
+                expect(page.locator(".exchange")).to_have_text([ARROWS[phase], "s2 → s3: no answer"])
             if phase == "Promise":
                 assert set(page.locator(".ballot.yes").all_inner_texts()) == promised | {won.name}
                 assert numbers(page.inner_text(".tally")) == [len(promised) + 1, servers]
@@ -210,7 +234,7 @@ def disks_of(stage):
 @pytest.mark.parametrize(
     ("servers", "commands", "headline"),
     [
-        (1, [], "is on 1 of 1 disks and committed, so ana has the ✓"),
+        (1, [], "is on 1 of 1 disk and committed, so ana has the ✓"),
         (3, ["crash s3", "run 4", "publish bia geral a", "run 1"], "is on 2 of 3 disks and committed, so bia has"),
         (5, ["partition s4 s5 | s1 s2 s3", "publish bia geral a", "run 0.5"], "is on 2 of 5 disks, so bia has no ✓"),
         (9, ["crash s1", "publish bia geral a", "run 1"], "is on 8 of 9 disks and committed"),
@@ -223,6 +247,23 @@ def test_log_shows_what_is_on_each_disk(browser, tmp_path, servers, commands, he
         press(page, "d")
         expect(page.locator("h1")).to_contain_text(headline)
         check_log(log_on_screen(page), disks_of(stage))
+
+
+def test_entries_that_only_say_who_has_read_do_not_push_messages_out_of_the_log(browser, tmp_path):
+    def as_read(entry):
+        return replace(entry, kind="place") if entry.kind == "message" else entry
+
+    events, _ = scripted(3, TALK, *["message ana bia oi", "run 0.2"] * 6)
+    events = [replace(e, entries=tuple(map(as_read, e.entries))) if isinstance(e, LogChanged) else e for e in events]
+    with tab(browser, exported(events, tmp_path)) as page:
+        go_to_end(page)
+        press(page, "d")
+        expect(page.locator("[data-server=s1] .text")).to_contain_text(["new channel", "message", "has read"])
+        expect(page.locator("[data-server=s1] .text", has_text="has read")).to_have_count(1)  # at the commit line
+        page.get_by_role("button", name="Older entries").click()
+        expect(page.locator("[data-server=s1] .who").first).to_have_text("noop")
+        page.get_by_role("button", name="Newer entries").click()
+        expect(page.locator("thead th.line")).to_have_count(1)
 
 
 # A tapped system.

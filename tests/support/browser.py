@@ -6,6 +6,9 @@ from pathlib import Path
 from tests.support.tools import missing, require
 
 AXE = Path(__file__).parents[2] / "node_modules/axe-core/axe.min.js"
+CLIPPING = Path(__file__).with_name("clipping.js")
+SCROLLING = ".sheet, .why, .chapters ol, .active-faults, .paper, .floor"
+"""The boxes of the page whose contents have no limit."""
 OFFLINE = ("--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync")
 WAIT_MS = 60_000
 """Maximum wait for a state of the page; long, because the machine may be busy."""
@@ -33,3 +36,8 @@ def serious_accessibility_problems(page):
     found = page.evaluate("axe.run().then(result => result.violations)")
     serious = [problem for problem in found if problem["impact"] in ("serious", "critical")]
     return [(problem["id"], [node["html"] for node in problem["nodes"]]) for problem in serious]
+
+
+def unreadable_texts(page, scrolling=""):
+    """Return the texts that are cut off or covered. `scrolling` selects more boxes that may hide a part."""
+    return page.evaluate(CLIPPING.read_text("utf-8"), ", ".join(filter(None, [SCROLLING, scrolling])))

@@ -32,6 +32,7 @@ LENSES = {
     "election": ("Election", "Eleição"),
     "clocks": ("Clocks", "Relógios"),
     "lamport": ("Lamport",),
+    "lamport-by-course": ("Lamport by the course's rule", "Lamport pela regra da disciplina"),
     "chat": ("Chat",),
     "chat-by-clock": ("Chat by wall clock", "Chat por hora"),
     "learn": ("Learn", "Aprender"),

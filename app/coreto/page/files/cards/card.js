@@ -5,6 +5,7 @@ import { html, useState } from "../base/view.js";
 import { Invitation } from "../chat/invitation.js";
 import { page, showTab } from "../frame/app.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
+import { withUnits } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { lessonTexts } from "../texts/lessons.js";
 import { advance, back, cardNow, end, isOpen, lessonNow, mayPresent, mustWait, presenter } from "./presenter.js";
@@ -13,7 +14,7 @@ import { advance, back, cardNow, end, isOpen, lessonNow, mayPresent, mustWait, p
 /** @typedef {import("./types.js").Presented} Presented */
 
 /** The plans mark code with backticks, and stress with asterisks. @param {string} text */
-export const marked = (text) => text.split("`").map((part, place) => (place % 2 ? html`<code>${part}</code>` : part.replaceAll("*", "")));
+export const marked = (text) => text.split("`").map((part, place) => (place % 2 ? html`<code>${part}</code>` : withUnits(part.replaceAll("*", ""))));
 
 /** @param {number[]} votes */
 const total = (votes) => votes.reduce((sum, count) => sum + count, 0);

@@ -4,15 +4,18 @@ import { isCommand, runLine } from "../chat/commands.js";
 import { talk } from "../chat/register.js";
 import { HOME } from "../chat/talk.js";
 import { app, change, goLive, page, runCommand, showTab } from "../frame/app.js";
+import { countPeopleByCourse } from "../lenses/lamport.js";
+import { roundAt } from "../model/clocks.js";
 import { faultKeys } from "../model/faults.js";
-import { health, quorum, votersOf } from "../model/health.js";
+import { health, quorum, servers, votersOf } from "../model/health.js";
 import { language } from "../texts/catalogue.js";
 import { lessonTexts } from "../texts/lessons.js";
 
 /** @typedef {import("./types.js").Presented} Presented */
 
 const SERVERS = ["s1", "s2", "s3"]; // the plans name them
-const SETTLE_MS = 15_000; // maximum wait until the servers have noticed that they are no majority
+const SETTLE_MS = 15_000; // maximum wait until the servers have reacted to a fault
+const FRAMES_LATE = 3; // the frame with a command's event may follow its answer
 const LOOK_MS = 100;
 
 export const presenter = {
@@ -71,7 +74,8 @@ function showLens(lens) {
   if (!app.player.live) goLive();
   talk.change({ options: { ...talk.options, byClock: lens === "chat-by-clock" }, sheet: null });
   if (lens.startsWith("chat") && talk.user && talk.place !== HOME) talk.open(HOME);
-  showTab(lens.startsWith("chat") ? "chat" : lens);
+  if (lens === "lamport-by-course") countPeopleByCourse();
+  showTab(lens.split("-")[0]);
 }
 
 /** @param {Partial<Presented>} wanted */
@@ -126,12 +130,12 @@ export const advance = () => working(async () => {
   if (!shown || !card || mustWait()) return;
   if (!isOpen()) return goTo({ lesson: shown.lesson, card: shown.card + 1 });
   showLens(card.lens);
-  const outcomes = await act(card.action);
+  const outcomes = await act(card);
   if (outcomes) await goTo({ ...shown, is_answered: true, outcomes });
 });
 
-/** Type the lines of a card. Return what became of its messages, or null if a command was refused. @param {string[]} lines */
-async function act(lines) {
+/** Type the lines of a card. Return what became of its messages, or null if a command was refused. @param {import("./types.js").Card} card */
+async function act({ action: lines, lens }) {
   if (!lines.every(isCommand) && !talk.user) {
     const { error } = await talk.enter(lessonTexts().teacher);
     if (error) return change({ notice: error }) ?? null;
@@ -141,6 +145,8 @@ async function act(lines) {
     if (line.startsWith("/show ")) await runLine(talk, HOME, line);
     else if (isCommand(line)) {
       if ((await runCommand(line)).error) return null;
+      if (line.startsWith("/partition ")) await afterCommand(isDecided);
+      if (line.startsWith("/skew ") && lens === "clocks") await afterCommand(hasRound);
     } else {
       await until(isSettled);
       const { error, code } = await talk.write(HOME, line);
@@ -154,6 +160,24 @@ async function act(lines) {
 function isSettled() {
   const state = app.player.history.newest;
   return quorum(state).enough || (!state.coordinator && talk.lobby.health === "no_majority");
+}
+
+/** Whether the side with a majority has the only coordinator. A message that is sent earlier is repeated, and gets two entries. */
+function isDecided() {
+  const state = app.player.history.newest;
+  const { enough, group } = quorum(state);
+  const coordinators = servers(state).filter(({ part }) => part === "coordinator");
+  return enough ? coordinators.length === 1 && group.includes(coordinators[0].name) : !coordinators.length;
+}
+
+/** Whether the clocks were compared since one of them was turned. */
+const hasRound = () => roundAt(app.player.history, app.player.history.last) !== undefined;
+
+/** Wait until the latest command has arrived in the frames, and then for its result. @param {() => boolean} holds */
+function afterCommand(holds) {
+  const frame = () => app.player.history.frames.at(-1)?.number ?? 0;
+  const arrived = frame() + FRAMES_LATE;
+  return until(() => frame() >= arrived && holds());
 }
 
 /** @param {() => boolean} holds */

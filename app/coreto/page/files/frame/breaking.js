@@ -2,7 +2,7 @@
 
 import { html } from "../base/view.js";
 import { faultKeys, roleActions } from "../model/faults.js";
-import { faultsInForce } from "../model/health.js";
+import { faultsInForce, isBlocked } from "../model/health.js";
 import { language } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, page, runCommand } from "./app.js";
@@ -45,11 +45,14 @@ export function ActiveFaults() {
   const faults = faultsInForce(page.state);
   const broken = page.state.broken.at(-1);
   if (page.isScript || (!faults.length && !broken)) return null;
+  /** A partition is many cuts, so each has a short label. @param {import("../model/types.js").Fault} fault */
+  const labelOf = ({ fault, source, target, kind, words: said }) =>
+    fault === "cut" && !kind ? words.cut(`${source} ${isBlocked(page.state, target, source) ? "↔" : "→"} ${target}`) : said[language()];
   /** @param {import("../model/types.js").Fault} fault */
   const chip = (fault) =>
     canBreak()
-      ? html`<button class="fault" title=${words.end} onClick=${() => breakIt([fault.cure])}>${fault.words[language()]} ✕</button>`
-      : html`<span class="fault">${fault.words[language()]}</span>`;
+      ? html`<button class="fault" title=${words.end} onClick=${() => breakIt([fault.cure])}>${labelOf(fault)} ✕</button>`
+      : html`<span class="fault">${labelOf(fault)}</span>`;
   return html`<div class="active-faults row" role="group" aria-label=${words.active} tabindex="0">
     ${broken && html`<b class="notice bad violation" role="alert">✕ ${broken.words[language()]}</b>`}${faults.map(chip)}
   </div>`;

@@ -20,6 +20,7 @@ const LOOKS = /** @type {const} */ ({
   electing: ["warn", "wait"],
   refused: ["bad", "bad"],
   unsent: ["bad", "bad"],
+  violated: ["bad", "bad"],
 });
 
 export function toggleLarge() {
@@ -38,7 +39,7 @@ function Pill() {
     return html`<span class="pill health ${found ? "warn" : ""}" role="status">${found > 0 && html`<${Icon} name="warn" />`}${tapTexts().findings(found)}</span>`;
   }
   const [colour, sign] = LOOKS[level];
-  return html`<span class="pill health ${colour}" role="status"><${Icon} name=${sign} />${words.health[level]}${all > 0 && level !== "over" && ` · ${words.of(count, all)}`}</span>`;
+  return html`<span class="pill health ${colour}" role="status"><${Icon} name=${sign} />${words.health[level]}${all > 0 && level !== "over" && level !== "violated" && ` · ${words.of(count, all)}`}</span>`;
 }
 
 export function Header() {

@@ -2,13 +2,17 @@
 
 import { hueClass } from "../base/colours.js";
 import { Icon } from "../base/icons.js";
-import { html } from "../base/view.js";
+import { widthOf } from "../base/measure.js";
+import { html, useSize } from "../base/view.js";
 import { SPEEDS } from "../model/player.js";
 import { stretches } from "../model/spans.js";
 import { language, timeOfDay } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, goLive, page } from "./app.js";
 
+/** @typedef {import("../model/spans.js").Span} Span */
+
+const LABEL_MARGIN = 0.7; // rem
 const WINDOW_SECONDS = 300; // of a running cluster
 const POSITIONS = 2000; // of the slider
 const BARS = 120;
@@ -30,11 +34,21 @@ export function togglePlaying() {
   return change({ walk: null });
 }
 
-/** @param {import("../model/types.js").Told} told */
-function labelOf({ event, words }) {
-  const short = frameTexts().timeline;
-  if (event.event === "role_ended" || event.event === "halted") return `✕ ${short.down(event.name)}`;
-  return `${event.event === "violated" ? "✕" : "▲"} ${words[language()]}`;
+/** The labels of a fault, longest first. @param {import("../model/types.js").Told} told */
+function faultLabels({ event, words }) {
+  if (event.event === "role_ended" || event.event === "halted") return [`✕ ${frameTexts().timeline.down(event.name)}`, `✕ ${event.name}`, "✕"];
+  const short = frameTexts().timeline.faults[event.fault];
+  return [`▲ ${words[language()]}`, ...(short ? [`▲ ${short}`] : []), "▲"];
+}
+
+/** The longest label that fits whole. @param {{ epoch?: Span, fault?: Span }} stretch @param {number} room in rem */
+function labelOf({ epoch, fault }, room) {
+  const words = frameTexts().timeline;
+  const number = epoch?.told.event.epoch;
+  const reign = epoch ? [number ? words.epoch(number, epoch.key) : words.announced(epoch.key), epoch.key] : [];
+  const trouble = fault ? faultLabels(fault.told) : [];
+  const labels = epoch ? reign.flatMap((one) => [...trouble.slice(0, -1).map((other) => `${one} · ${other}`), one]) : trouble;
+  return labels.find((label) => widthOf(label, 550) + LABEL_MARGIN <= room) ?? "";
 }
 
 /** @param {import("../model/types.js").Told} told */
@@ -56,18 +70,19 @@ function Track() {
   const words = frameTexts().timeline;
   const from = page.isLive ? Math.max(first, Math.min(to - WINDOW_SECONDS, player.at - 10)) : first;
   const share = (/** @type {number} */ time) => Math.min(1, Math.max(0, (time - from) / (to - from || 1)));
+  const { ref, width, rem } = useSize();
   const parts = stretches(spans, from, to);
   /** @param {typeof parts.stretches[number]} stretch */
   const draw = ({ since, until, epoch, fault }) => {
     const number = epoch?.told.event.epoch;
-    const labels = [epoch && (number ? words.epoch(number, epoch.key) : words.announced(epoch.key)), fault && labelOf(fault.told)];
+    const room = ((share(until) - share(since)) * width) / rem;
     const look = `${epoch ? hueClass(number ?? spans.epochs.indexOf(epoch)) : "vacant"} ${fault ? faultLook(fault.told) : ""}`;
     const style = { left: `${100 * share(since)}%`, width: `${100 * (share(until) - share(since))}%` };
-    return html`<span class=${look} style=${style}>${labels.filter(Boolean).join(" · ")}</span>`;
+    return html`<span class=${look} style=${style}>${room > LABEL_MARGIN && labelOf({ epoch, fault }, room)}</span>`;
   };
   /** @param {{ target: HTMLInputElement }} event */
   const seek = ({ target }) => hold(from + (Number(target.value) / POSITIONS) * (to - from));
-  return html`<div class="track">
+  return html`<div class="track" ref=${ref}>
     <div class="spans" aria-hidden="true">
       ${parts.stretches.map(draw)}${parts.instants.map(({ since, told }) => html`<b class=${faultLook(told)} style=${{ left: `${100 * share(since)}%` }} />`)}
     </div>

@@ -53,6 +53,6 @@ export function NextButton({ begin }) {
 export const Phases = ({ names, now }) => html`<ol class="phases">
   ${names.map((name, place) => {
     const look = place + 1 < now ? "done" : place + 1 === now ? "now" : "";
-    return html`<li class=${look} aria-current=${look === "now" ? "step" : undefined}><span><i class="num">${look === "done" ? "✓" : place + 1}</i>${name}</span></li>`;
+    return html`<li class=${look} aria-current=${look === "now" ? "step" : undefined}><span><i class="num">${look === "done" ? "✓" : place + 1}</i><b>${name}</b></span></li>`;
   })}
 </ol>`;

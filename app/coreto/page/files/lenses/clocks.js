@@ -6,7 +6,7 @@ import { canBreak } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
 import { wearsRoof } from "../frame/roles.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
-import { NARROW_SECONDS, roundAt, roundOf, strays, withLiars } from "../model/clocks.js";
+import { NARROW_SECONDS, NOTABLE_SECONDS, commonError, roundAt, roundOf, strays, turnedAt, withLiars } from "../model/clocks.js";
 import { servers } from "../model/health.js";
 import { decimal, timeOfDay } from "../texts/catalogue.js";
 import { clockTexts, signed } from "../texts/clocks.js";
@@ -15,28 +15,35 @@ import { Dials } from "./dials.js";
 /** @typedef {import("../model/clocks.js").Round} Round */
 /** @typedef {import("../model/clocks.js").Clock} Clock */
 
+const ROOMY_MAX = 4; // with more servers, the table has lower rows, and sums are short
 const [ASK, TRIP, STRIKE, AVERAGE, ADJUST, OVER] = [1, 2, 3, 4, 5, 6];
 
 const shownEvent = () => {
-  const { rounds } = app.player.history;
+  const { history, at } = app.player;
   const step = currentStep();
-  return step ? rounds.find(({ time }) => time === step.time) : roundAt(rounds, app.player.at);
+  return step ? history.rounds.find(({ time }) => time === step.time) : roundAt(history, at);
 };
 
 const dialsNow = () => servers(page.state).flatMap((role) => (role.ahead === null ? [] : [{ name: role.name, ahead: role.ahead, hasRoof: wearsRoof(role) }]));
+
+/** @param {Clock} clock */
+const wasMoved = ({ correction }) => Math.abs(correction ?? 0) > NOTABLE_SECONDS;
 
 /** @param {Round | undefined} round @param {number} phase @param {boolean} isSupposed whether the liar counts */
 function sentenceOf(round, phase, isSupposed) {
   const words = clockTexts();
   const off = strays(dialsNow()).map(({ name }) => name);
   if (phase === OVER && off.length && round?.average !== null) return words.stray(off);
-  if (!round) return words.noRound;
+  const error = phase === OVER && !isSupposed ? commonError(dialsNow()) : 0;
+  if (error && !round?.liars.length) return words.allWrong(error);
+  if (!round) return turnedAt(app.player.history, app.player.at) ? words.turned : words.noRound;
   const liars = round.liars.map(({ name }) => name);
   if (phase < STRIKE) return phase === ASK ? words.ask(round.coordinator) : words.trip;
   if (round.average === null) return words.noMajority;
   if (phase === AVERAGE || phase === ADJUST) return phase === AVERAGE ? words.average(round.average) : words.adjust;
   if (isSupposed) return words.supposed;
-  if (phase === OVER) return round.clocks.some(({ correction }) => Math.abs(correction ?? 0) > 0.05) ? words.corrected(round.number, liars) : words.quiet;
+  if (error) return words.movedWrong(round.number, liars, error);
+  if (phase === OVER) return round.clocks.some(wasMoved) ? words.corrected(round.number, liars) : words.quiet;
   if (round.tolerance > NARROW_SECONDS && !liars.length) return words.wide(NARROW_SECONDS, round.tolerance);
   return liars.length ? words.strike(liars) : words.noLiar;
 }
@@ -44,15 +51,24 @@ function sentenceOf(round, phase, isSupposed) {
 /** @param {{ real?: Round, round?: Round, phase: number }} props */
 function Picture({ real, round, phase }) {
   const words = clockTexts();
-  if (!round || !real || phase === OVER) return html`<p class="soft">${words.dialsNow}</p><${Dials} dials=${dialsNow()} markers=${[]} label=${words.dialsNow} />`;
+  /** Where a clock stood before the round moved it. @param {Round | undefined} which @param {string} name */
+  const before = (which, name) => {
+    const clock = which?.clocks.find((one) => one.name === name && wasMoved(one));
+    return which && clock && which.ahead + (clock.offset ?? 0);
+  };
+  if (!round || !real || phase === OVER) {
+    const now = dialsNow().map((dial) => ({ ...dial, before: before(real, dial.name) }));
+    return html`<p class="soft dials-title">${words.dialsNow}</p><${Dials} dials=${now} markers=${[]} label=${words.dialsNow} />`;
+  }
   const dials = round.clocks.flatMap((clock) => {
     const ahead = round.ahead + (clock.offset ?? 0) + (phase === ADJUST ? (clock.correction ?? 0) : 0);
-    return clock.offset === null ? [] : [{ name: clock.name, ahead, hasRoof: clock.name === round.coordinator, isLiar: phase >= STRIKE && phase < ADJUST && round.liars.includes(clock) }];
+    const dial = { name: clock.name, ahead, hasRoof: clock.name === round.coordinator, isLiar: phase >= STRIKE && phase < ADJUST && round.liars.includes(clock) };
+    return clock.offset === null ? [] : [{ ...dial, before: phase === ADJUST ? before(round, clock.name) : undefined }];
   });
   const markers = phase < AVERAGE || real.average === null ? [] : [{ ahead: real.ahead + real.average, text: words.averageMark, look: "act" }];
   if (markers.length && real.liars.length) markers.push({ ahead: real.ahead + (withLiars(real).average ?? 0), text: words.withLiarMark, look: "warn" });
   const label = phase === ADJUST ? words.dialsAfter : words.dialsBefore;
-  return html`<p class="soft">${label}</p><${Dials} dials=${dials} markers=${markers} label=${label} />`;
+  return html`<p class="soft dials-title">${label}</p><${Dials} dials=${dials} markers=${markers} label=${label} />`;
 }
 
 /** @param {{ round: Round, clock: Clock, phase: number }} props */
@@ -62,11 +78,11 @@ function Row({ round, clock, phase }) {
   if (offset === null) return html`<tr data-server=${name}><th scope="row">${name}</th><td colspan="5" class="soft">${words.leftOut[leftOut] ?? leftOut}</td></tr>`;
   return html`<tr class=${phase >= STRIKE && round.liars.includes(clock) ? "liar" : ""} data-server=${name}>
     <th scope="row">${name}</th>
-    <td class="reading">${timeOfDay(clock.reading, true)}</td>
-    <td class="trip">${phase >= TRIP && (name === round.coordinator ? html`<span class="soft">${words.own}</span>` : `${decimal(clock.halfTrip, 3)}\u00a0s`)}</td>
-    <td class="offset">${phase >= TRIP && signed(offset)}</td>
-    <td class="counted strong ${leftOut ? "bad" : "ok"}">${phase >= STRIKE && (leftOut ? words.no : words.yes)}</td>
-    <td class="correction strong">${phase >= ADJUST && (correction === null ? "–" : signed(correction))}</td>
+    <td class="reading" data-title=${words.columns.reading}>${timeOfDay(clock.reading, true)}</td>
+    <td class="trip" data-title=${words.columns.trip}>${phase >= TRIP && (name === round.coordinator ? html`<span class="soft">${words.own}</span>` : `${decimal(clock.halfTrip, 3)}\u00a0s`)}</td>
+    <td class="offset" data-title=${words.columns.offset}>${phase >= TRIP && signed(offset)}</td>
+    <td class="counted strong ${leftOut ? "bad" : "ok"}" data-title=${words.columns.counted}>${phase >= STRIKE && (leftOut ? words.no : words.yes)}</td>
+    <td class="correction strong" data-title=${words.columns.correction}>${phase >= ADJUST && (correction === null ? "–" : signed(correction))}</td>
   </tr>`;
 }
 
@@ -84,7 +100,8 @@ function Table({ round, phase }) {
 function Sum({ round, look }) {
   const terms = round.clocks.filter(({ leftOut }) => !leftOut).map(({ offset }) => decimal(offset ?? 0, 3));
   const sum = terms.map((term, place) => (!place ? term : term.startsWith("−") ? ` − ${term.slice(1)}` : ` + ${term}`)).join("");
-  return html`<p class="sum">(${sum})${"\u00a0÷\u00a0"}${terms.length} <span class="result">=${"\u00a0"}<span class=${look}>${signed(round.average ?? 0)}</span></span></p>`;
+  const total = decimal(round.clocks.reduce((all, { offset, leftOut }) => all + (leftOut ? 0 : (offset ?? 0)), 0), 3);
+  return html`<p class="sum">${round.clocks.length > ROOMY_MAX ? `${clockTexts().sum} ${total}` : `(${sum})`}${"\u00a0÷\u00a0"}${terms.length} <span class="result">=${"\u00a0"}<span class=${look}>${signed(round.average ?? 0)}</span></span></p>`;
 }
 
 /** The other way to count. @param {{ real: Round, isSupposed: boolean, toggle: () => void }} props */
@@ -95,8 +112,8 @@ function WhatIf({ real, isSupposed, toggle }) {
   return html`<div class="card what-if">
     <label class="row"><input type="checkbox" role="switch" checked=${isSupposed} onChange=${toggle} /><b>${words.countLiar}</b></label>
     <p class="soft">${isSupposed ? words.really : words.wouldBe}</p><${Sum} round=${other} look="warn" />
-    <p class="soft">${words.corrections}</p>
-    <p class="corrections">${other.clocks.map(({ name, correction }) => correction !== null && html`<span data-server=${name}><b>${name}</b> ${signed(correction)}</span>`)}</p>
+    ${other.clocks.length <= ROOMY_MAX && html`<p class="corrections"><span class="soft">${words.corrections}</span>
+      ${other.clocks.map(({ name, correction }) => correction !== null && html`<span data-server=${name}><b>${name}</b> ${signed(correction)}</span>`)}</p>`}
     <p>${isOutvoted ? words.outvoted : words.drags}</p>
   </div>`;
 }
@@ -114,15 +131,16 @@ function ClocksLens() {
   return html`<div class="headline"><h1 aria-live="polite">${sentenceOf(round, phase, isSupposed)}</h1><${NextButton} begin=${words.begin} /></div>
     <${Phases} names=${words.phases} now=${round ? phase : 0} />
     <div class="with-cards">
-      <div class="card clocks"><${Picture} real=${real} round=${round} phase=${phase} />${round && html`<${Table} round=${round} phase=${phase} />`}</div>
+      <div class="card clocks ${servers(page.state).length > ROOMY_MAX ? "many" : ""}"><${Picture} real=${real} round=${round} phase=${phase} />${round && html`<${Table} round=${round} phase=${phase} />`}</div>
       <div class="cards">
         ${round && html`<div class="card average">
           ${phase < AVERAGE || round.average === null
-            ? html`<p>${phase < AVERAGE ? words.averageLater : words.noMajority}</p>`
+            ? html`<p>${phase === TRIP ? words.estimate : phase < AVERAGE ? words.averageLater : words.noMajority}</p>`
             : html`<h2>${words.averageOf(counted)}</h2><${Sum} round=${round} look="act" />`}
           ${phase === ADJUST && html`<p>${words.whyDifference}</p>`}
           ${phase >= STRIKE && phase !== ADJUST && round.tolerance > 0 && !isSupposed && html`<p class="tolerance">${words.agree(round.tolerance)}</p>`}</div>`}
         ${hasLiar && html`<${WhatIf} real=${real} isSupposed=${isSupposed} toggle=${() => setWantsLiar(!wantsLiar)} />`}
+        ${!round && turnedAt(app.player.history, app.player.at) > 0 && html`<p class="card average">${words.waiting}</p>`}
         ${!hasLiar && canBreak() && html`<p class="card soft">${words.tryIt}</p>`}
       </div>
     </div>`;

@@ -9,9 +9,9 @@ import { addTab } from "../frame/registry.js";
 import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
 import { hold } from "../frame/timeline.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
-import { ANNOUNCEMENT, ballotOf, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
-import { majorityOf, servers, votersOf } from "../model/health.js";
-import { decimal, language } from "../texts/catalogue.js";
+import { ANNOUNCEMENT, PRE_VOTE, ballotOf, exchangeOf, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
+import { around, majorityOf, quorum, servers, votersOf } from "../model/health.js";
+import { decimal, language, withUnits } from "../texts/catalogue.js";
 import { electionTexts } from "../texts/election.js";
 import { frameTexts } from "../texts/frame.js";
 import { TappedElection, tappedSteps } from "./tapped-election.js";
@@ -22,6 +22,9 @@ import { TappedElection, tappedSteps } from "./tapped-election.js";
 
 const RING_SECONDS_MIN = 2;
 const ROOMY_MAX = 5; // more servers get smaller rings
+const IN_A_ROW_MAX = 3; // more servers have speech bubbles instead of arrows
+/** @type {Record<string, string>} */
+const ARROW_LOOKS = { promise: "ok", stored: "ok", refusal: "bad", hears: "bad", cut: "bad", silent: "soft", heartbeat: "soft" };
 
 /** The text for an event in a table of texts, or "". @param {import("../texts/election.js").Sentences} texts @param {import("../model/types.js").JournalEvent} event */
 function textFor(texts, event) {
@@ -42,17 +45,27 @@ function currentEvent(story) {
   return told.findLast(({ event }) => event.event !== "call_started"); // live, the result of a pre-vote must stay until the next one
 }
 
+/** Coreto's words for an event, as a sentence. A role's name keeps its small letter. @param {Told} told */
+function wordsOf({ words }) {
+  const text = withUnits(words[language()]);
+  return `${page.state.roles[text.split(/[ :,']/)[0]] ? text : text.charAt(0).toUpperCase() + text.slice(1)}.`;
+}
+
 /** @param {Told | undefined} told */
 function sentenceOf(told) {
   const { coordinator, epoch } = page.state;
   if (!told) return coordinator ? electionTexts().reigns(coordinator, epoch, ballotOf(page.state)?.promised ?? []) : statusSentence();
-  return textFor(electionTexts().sentences, told.event) || `${told.words[language()]}.`;
+  return textFor(electionTexts().sentences, told.event) || wordsOf(told);
 }
+
+/** "2 of 3, 3 of 4, 3 of 5" @param {number} voters */
+const examples = (voters) => [voters, voters + 1, voters + 2].map((count) => frameTexts().of(majorityOf(count), count)).join(", ");
 
 function Promises() {
   const words = electionTexts();
   const ballot = ballotOf(page.state);
-  if (!ballot) return html`<div class="promises"></div>`;
+  const { voters, enough } = quorum(page.state);
+  if (!ballot) return html`<div class="promises">${voters > 0 && !enough && html`<p>${words.majority}</p><p class="strong">${examples(voters)}</p>`}</div>`;
   const look = (/** @type {string} */ name) => (ballot.promised.includes(name) ? "yes" : ballot.refused.includes(name) ? "no" : "");
   return html`<div class="promises" data-epoch=${ballot.epoch} data-candidate=${ballot.candidate}>
     <p>${words.promisesFor} <b class="tinted ${hueClass(ballot.epoch)}">${frameTexts().epoch(ballot.epoch)} · ${ballot.candidate}</b></p>
@@ -61,11 +74,11 @@ function Promises() {
   </div>`;
 }
 
-/** @param {{ role: Role, full: number, isActive: boolean }} props `isActive`: whether an election is under way */
-function Voter({ role, full, isActive }) {
+/** @param {{ role: Role, full: number, speaks: boolean }} props `speaks`: whether its latest words are shown */
+function Voter({ role, full, speaks }) {
   const words = electionTexts();
   const timer = timerOf(role, app.player.at);
-  const said = isActive && role.life === "up" && role.said ? textFor(words.says, role.said) : "";
+  const said = speaks && role.life === "up" && role.said ? textFor(words.says, role.said) : "";
   const reign = app.player.history.spans.epochs.findLast(({ key, since }) => key === role.name && since <= app.player.at);
   const runs = role.life === "up" && role.part !== "follower" && role.part !== "";
   return html`<li class="voter ${role.life} ${runs ? `runs ${hueClass(role.epoch)}` : ""}" data-server=${role.name}>
@@ -82,13 +95,38 @@ function Voter({ role, full, isActive }) {
   </li>`;
 }
 
+/** The arrow between the server in the middle and the one on a side. @param {{ middle: Role, other: Role, told?: Told, side: "before" | "after" }} props */
+function Exchange({ middle, other, told, side }) {
+  const { says, to } = exchangeOf(page.state, middle, other, told?.event);
+  const direction = !to ? "" : (to === "middle") === (side === "before") ? "forward" : "backward";
+  const [source, target] = to === "middle" ? [other, middle] : [middle, other];
+  return html`<li class="exchange ${says ? direction : "idle"} ${ARROW_LOOKS[says] ?? "act"}" data-with=${other.name}>
+    ${says && html`<span class="unseen">${source.name} → ${target.name}: </span><b>${electionTexts().arrows[says]}</b>`}</li>`;
+}
+
+/** Up to three servers stand around the winner, or around the highest rank that runs. @param {{ story?: Story, told?: Told, full: number, hasArrows: boolean }} props */
+function Voters({ story, told, full, hasArrows }) {
+  const all = servers(page.state);
+  const highest = all.filter(({ life }) => life === "up").sort((one, other) => one.rank - other.rank).at(-1);
+  const row = hasArrows ? around(all, story?.winner || (highest?.name ?? "")) : all;
+  const middle = Math.floor(row.length / 2);
+  const speaks = told !== undefined && (!hasArrows || (phaseOf(told.event) > 0 && phaseOf(told.event) <= PRE_VOTE));
+  /** @param {Role} other @param {"before" | "after"} side */
+  const arrow = (other, side) => html`<${Exchange} key="to ${other.name}" middle=${row[middle]} other=${other} told=${told} side=${side} />`;
+  return html`<ul class="voters ${hasArrows ? "linked" : ""}">${row.flatMap((role, place) => [
+    hasArrows && place > middle && arrow(role, "after"),
+    html`<${Voter} key=${role.name} role=${role} full=${full} speaks=${speaks && !(hasArrows && role.said?.event === "call_started")} />`,
+    hasArrows && place < middle && arrow(role, "before"),
+  ])}</ul>`;
+}
+
 /** All events of a story; each leads to its moment. @param {{ story: Story }} props */
 function Events({ story }) {
   const words = electionTexts();
   const [since] = story.times;
   return html`<section class="card why" aria-label=${words.eventsTitle}><h2>${words.eventsTitle}</h2>
     <ol>${story.told.map(({ event, words: said }) => html`<li><button aria-current=${!app.player.live && event.time === app.player.at ? "step" : undefined} onClick=${() => hold(event.time)}>
-      <time>${decimal(event.time - since, 3)} s</time><span>${said[language()]}</span></button></li>`)}</ol>
+      <time>${decimal(event.time - since, 3)} s</time><span>${withUnits(said[language()])}</span></button></li>`)}</ol>
   </section>`;
 }
 
@@ -101,13 +139,16 @@ function ElectionLens() {
   const all = servers(page.state);
   const voters = votersOf(page.state).length;
   const won = story?.told.findLast(({ event }) => event.state === "coordinator" && event.time <= app.player.at)?.event;
+  const phase = told ? phaseOf(told.event) : page.state.coordinator ? ANNOUNCEMENT + 1 : 0;
+  const since = story?.times[0] ?? 0;
+  const time = !story || page.isScript ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
   const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
-  return html`<${Phases} names=${words.phases} now=${told ? phaseOf(told.event) : page.state.coordinator ? ANNOUNCEMENT + 1 : 0} />
+  return html`<${Phases} names=${words.phases} now=${phase} />
     <div class="election ${all.length > ROOMY_MAX || showsEvents ? "many" : ""}">
       <div class="arena">
-        <p class="soft hint">${voters > 0 && words.rule(majorityOf(voters), voters)}</p><${Promises} />
-        <p class="soft hint">${all.some(({ timer }) => timer) && words.rings(full)} ${story && won && html`<b>${words.took(won.time - story.times[0])}</b>`}</p>
-        <ul class="voters">${all.map((role) => html`<${Voter} key=${role.name} role=${role} full=${full} isActive=${Boolean(told)} />`)}</ul>
+        <p class="soft hint">${voters > 0 && words.rules(majorityOf(voters), voters)[Math.min(phase, ANNOUNCEMENT)]}</p><${Promises} />
+        <p class="soft hint">${all.some(({ timer }) => timer) && words.rings(full)} <b class="elapsed">${time}</b></p>
+        <${Voters} story=${story} told=${told} full=${full} hasArrows=${all.length <= IN_A_ROW_MAX && !showsEvents} />
       </div>
       ${showsEvents && story && html`<${Events} story=${story} />`}
     </div>

@@ -1,18 +1,19 @@
 // The diagram of the Lamport lens: a lane for each person, and the past and the future of the selected event.
 
 import { hueClass } from "../base/colours.js";
-import { html, useLayoutEffect, useSize } from "../base/view.js";
+import { widthOf } from "../base/measure.js";
+import { html, useLayoutEffect, useSize, useState } from "../base/view.js";
 import { labelledBelow, placesOf, relationOf } from "../model/lamport.js";
 import { lamportTexts } from "../texts/lamport.js";
 
 /** @typedef {import("../model/lamport.js").Counted} Counted */
 /** @typedef {import("../model/lamport.js").Rule} Rule */
-/** @typedef {{ x: (event: Counted) => number, y: (who: string) => number, below: Set<Counted>, width: number, height: number }} Plan */
+/** @typedef {{ x: (event: Counted) => number, y: (who: string) => number, below: Set<Counted>, hasRoom: (event: Counted) => boolean, width: number, height: number }} Plan */
 
 // All lengths are in rem.
 const RADIUS = 1.15;
-const LANE_MIN = 5.1;
-const MARGIN = 3.9;
+export const LANE_MIN = 4.9;
+const MARGIN = 4.9;
 const LABEL_MAX = 15; // letters
 
 /** @param {string[]} lanes @param {string} who */
@@ -64,7 +65,7 @@ function Spot({ event, plan, look, relation, rule, select }) {
     data-who=${event.who} data-message=${event.message} aria-pressed=${relation === "selected"} onClick=${() => select(event.id)}
     aria-description="${event.who} ${words.does[event.type](event.label)}, ${words.zones[relation]}">
     <rect x=${-radiusOf(event)} y=${-RADIUS} width=${2 * radiusOf(event)} height=${2 * RADIUS} rx=${RADIUS} /><text class="value" y="0.4">${shown}</text>
-    <text class="note" y=${plan.below.has(event) ? RADIUS + 1.15 : -RADIUS - 0.45}>${noteOf(event, rule)}</text>
+    <text class="note" visibility=${plan.hasRoom(event) ? undefined : "hidden"} y=${plan.below.has(event) ? RADIUS + 1.15 : -RADIUS - 0.45}>${noteOf(event, rule)}</text>
   </g>`;
 }
 
@@ -73,21 +74,27 @@ export function Lanes({ events, lanes, selected, rule, select }) {
   const { ref, width: room, height: tall, rem } = useSize();
   const longest = Math.max(RADIUS, ...events.map(radiusOf));
   const below = labelledBelow(events, lanes);
-  const places = placesOf(events, below, { near: 2 * longest + 1.1, travel: 2.6, widthOf: (event) => 0.62 * noteOf(event, rule).length + 0.5 });
+  const [scrolled, setScrolled] = useState(0);
+  const widths = new Map(events.map((event) => [event, widthOf(noteOf(event, rule), 650)]));
+  const places = placesOf(events, below, { near: 2 * longest + 1.1, travel: 2.6, widthOf: (event) => (widths.get(event) ?? 0) + 0.3 });
   const length = Math.max(0, ...places.values());
   const stretch = Math.max(1, Math.min(1.8, (room / rem - 2 * MARGIN) / (length || 1)));
   const lane = Math.max(LANE_MIN, (tall / rem - 1) / Math.max(1, lanes.length));
   const [width, height] = [Math.max(room / rem, length * stretch + 2 * MARGIN), lane * lanes.length];
+  const x = (/** @type {Counted} */ event) => MARGIN + (places.get(event) ?? 0) * stretch;
+  /** Half a sum would be misread, so a label that is scrolled partly out of sight is hidden. @param {Counted} event */
+  const hasRoom = (event) => Math.abs(x(event) - (scrolled + room / 2) / rem) + (widths.get(event) ?? 0) / 2 <= room / 2 / rem;
   /** @type {Plan} */
-  const plan = { x: (event) => MARGIN + (places.get(event) ?? 0) * stretch, y: (who) => lane * (lanes.indexOf(who) + 0.5), below, width, height };
+  const plan = { x, y: (who) => lane * (lanes.indexOf(who) + 0.5), below, hasRoom, width, height };
   const middle = selected ? plan.x(selected) * rem : 0;
   useLayoutEffect(() => {
     const sheet = ref.current;
-    if (sheet && (middle < sheet.scrollLeft + 3 * rem || middle > sheet.scrollLeft + room - 3 * rem)) sheet.scrollLeft = middle - 0.7 * room;
+    if (sheet && (middle < sheet.scrollLeft + MARGIN * rem || middle > sheet.scrollLeft + room - MARGIN * rem)) sheet.scrollLeft = middle - Math.min(0.7 * room, room - MARGIN * rem);
+    setScrolled(sheet?.scrollLeft ?? 0);
   }, [middle, room]);
   return html`<div class="lanes" style=${{ "--lanes": String(lanes.length) }}>
     <ul class="lane-names">${lanes.map((who) => html`<li class="tinted ${laneClass(lanes, who)}"><b>${who}</b>${rule !== "wire" && html`<span class="soft">0</span>`}</li>`)}</ul>
-    <div class="sheet" ref=${ref} tabindex="0" role="group" aria-label=${lamportTexts().diagram}>
+    <div class="sheet" ref=${ref} tabindex="0" role="group" aria-label=${lamportTexts().diagram} onScroll=${() => setScrolled(ref.current?.scrollLeft ?? 0)}>
       ${room > 0 && lanes.length > 0 && html`<svg width=${Math.floor(width * rem)} height=${height * rem} viewBox="0 0 ${width} ${height}" class=${selected ? "hatched" : ""}>
         ${selected && ["past", "future"].map((zone) => html`<${Zone} events=${events} lanes=${lanes} selected=${selected} plan=${plan} zone=${zone} />`)}
         ${lanes.map((who) => html`<path class="lane" d="M0 ${plan.y(who)}H${width}" />`)}

@@ -1,16 +1,15 @@
 // The Lamport lens: events counted from 0, each with its sum.
 
-import { html } from "../base/view.js";
+import { html, useSize } from "../base/view.js";
 import { app, change, page } from "../frame/app.js";
 import { addTab } from "../frame/registry.js";
 import { NextButton, currentStep } from "../frame/walk.js";
 import { ofPeople, ofPrograms } from "../model/happenings.js";
 import { inOrder } from "../model/health.js";
 import { count, counterExample } from "../model/lamport.js";
-import { timeOfDay } from "../texts/catalogue.js";
 import { lamportTexts } from "../texts/lamport.js";
 import { isBot, labelOf } from "./entries.js";
-import { Lanes, laneClass, receiptSum } from "./lamport-lanes.js";
+import { LANE_MIN, Lanes, laneClass, receiptSum } from "./lamport-lanes.js";
 import { PLAYERS, SandboxControls, moves } from "./lamport-sandbox.js";
 
 /** @typedef {import("../model/lamport.js").Counted} Counted */
@@ -18,6 +17,11 @@ import { PLAYERS, SandboxControls, moves } from "./lamport-sandbox.js";
 /** @typedef {"people" | "programs" | "sandbox"} Source */
 
 const STEPS_MAX = 6;
+const LANES = { people: 3, programs: 4, max: 6 }; // at least, and at most if the screen has room
+const AROUND_REM = 6.5; // the height of the diagram's buttons and legend
+
+/** How many lanes the screen has room for. */
+let room = 0;
 
 /** What the viewer has chosen. `since`: the moment from which events are counted. @type {{ source: Source | "", rule: Rule | "", selected: string, since: number }} */
 const chosen = { source: "", rule: "", selected: "", since: 0 };
@@ -27,6 +31,9 @@ function choose(changes) {
   Object.assign(chosen, changes);
   change({ walk: null });
 }
+
+/** For a lesson that has just taught that rule. */
+export const countPeopleByCourse = () => choose({ source: "people", rule: "course", selected: "" });
 
 /** A script, a tapped system and an older journal do not tell what people did. */
 const hasPeople = () => !page.isScript && !page.state.isTapped && (page.isLive || app.player.history.writes.all.some(({ entry }) => entry.user));
@@ -43,15 +50,16 @@ function happenings() {
   if (source() === "sandbox") return moves;
   const { history, at: moment } = app.player;
   const since = chosen.since <= moment ? chosen.since : 0;
+  const most = Math.min(LANES.max, Math.max(room, source() === "people" ? LANES.people : LANES.programs));
   if (source() === "programs") {
     // The broker and the proxy of a tapped system pass messages on unchanged, so they have no counter.
     const isLane = (/** @type {string} */ name) => !page.state.isTapped || !["broker", "proxy"].includes(page.state.roles[name]?.kind);
-    return ofPrograms(history.deliveries, { since, moment, isLane });
+    return ofPrograms(history.deliveries, { since, moment, most, isLane });
   }
   const writes = history.writes.until(moment);
   const human = writes.filter(({ entry }) => !isBot(entry));
   const hasHumans = human.some(({ entry }) => entry.user);
-  return ofPeople(hasHumans ? human : writes, { since, moment, labelOf: (entry) => labelOf(entry).text });
+  return ofPeople(hasHumans ? human : writes, { since, moment, most, labelOf: (entry) => labelOf(entry).text });
 }
 
 /** The sum of the selected event. @param {{ event: Counted, lanes: string[] }} props */
@@ -62,7 +70,7 @@ function SumCard({ event, lanes }) {
   const title = html`<h2><span class="tinted ${laneClass(lanes, who)}">${who}</span> ${words.does[type](event.label)}</h2>`;
   if (sent) {
     const theirs = html`<b class="tinted ${laneClass(lanes, sent.who)}">${came}</b>`;
-    return html`<div class="card selected">${title}<p class="sum">max(${own}, ${theirs})${rule() === "book" && " + 1"} = ${value}</p>
+    return html`<div class="card selected">${title}<p class="sum">max(${own}, ${theirs})${rule() === "book" && " + 1"} <span class="result">= ${value}</span></p>
       ${rule() === "wire" ? html`<p>${words.atLeast}</p>` : html`<p>${own} ${words.wasOnCounter}</p><p>${theirs} ${words.cameWith(sent.who)}</p>`}</div>`;
   }
   if (rule() === "wire") {
@@ -70,7 +78,7 @@ function SumCard({ event, lanes }) {
     return html`<div class="card selected">${title}<p class="sum">${value || "?"}</p><p class=${value && value <= before ? "bad" : ""}>${note}</p></div>`;
   }
   return html`<div class="card selected">${title}<p class="sum">${own}${value > before && ` + 1 = ${value}`}</p>
-    <p>${type === "send" ? words.addsOne : words.ownEvent[rule()]}</p></div>`;
+    <p>${type === "send" ? words.addsOne : words.ownEvent[rule()]}</p>${source() === "people" && type === "send" && html`<p class="soft">${words.inLog(event.stamp)}</p>`}</div>`;
 }
 
 /** @param {{ events: Counted[], selected?: Counted, lanes: string[] }} props */
@@ -85,12 +93,13 @@ function Cards({ events, selected, lanes }) {
       ${selected?.sent && html`<p class="other-rule">${words.other[rule()]} <b>${receiptSum(selected, other)} = ${Math.max(selected.before, selected.came) + (other === "book" ? 1 : 0)}</b></p>`}</div>
     ${selected && example && html`<div class="card"><h2>${words.reverse}</h2>
       <p>${example.value < selected.value ? words.smaller(example.who, example.value, selected.value) : words.unrelated(example.who, example.value)}</p></div>`}
-    ${selected?.storedAt ? html`<p class="card soft">${words.inLog(selected.stamp, timeOfDay(selected.storedAt))}</p>` : ""}
   </div>`;
 }
 
 function LamportLens() {
   const words = lamportTexts();
+  const { ref, height, rem } = useSize();
+  room = Math.floor((height / rem - AROUND_REM) / LANE_MIN);
   const all = count(happenings(), rule());
   const step = currentStep();
   const events = step ? all.slice(0, step.phase) : all;
@@ -106,7 +115,7 @@ function LamportLens() {
     choose({ selected: "", since: source() === "sandbox" ? chosen.since : app.player.at });
   };
   return html`<div class="headline"><h1>${words.headlines[rule()]}</h1><${NextButton} begin=${words.begin} /></div>
-    <div class="with-cards">
+    <div class="with-cards" ref=${ref}>
       <div class="card diagram">
         <div class="row diagram-tools"><span class="either" role="group" aria-label=${words.source}>
           ${sources().map((one) => html`<button aria-pressed=${one === source()} onClick=${() => choose({ source: one, selected: "" })}>${words.sources[one]}</button>`)}</span>

@@ -33,11 +33,11 @@ function sentenceOf({ entry, disks, voters, verdict }) {
 /** @param {{ role: Role, entry: Entry, epochs: Entry[] }} props */
 function Cell({ role, entry, epochs }) {
   const { text, isText } = labelOf(entry);
-  const isOpen = standingOf(page.state, entry).verdict !== "committed";
+  const { verdict } = standingOf(page.state, entry);
   const isUnwritten = entry.index > (role.log?.durable ?? 0);
   const who = entry.user ? (page.isScript ? "" : entry.user) : ["open", "noop"].includes(entry.kind) ? entry.kind : "";
   const epoch = entry.epoch ? frameTexts().epoch(entry.epoch) : "";
-  return html`<div class="entry ${hueOf(entry, epochs)} ${isOpen ? "open" : ""} ${role.life === "down" ? "off" : ""} ${isUnwritten ? "unwritten" : ""} ${who && !entry.user ? "bare" : ""}" title="${who} ${text}, ${epoch}">
+  return html`<div class="entry ${hueOf(entry, epochs)} ${verdict === "committed" ? "" : `open ${verdict}`} ${role.life === "down" ? "off" : ""} ${isUnwritten ? "unwritten" : ""} ${who && !entry.user ? "bare" : ""}" title="${who} ${text}, ${epoch}">
     <b class="who">${who}</b><span class="epoch">${epoch}</span><span class="number" aria-hidden="true">${entry.epoch || ""}</span>
     <span class="text ${isText ? "" : "kind"}">${isUnwritten ? logTexts().notOnDisk : text}</span>
   </div>`;
@@ -90,15 +90,16 @@ function Grid({ indexes, epochs, scroll }) {
   </table>`;
 }
 
-/** @param {{ epochs: Entry[] }} props */
-function Legend({ epochs }) {
+/** @param {{ epochs: Entry[], isSkipping: boolean, isReplaced: boolean, warning: string }} props */
+function Legend({ epochs, isSkipping, isReplaced, warning }) {
   const words = logTexts().legend;
-  const { voters, together, enough } = quorum(page.state);
   return html`<ul class="legend">
     ${epochs.filter(({ epoch }) => epoch).map((entry) => html`<li><i class="entry ${hueOf(entry, epochs)}" />${words.epoch(entry.epoch, entry.owner)}</li>`)}
     <li><i class="entry open" />${words.open}</li>
+    ${isReplaced && html`<li><s>abc</s>${words.replaced}</li>`}
     ${servers(page.state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${words.down}</li>`}
-    ${!page.isScript && voters > 0 && !enough && html`<li class="bad strong">${words.refused(together, majorityOf(voters))}</li>`}
+    ${isSkipping && html`<li class="soft">${words.skipped}</li>`}
+    ${warning && html`<li class="bad strong">${warning}</li>`}
   </ul>`;
 }
 
@@ -108,19 +109,23 @@ function LogLens() {
   const { ref, width, rem } = useSize();
   const [end, setEnd] = useState(0); // the last index that is shown; 0 follows the log
   const isNarrow = width < 30 * rem;
-  const count = Math.max(2, Math.floor((width / rem - HEAD_REM) / (page.isScript ? 0.8 * COLUMN_REM : COLUMN_REM)));
+  const count = Math.max(2, Math.floor((width / rem - HEAD_REM) / (COLUMN_REM * (page.isScript ? 0.8 : servers(state).length > ROOMY_MAX ? 1.2 : 1))));
   const followed = currentStep()?.subject ?? 0;
-  const { lowest, highest, indexes } = columnsOf(state, count, followed || end);
+  const { indexes, older, newer } = columnsOf(state, count, followed || end);
   const focus = followed ? standingAt(state, followed) : focusOf(state, indexes);
   const entries = servers(state).flatMap((role) => indexes.flatMap((index) => entryOf(state, role, index) ?? []));
   const epochs = [...new Map(entries.map((entry) => [`${entry.epoch} ${entry.owner}`, entry])).values()].sort((one, other) => one.epoch - other.epoch || one.owner.localeCompare(other.owner));
-  const last = indexes.at(-1) ?? 0;
+  const isReplaced = entries.some((entry) => standingOf(state, entry).verdict === "replaced");
+  const isSkipping = indexes.some((index, place) => place > 0 && index > indexes[place - 1] + 1);
+  const { voters, together, enough } = quorum(state);
+  const refusal = !page.isScript && voters > 0 && !enough ? words.refused(together, majorityOf(voters)) : "";
+  const isRefusalFirst = refusal && !followed && (!focus || focus.verdict === "committed");
   const scroll = html`<span class="row">
-    <button aria-label=${words.older} disabled=${!(indexes[0] > lowest) || followed > 0} onClick=${() => setEnd(last - count + 1)}><${Icon} name="back" /></button>
-    <button aria-label=${words.newer} disabled=${last >= highest || followed > 0} onClick=${() => setEnd(end && last + count > highest ? 0 : last + count - 1)}><${Icon} name="next" /></button></span>`;
-  return html`<div class="headline"><h1>${focus ? sentenceOf(focus) : words.empty}</h1><${NextButton} begin=${words.follow} /></div>
+    <button aria-label=${words.older} disabled=${!older || followed > 0} onClick=${() => setEnd(older)}><${Icon} name="back" /></button>
+    <button aria-label=${words.newer} disabled=${!newer || followed > 0} onClick=${() => setEnd(end && !columnsOf(state, count, newer).newer ? 0 : newer)}><${Icon} name="next" /></button></span>`;
+  return html`<div class="headline"><h1>${isRefusalFirst ? refusal : focus ? sentenceOf(focus) : words.empty}</h1><${NextButton} begin=${words.follow} /></div>
     <div class="card log-card ${isNarrow ? "narrow" : ""}" ref=${ref}>${indexes.length > 0 && html`<${Grid} indexes=${indexes} epochs=${epochs} scroll=${scroll} />`}</div>
-    <${Legend} epochs=${epochs} />`;
+    <${Legend} epochs=${epochs} isSkipping=${isSkipping} isReplaced=${isReplaced} warning=${isRefusalFirst ? "" : refusal} />`;
 }
 
 addTab({

@@ -8,7 +8,7 @@ import { breakByKey, canBreak, toggleRole } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
 import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
 import { NextButton, currentStep, nextStep } from "../frame/walk.js";
-import { majorityOf, servers, votersOf } from "../model/health.js";
+import { around, majorityOf, servers, votersOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
 import { entryOf, standingOf } from "../model/log.js";
 import { StageView } from "../network/stage.js";
@@ -67,7 +67,7 @@ function Steps() {
     <${Step} number=${1} now=${now} title=${words.write}>
       ${canWrite && !progress.wrote && !page.walk ? html`<${WriteForm} />` : html`<p class="soft">${progress.wrote ? words.wrote(progress.wrote) : words.others}</p>`}<//>
     <${Step} number=${2} now=${now} title=${words.watch(majorityOf(voters), voters)}>
-      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))}</p><${NextButton} begin=${logTexts().follow} />`}<//>
+      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))}</p><${NextButton} begin=${words.follow} />`}<//>
     <${Step} number=${3} now=${now} title=${words.kill}>
       <p class="row"><span class="soft">${isReplaced ? words.tookOver(page.state.coordinator) : words.who}</span>
         ${isReplaced && html`<button onClick=${seeHow}>${words.how}</button>`}</p>
@@ -107,10 +107,9 @@ function Picture() {
   const write = followed ? app.player.history.writes.until(app.player.at).findLast(({ entry }) => entry.index === followed) : latestMessage();
   const standing = write && standingOf(state, write.entry);
   const all = servers(state);
-  const others = all.filter(({ name }) => name !== state.coordinator);
   const middle = Math.floor(all.length / 2);
-  const row = state.roles[state.coordinator] ? [...others.slice(0, middle), state.roles[state.coordinator], ...others.slice(middle)] : all;
   const hasArrows = all.length <= IN_A_ROW_MAX;
+  const row = hasArrows ? around(all, state.coordinator) : all;
   const isCommitted = standing?.verdict === "committed";
   return html`<div class="card journey">
     <p class="bubble">${standing

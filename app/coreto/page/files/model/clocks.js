@@ -28,7 +28,7 @@ import { inOrder } from "./health.js";
 
 export const NARROW_SECONDS = 0.256; // SYNCHRONISED_TOLERANCE of machines/clocks/berkeley.py
 const STEP_SECONDS = 0.128; // a larger correction is made at once
-const NOTABLE_SECONDS = 0.05;
+export const NOTABLE_SECONDS = 0.05;
 const REMEMBERED_SECONDS = 300; // how long a notable round is shown instead of the quiet ones after it
 
 /** Everything is rounded to milliseconds before it is used, so that the table adds up when it is checked by hand. @param {number} seconds */
@@ -74,22 +74,36 @@ export function withLiars(round) {
 }
 
 /** @param {JournalEvent} event */
-const isNotable = ({ agreed, clocks }) => !agreed || clocks.some((/** @type {{ adjustment: number | null }} */ { adjustment }) => Math.abs(adjustment ?? 0) > NOTABLE_SECONDS);
+const largestCorrection = ({ clocks }) => Math.max(0, ...clocks.map((/** @type {{ adjustment: number | null }} */ { adjustment }) => Math.abs(adjustment ?? 0)));
+
+/** When somebody last turned a clock, or 0. @param {import("./history.js").History} history @param {number} moment */
+export const turnedAt = ({ spans }, moment) => spans.faults.findLast(({ told, since }) => told.event.fault === "skew" && since <= moment)?.since ?? 0;
 
 /**
- * The round to show at a moment: the latest one that corrected something, because a quiet one follows within seconds.
- * @param {JournalEvent[]} rounds
+ * The round to show at a moment: the latest one with a large correction, because a quiet one follows within seconds.
+ * A round says nothing about a clock that was turned after it.
+ * @param {import("./history.js").History} history
  * @param {number} moment
  */
-export function roundAt(rounds, moment) {
+export function roundAt(history, moment) {
+  const turned = turnedAt(history, moment);
+  const rounds = history.rounds.filter(({ time }) => time > turned);
   const recent = rounds.filter(({ time }) => time <= moment && time > moment - REMEMBERED_SECONDS);
-  return recent.findLast(isNotable) ?? recent.at(-1) ?? rounds.findLast(({ time }) => time <= moment);
+  const latest = rounds.findLast(({ time }) => time <= moment);
+  const large = Math.max(NOTABLE_SECONDS, Math.max(...recent.map(largestCorrection)) / 2);
+  return latest?.agreed ? (recent.findLast((round) => largestCorrection(round) > large) ?? latest) : latest;
 }
 
 /** The clocks that are far from their machine's time, while others are not. @param {{ name: string, ahead: number }[]} clocks */
 export function strays(clocks) {
   const values = clocks.map(({ ahead }) => ahead);
   return Math.max(...values) - Math.min(...values) > STEP_SECONDS ? clocks.filter(({ ahead }) => Math.abs(ahead) > NOTABLE_SECONDS) : [];
+}
+
+/** How far all clocks are from their machine's time if they agree on a wrong time, or 0. @param {{ ahead: number }[]} clocks */
+export function commonError(clocks) {
+  const values = clocks.map(({ ahead }) => ahead);
+  return values.length && Math.max(...values) - Math.min(...values) <= STEP_SECONDS && Math.abs(values[0]) > NARROW_SECONDS ? values[0] : 0;
 }
 
 /** An axis with round numbers that has 0 and all values. @param {number[]} values @param {number} most maximum intervals */

@@ -1,6 +1,7 @@
 // An election as phases, promises and timers. Which events explain it is decided by Coreto (page/stories.py).
 
-import { majorityOf, votersOf } from "./health.js";
+import { isCut, majorityOf, votersOf } from "./health.js";
+import { entryAt } from "./log-tail.js";
 
 /** @typedef {import("./types.js").JournalEvent} JournalEvent */
 /** @typedef {import("./types.js").State} State */
@@ -65,10 +66,42 @@ export function ballotOf(state) {
   return { ...ballot, voters, promised, hasMajority: promised.length >= majorityOf(voters.length) };
 }
 
+/**
+ * What passes between the server in the middle of an election and one other server: the name of a text, and its direction.
+ * @param {State} state
+ * @param {import("./types.js").Role} middle
+ * @param {import("./types.js").Role} other
+ * @param {JournalEvent | undefined} event the step that is shown; undefined while a coordinator is simply at work
+ * @returns {{ says: "" | "cut" | "silent" | "heartbeat" | "asks" | "none" | "hears" | "request" | "promise" | "refusal" | "noop" | "stored" | "announce", to?: "middle" | "other" }}
+ */
+export function exchangeOf(state, middle, other, event) {
+  if (isCut(state, middle.name, other.name)) return { says: "cut" };
+  if (middle.life !== "up" || other.life !== "up") return { says: middle.life === "up" ? "silent" : "" };
+  const phase = event ? phaseOf(event) : 0;
+  const ballot = ballotOf(state);
+  if (!event || phase < PRE_VOTE) return state.coordinator === middle.name && other.follows === middle.name ? { says: "heartbeat", to: "other" } : { says: "" };
+  if (phase === PRE_VOTE) {
+    const [asked, to] = event.name === middle.name ? [other, /** @type {const} */ ("middle")] : [middle, /** @type {const} */ ("other")];
+    if (event.name !== middle.name && event.name !== other.name) return { says: "" };
+    if (event.event === "call_started") return { says: "asks", to: to === "middle" ? "other" : "middle" };
+    if (event.denied?.includes(asked.name)) return { says: "hears", to };
+    return event.answered?.includes(asked.name) ? { says: "none", to } : { says: "silent" };
+  }
+  if (ballot?.candidate !== middle.name) return { says: "" };
+  if (phase === ANNOUNCEMENT) return { says: "announce", to: "other" };
+  if (phase === FIRST_ENTRY) {
+    const entry = other.log && other.log.durable >= event.index ? entryAt(other.log, event.index) : undefined;
+    return entry?.epoch === event.epoch ? { says: "stored", to: "middle" } : { says: "noop", to: "other" };
+  }
+  if (ballot.refused.includes(other.name)) return { says: "refusal", to: "middle" };
+  return ballot.promised.includes(other.name) ? { says: "promise", to: "middle" } : { says: "request", to: "other" };
+}
+
 /** What a server waits for at a moment, and the seconds left of how many. @param {import("./types.js").Role} role @param {number} moment */
-export function timerOf({ timer, heard, life, part }, moment) {
+export function timerOf({ timer, heard, life, part, said }, moment) {
   if (!timer?.kind || life !== "up" || part === "establishing") return undefined;
   const since = timer.kind === "heartbeat" ? Math.max(timer.time, heard) : timer.time;
+  if (timer.kind === "heartbeat" && said?.event === "suspected" && said.time > since) return undefined; // it waits no longer
   return { kind: timer.kind, seconds: timer.seconds, left: Math.min(timer.seconds, Math.max(0, since + timer.seconds - moment)) };
 }
 

@@ -5,18 +5,17 @@
 /** @typedef {import("./types.js").Entry} Entry */
 
 const ACTS_MAX = 14; // the latest things that people did, or the latest messages of programs
-const LANES_MAX = 6;
 const HOME = "geral"; // the channel that everybody is in after logging in
 const ACTS = ["login", "join", "channel", "publish", "message"];
 
-/** The latest items that together name at most `LANES_MAX` lanes. @template T @param {T[]} items @param {(item: T) => string[]} namesOf */
-function latestOf(items, namesOf) {
+/** The latest items that together name at most so many lanes. @template T @param {T[]} items @param {number} most @param {(item: T) => string[]} namesOf */
+function latestOf(items, most, namesOf) {
   /** @type {Set<string>} */
   const lanes = new Set();
   /** @type {T[]} */
   const kept = [];
   for (const item of items.slice(-10 * ACTS_MAX).reverse()) {
-    if (kept.length === ACTS_MAX || new Set([...lanes, ...namesOf(item)]).size > LANES_MAX) continue;
+    if (kept.length === ACTS_MAX || new Set([...lanes, ...namesOf(item)]).size > most) continue;
     namesOf(item).forEach((name) => lanes.add(name));
     kept.unshift(item);
   }
@@ -36,12 +35,12 @@ const inOrderOfTime = (timed) => timed.sort((one, other) => one.time - other.tim
 /**
  * A message is sent when it enters the log. When it is committed, its receiver gets it, or everybody else in its channel.
  * @param {Write[]} writes up to `moment`
- * @param {{ since: number, moment: number, labelOf: (entry: Entry) => string }} options
+ * @param {{ since: number, moment: number, most: number, labelOf: (entry: Entry) => string }} options `most`: the maximum of lanes
  */
-export function ofPeople(writes, { since, moment, labelOf }) {
+export function ofPeople(writes, { since, moment, most, labelOf }) {
   const isAct = (/** @type {Write} */ { entry, added }) =>
     added > since && entry.user !== "" && ACTS.includes(entry.kind) && !(entry.topic === HOME && entry.kind !== "publish");
-  const { kept, lanes } = latestOf(writes.filter(isAct), ({ entry }) => (entry.kind === "message" ? [entry.user, entry.topic] : [entry.user]));
+  const { kept, lanes } = latestOf(writes.filter(isAct), most, ({ entry }) => (entry.kind === "message" ? [entry.user, entry.topic] : [entry.user]));
   /** @type {Set<string>} */
   const members = new Set();
   /** @type {{ time: number, happening: Happening }[]} */
@@ -51,7 +50,7 @@ export function ofPeople(writes, { since, moment, labelOf }) {
     noteMembership(members, entry);
     if (!kept.includes(write)) continue;
     const id = `${entry.index} ${entry.epoch} ${entry.owner}`;
-    const common = { message: id, label: labelOf(entry), stamp: entry.stamp, storedAt: entry.time };
+    const common = { message: id, label: labelOf(entry), stamp: entry.stamp };
     const isSend = entry.kind === "publish" || entry.kind === "message";
     timed.push({ time: added, happening: { ...common, id, who: entry.user, type: isSend ? "send" : "local" } });
     const gets = (/** @type {string} */ name) => name !== entry.user && (entry.kind === "message" ? name === entry.topic : members.has(`${entry.topic} ${name}`));
@@ -65,15 +64,15 @@ export function ofPeople(writes, { since, moment, labelOf }) {
 /**
  * The latest messages between programs. A publication that several programs get is one send.
  * @param {import("./types.js").Delivery[]} deliveries
- * @param {{ since: number, moment: number, isLane: (name: string) => boolean }} options
+ * @param {{ since: number, moment: number, most: number, isLane: (name: string) => boolean }} options `most`: the maximum of lanes
  */
-export function ofPrograms(deliveries, { since, moment, isLane }) {
+export function ofPrograms(deliveries, { since, moment, most, isLane }) {
   const end = deliveries.findLastIndex(([, , , , received]) => received <= moment) + 1;
   const recent = deliveries.slice(Math.max(0, end - 500), end);
   const known = recent.filter(([source, target, , sent, received]) => sent > since && received <= moment && source !== target && isLane(source) && isLane(target));
   /** @type {Map<string, { time: number, happening: Happening }>} */
   const timed = new Map();
-  for (const [source, target, kind, sent, received, stamp] of latestOf(known, ([source, target]) => [source, target]).kept) {
+  for (const [source, target, kind, sent, received, stamp] of latestOf(known, most, ([source, target]) => [source, target]).kept) {
     const id = `${source} ${sent} ${stamp}`;
     const common = { message: id, label: kind, stamp };
     timed.set(id, { time: sent, happening: { ...common, id, who: source, type: "send" } });

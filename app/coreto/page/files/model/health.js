@@ -16,6 +16,13 @@ export const servers = (state) => rolesOf(state).filter((one) => one.kind === SE
 /** @param {State} state */
 export const votersOf = (state) => [...(state.voters ?? servers(state).map((one) => one.name))].sort(inOrder);
 
+/** The roles in their order, but with one of them in the middle. @param {import("./types.js").Role[]} all @param {string} name */
+export function around(all, name) {
+  const others = all.filter((one) => one.name !== name);
+  const middle = Math.floor(all.length / 2);
+  return [...others.slice(0, middle), ...all.filter((one) => one.name === name), ...others.slice(middle)];
+}
+
 /** @param {number} voters */
 export const majorityOf = (voters) => Math.floor(voters / 2) + 1;
 
@@ -64,7 +71,7 @@ export function fate(state) {
 /**
  * The health pill: how many servers reach each other, or how many containers of a tapped system run.
  * @param {State} state
- * @returns {{ level: "starting" | "healthy" | "degraded" | "electing" | "refused" | "unsent" | "over", count: number, all: number }}
+ * @returns {{ level: "starting" | "healthy" | "degraded" | "electing" | "refused" | "unsent" | "over" | "violated", count: number, all: number }}
  */
 export function health(state) {
   const roles = Object.values(state.roles);
@@ -72,6 +79,7 @@ export function health(state) {
   const isWhole = running === roles.length && !Object.keys(state.faults).length;
   if (state.isTapped) return { level: isWhole ? "healthy" : "degraded", count: running, all: roles.length };
   const { voters: all, together: count } = quorum(state);
+  if (state.broken.length) return { level: "violated", count, all };
   if (state.explained?.verdict) return { level: "over", count, all };
   if (!state.epoch && isWhole) return { level: "starting", count, all };
   const now = fate(state);

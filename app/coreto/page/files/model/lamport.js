@@ -8,7 +8,6 @@
  * @property {string} message the id of the send, for a receipt
  * @property {string} label
  * @property {number} stamp the Lamport value that the real message carried, or 0
- * @property {number} [storedAt] the time of day in its log entry
  */
 
 /**

@@ -3,7 +3,7 @@
 /** @typedef {import("./types.js").Entry} Entry */
 /** @typedef {import("./types.js").Log} Log */
 
-const KEPT_MAX = 60; // entries of each server
+const KEPT_MAX = 150; // entries of each server; in a class, most of them say who has read
 
 /** Whether two entries at one index are the same entry. @param {Entry | undefined} one @param {Entry | undefined} other */
 export const isSame = (one, other) => Boolean(one && other && one.epoch === other.epoch && one.owner === other.owner);

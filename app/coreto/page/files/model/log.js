@@ -62,18 +62,27 @@ export function standingAt(state, index) {
   return entries.map((entry) => standingOf(state, entry)).sort((one, other) => other.disks.length - one.disks.length).at(0);
 }
 
+/** Whether an index only says who has read, and nothing about it is open: every phone of a class adds one for each message. @param {State} state @param {number} index */
+function isPlumbing(state, index) {
+  const committed = committedAt(state, index);
+  return committed?.kind === "place" && servers(state).every((role) => isSame(entryOf(state, role, index) ?? committed, committed));
+}
+
 /**
  * The indexes to show: the end of the logs, but with the commit line, and with `wanted` if it is not 0.
  * @param {State} state
  * @param {number} count how many fit
  * @param {number} wanted
+ * @returns {{ indexes: number[], older: number, newer: number }} `older` and `newer`: what to want for the page before and after, or 0
  */
 export function columnsOf(state, count, wanted) {
-  const lowest = Math.min(...servers(state).map(({ log }) => log?.entries[0]?.index ?? Infinity));
+  const commit = commitOf(state);
   const highest = Math.max(0, ...servers(state).map(lengthOf));
-  const end = Math.min(highest, Math.max(lowest + count - 1, wanted || commitOf(state) + count - 1));
-  const first = Math.max(lowest, end - count + 1);
-  return { lowest, highest, indexes: Array.from({ length: Math.max(0, end - first + 1) }, (_, place) => first + place) };
+  const ends = servers(state).flatMap(({ log }) => log?.entries.map(({ index }) => index) ?? []);
+  const all = [...new Set(ends)].filter((index) => index <= highest && (index === commit || index === wanted || !isPlumbing(state, index))).sort((one, other) => one - other);
+  const end = Math.max(count, all.findLastIndex((index) => index <= (wanted || commit + count - 1)) + 1);
+  const indexes = all.slice(end - count, end);
+  return { indexes, older: end > count ? indexes[0] : 0, newer: end < all.length ? all[Math.min(all.length - 1, end + count - 2)] : 0 };
 }
 
 /** Whether an entry is something that a person wrote. @param {Entry} entry */

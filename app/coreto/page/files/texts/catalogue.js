@@ -34,6 +34,9 @@ export function listOf(names) {
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} ${and} ${names.at(-1)}`;
 }
 
+/** Keep each number on one line with its unit. @param {string} text */
+export const withUnits = (text) => text.replace(/(\d) (m?s|%)(?!\w)/g, "$1\u00a0$2");
+
 /** A number with the language's decimal sign, and a real minus. @param {number} value @param {number} digits */
 export function decimal(value, digits) {
   const text = Math.abs(value).toFixed(digits);

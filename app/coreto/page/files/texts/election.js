@@ -17,14 +17,29 @@ const en = {
   begin: "step by step",
   rank: (/** @type {number} */ rank) => `rank ${rank}`,
   promisesFor: "promises for",
-  rings: (/** @type {number} */ seconds) => `A ring is the time left to wait; full is ${seconds} s.`,
-  rule: (/** @type {number} */ majority, /** @type {number} */ voters) => `The highest rank runs, and needs ${majority} of ${voters}: any two majorities share a server.`,
+  rings: (/** @type {number} */ seconds) => `A ring is the time left to wait; full\u00a0is\u00a0${seconds}\u00a0s.`,
+  /** The reason for each phase; the first is for the cause. */
+  rules: (/** @type {number} */ majority, /** @type {number} */ voters) => [
+    "The others do not know yet. They can only wait for heartbeats.",
+    "A server suspects when the connection breaks, or its ring runs out.",
+    "Of those that answer, the highest rank runs.",
+    `${majority} of ${voters} suffice: the dead promise nothing, and any two majorities share a server.`,
+    "With the noop on a majority, all entries before it are safe too.",
+    `The highest rank runs, and needs the promises of ${majority} of ${voters}.`,
+  ],
+  majority: "A majority is more than half:",
+  /** On the arrow between two servers. */
+  arrows: {
+    cut: "✂ cut", silent: "no answer", heartbeat: "heartbeats", asks: "“Do you hear a coordinator?”", none: "“I hear no coordinator”", hears: "“I still hear it”",
+    request: "“Promise me”", promise: "“I promise”", refusal: "“No”", noop: "“Store my noop”", stored: "“Stored”", announce: "“I coordinate”",
+  },
   /** @type {Record<string, string>} */
   timers: { heartbeat: "suspects in", election: "starts a pre-vote in", pre_vote: "waits for answers for", promises: "gives up in" },
   coordinated: (/** @type {number} */ epoch) => `coordinated epoch ${epoch}`,
   reigns: (/** @type {string} */ name, /** @type {number} */ epoch, /** @type {string[]} */ promised) =>
     `${name} coordinates epoch ${epoch}${promised.length > 1 ? `, with the promises of ${listOf(promised)}` : ""}.`,
-  took: (/** @type {number} */ seconds) => `${decimal(seconds, 2)} s from the cause to the coordinator.`,
+  took: (/** @type {number} */ seconds) => `Elected ${decimal(seconds, 2)}\u00a0s after the cause.`,
+  passed: (/** @type {number} */ seconds) => `${decimal(seconds, 2)}\u00a0s after the cause.`,
   events: "Why?",
   eventsTitle: "Everything that led here",
   /** What a server has just said, by event and outcome. @type {Sentences} */
@@ -43,7 +58,7 @@ const en = {
   },
   /** One short sentence for each step. @type {Sentences} */
   sentences: {
-    silence: ({ name, suspect, seconds = 0 }) => `${name} suspects ${suspect}: no message from it for ${decimal(seconds, 1)} s.`,
+    silence: ({ name, suspect, seconds = 0 }) => `${name} suspects ${suspect}: no message from it for ${decimal(seconds, 1)}\u00a0s.`,
     link_broken: ({ name, suspect }) => `${name} suspects ${suspect}: the connection to it broke.`,
     call_started: ({ name }) => `${name} asks the others whether they still hear a coordinator.`,
     runs: (event, { voters }) => `${answering(event)} of ${voters} answer, and ${event.higher ? "a higher rank did not take over" : `${event.name} has the highest rank`}: ${event.name} runs.`,
@@ -75,12 +90,25 @@ const pt = {
   begin: "passo a passo",
   rank: (rank) => `rank ${rank}`,
   promisesFor: "promessas para",
-  rings: (seconds) => `O anel é o tempo que falta; cheio, são ${seconds} s.`,
-  rule: (majority, voters) => `Concorre o maior rank, e precisa de ${majority} de ${voters}: duas maiorias sempre têm um servidor em comum.`,
+  rings: (seconds) => `O anel é o tempo que falta; cheio,\u00a0são\u00a0${seconds}\u00a0s.`,
+  rules: (majority, voters) => [
+    "Os outros ainda não sabem. Só podem esperar pelos heartbeats.",
+    "Um servidor suspeita se a conexão cai, ou se o anel dele acaba.",
+    "Entre os que respondem, concorre o de maior rank.",
+    `Bastam ${majority} de ${voters}: morto não promete, e duas maiorias sempre têm um servidor em comum.`,
+    "Com o noop na maioria, as entradas anteriores também estão seguras.",
+    `Concorre o maior rank, e precisa da promessa de ${majority} de ${voters}.`,
+  ],
+  majority: "Maioria é mais da metade:",
+  arrows: {
+    cut: "✂ corte", silent: "sem resposta", heartbeat: "heartbeats", asks: "“Você ouve um coordenador?”", none: "“Não ouço coordenador”", hears: "“Ainda o ouço”",
+    request: "“Prometa”", promise: "“Prometo”", refusal: "“Não”", noop: "“Guarde meu noop”", stored: "“Guardei”", announce: "“Eu coordeno”",
+  },
   timers: { heartbeat: "suspeita em", election: "abre um pré-voto em", pre_vote: "espera respostas por", promises: "desiste em" },
   coordinated: (epoch) => `coordenou a época ${epoch}`,
   reigns: (name, epoch, promised) => `${name} coordena a época ${epoch}${promised.length > 1 ? `, com as promessas de ${listOf(promised)}` : ""}.`,
-  took: (seconds) => `${decimal(seconds, 2)} s da causa até o coordenador.`,
+  took: (seconds) => `Eleito ${decimal(seconds, 2)}\u00a0s depois da causa.`,
+  passed: (seconds) => `${decimal(seconds, 2)}\u00a0s depois da causa.`,
   events: "Por quê?",
   eventsTitle: "Tudo o que levou até aqui",
   says: {
@@ -97,7 +125,7 @@ const pt = {
     announced: () => "“Eu coordeno”",
   },
   sentences: {
-    silence: ({ name, suspect, seconds = 0 }) => `${name} suspeita de ${suspect}: nenhuma mensagem dele há ${decimal(seconds, 1)} s.`,
+    silence: ({ name, suspect, seconds = 0 }) => `${name} suspeita de ${suspect}: nenhuma mensagem dele há ${decimal(seconds, 1)}\u00a0s.`,
     link_broken: ({ name, suspect }) => `${name} suspeita de ${suspect}: a conexão com ele caiu.`,
     call_started: ({ name }) => `${name} pergunta aos outros se ainda ouvem um coordenador.`,
     runs: (event, { voters }) => `${answering(event)} de ${voters} respondem, e ${event.higher ? "um rank maior não assumiu" : `${event.name} tem o maior rank`}: ${event.name} concorre.`,

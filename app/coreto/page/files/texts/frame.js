@@ -14,7 +14,7 @@ const en = {
   noKey: "Open this page with the whole address that Coreto printed: the part after # is the key.",
   of: (/** @type {number} */ count, /** @type {number} */ all) => `${count} of ${all}`,
   epoch: (/** @type {number} */ number) => `epoch ${number}`,
-  health: { starting: "Starting", healthy: "Healthy", degraded: "Degraded", electing: "Electing", refused: "No majority", unsent: "No broker", over: "Finished" },
+  health: { starting: "Starting", healthy: "Healthy", degraded: "Degraded", electing: "Electing", refused: "No majority", unsent: "No broker", over: "Finished", violated: "Rule broken" },
   /** @type {Record<string, string>} */
   parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", down: "down", cutOff: "cut off", paused: "paused", "": "starting" },
   status: {
@@ -35,6 +35,7 @@ const en = {
     keys: { kill: "kill the coordinator", split: "cut the network", lie: "wrong clock", lossy: "lose messages", heal: "heal all" },
     menu: { kill: "kill", restart: "restart", pause: "pause", resume: "resume", cut: "cut off", clock: "clock +5 s", disk: "slow disk" },
     active: "Broken on purpose",
+    cut: (/** @type {string} */ link) => `cut: ${link}`,
     end: "End this fault",
     notInThePast: "You can't break anything in the past. Press End to return to the present.",
     notHere: "This is not your own cluster. Go back to it to break something.",
@@ -53,6 +54,8 @@ const en = {
     epoch: (/** @type {number} */ number, /** @type {string} */ name) => `epoch ${number} · ${name}`,
     announced: (/** @type {string} */ name) => `announced: ${name}`,
     down: (/** @type {string} */ name) => `${name} down`,
+    /** @type {Record<string, string>} */
+    faults: { cut: "cut", pause: "pause", drop: "losses", delay: "delay", slow_disk: "slow disk", fill_disk: "full disk" },
   },
 };
 
@@ -69,7 +72,7 @@ const pt = {
   noKey: "Abra esta página com o endereço inteiro que o Coreto mostrou: a parte depois do # é a chave.",
   of: (count, all) => `${count} de ${all}`,
   epoch: (number) => `época ${number}`,
-  health: { starting: "Iniciando", healthy: "Saudável", degraded: "Com falhas", electing: "Em eleição", refused: "Sem maioria", unsent: "Sem broker", over: "Terminou" },
+  health: { starting: "Iniciando", healthy: "Saudável", degraded: "Com falhas", electing: "Em eleição", refused: "Sem maioria", unsent: "Sem broker", over: "Terminou", violated: "Regra violada" },
   parts: { coordinator: "coordenador", establishing: "eleito", candidate: "candidato", follower: "seguidor", learner: "aprendiz", down: "fora do ar", cutOff: "isolado", paused: "pausado", "": "iniciando" },
   status: {
     forming: "O cluster está começando: os servidores estão elegendo um coordenador.",
@@ -89,6 +92,7 @@ const pt = {
     keys: { kill: "matar o coordenador", split: "cortar a rede", lie: "relógio errado", lossy: "perder mensagens", heal: "consertar" },
     menu: { kill: "matar", restart: "reiniciar", pause: "pausar", resume: "continuar", cut: "isolar", clock: "relógio +5 s", disk: "disco lento" },
     active: "Quebrado de propósito",
+    cut: (link) => `corte: ${link}`,
     end: "Encerrar esta falha",
     notInThePast: "No passado não dá para quebrar nada. Aperte End para voltar ao presente.",
     notHere: "Este não é o seu cluster. Volte a ele para quebrar alguma coisa.",
@@ -107,6 +111,7 @@ const pt = {
     epoch: (number, name) => `época ${number} · ${name}`,
     announced: (name) => `anunciado: ${name}`,
     down: (name) => `${name} fora do ar`,
+    faults: { cut: "corte", pause: "pausa", drop: "perdas", delay: "atraso", slow_disk: "disco lento", fill_disk: "disco cheio" },
   },
 };
 

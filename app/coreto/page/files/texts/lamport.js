@@ -5,7 +5,7 @@ import { section } from "./catalogue.js";
 const en = {
   headlines: {
     book: "By the book, a cause has a smaller number than its effect.",
-    course: "In the course, only a send adds 1: a receipt can tie with its send.",
+    course: "In the course only a send adds 1, so a receipt can tie.",
     wire: "These are the values that the messages really carried.",
   },
   empty: {
@@ -22,7 +22,7 @@ const en = {
   diagram: "Events in lanes; choose one to see its sum",
   zones: { past: "Past", future: "Future", concurrent: "Concurrent", selected: "selected" },
   pastHelp: "could have caused it",
-  concurrentHelp: "neither knew of the other",
+  concurrentHelp: "unrelated",
   does: {
     send: (/** @type {string} */ label) => `sends “${label}”`,
     receive: (/** @type {string} */ label) => `receives “${label}”`,
@@ -44,7 +44,7 @@ const en = {
   reverse: "The reverse is not true",
   smaller: (/** @type {string} */ name, /** @type {number} */ value, /** @type {number} */ than) => `The ${value} of ${name} is less than ${than}, but it cannot have caused this event.`,
   unrelated: (/** @type {string} */ name, /** @type {number} */ value) => `The ${value} of ${name} is concurrent with this event: numbers do not show that.`,
-  inLog: (/** @type {number} */ stamp, /** @type {string} */ time) => `Stored as ${stamp}, because servers count their own messages too. Its time of day, ${time}, orders nothing.`,
+  inLog: (/** @type {number} */ stamp) => `In the log it has ${stamp}: servers count their messages too.`,
   sandbox: { event: "own event", sendTo: (/** @type {string} */ from, /** @type {string} */ to) => `${from} sends to ${to}`, eventOf: (/** @type {string} */ name) => `An event of ${name}`, deliver: "deliver", undo: "Undo", types: "types" },
 };
 
@@ -52,7 +52,7 @@ const en = {
 const pt = {
   headlines: {
     book: "Pelo livro, a causa tem número menor que o efeito.",
-    course: "Na disciplina, só o envio soma 1: receber pode empatar com enviar.",
+    course: "Na disciplina só o envio soma 1, e receber pode empatar.",
     wire: "Estes são os valores que as mensagens levaram de verdade.",
   },
   empty: {
@@ -68,8 +68,8 @@ const pt = {
   again: "Contar do 0",
   diagram: "Eventos em raias; escolha um para ver a conta",
   zones: { past: "Passado", future: "Futuro", concurrent: "Concorrente", selected: "escolhido" },
-  pastHelp: "pode tê-lo causado",
-  concurrentHelp: "um não soube do outro",
+  pastHelp: "pode ser causa",
+  concurrentHelp: "sem relação",
   does: { send: (label) => `envia “${label}”`, receive: (label) => `recebe “${label}”`, local: (label) => label },
   wasOnCounter: "estava no contador.",
   cameWith: (name) => `veio na mensagem de ${name}.`,
@@ -83,7 +83,7 @@ const pt = {
   reverse: "A recíproca não vale",
   smaller: (name, value, than) => `O ${value} de ${name} é menor que ${than}, mas não pode ter causado este evento.`,
   unrelated: (name, value) => `O ${value} de ${name} é concorrente com este evento: os números não mostram isso.`,
-  inLog: (stamp, time) => `Guardada como ${stamp}, pois os servidores contam também as mensagens deles. A hora, ${time}, não ordena nada.`,
+  inLog: (stamp) => `No log ela tem ${stamp}: os servidores também contam.`,
   sandbox: { event: "evento", sendTo: (from, to) => `${from} envia para ${to}`, eventOf: (name) => `Um evento de ${name}`, deliver: "entregar", undo: "Desfazer", types: "digita" },
 };
 
