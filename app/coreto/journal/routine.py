@@ -28,7 +28,7 @@ EVENTS_MIN, EVENTS_MAX = 3, 2_000
 """Events in one line."""
 BYTES_OF_EVENT_MIN, SHAPE_BYTES_MAX = 2, 1_000
 UNPACKED_BYTES_MAX = 1_000_000
-"""These three limit the memory that a line from a stranger can take. A real event takes about six bytes."""
+"""These three limit the memory that a line from a stranger can take. A real event takes five bytes or more."""
 WAYS_MAX = 1_000
 """Maximum pairs of roles whose latest ack is remembered."""
 
