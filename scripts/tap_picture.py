@@ -1,33 +1,39 @@
-"""Takes the picture of docs/en/tap.md from the project of the tests. Run by `scripts/page-pictures --tap`."""
+"""Takes the picture of docs/en/tap.md from the system of the tests. Run by `scripts/page-pictures --tap`."""
 
-import shutil
 import tempfile
 from pathlib import Path
 
+from coreto.capture.tap import Tap
+from coreto.journal.event import Event
 from tests.support.browser import chromium
-from tests.support.engine import PROJECT
-from tests.support.lenses import tab
-from tests.support.tapping import Tapping
+from tests.support.captures import BROKER, CLIENTS, PROXY, REFERENCE, SERVERS, System, pcap
+from tests.support.lenses import exported, tab
 
 DOCS = Path(__file__).parents[1] / "docs/pictures/page"
+HOSTS = SERVERS | CLIENTS | {"broker": BROKER, "proxy": PROXY, "reference": REFERENCE}
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as home, Tapping(shutil.copytree(PROJECT, Path(home, "p")), Path(home)) as tap:
-        address = tap.address()
-        tap.wait_for("/messages bot-1 200", lambda rows: len(rows) > 20)
-        tap.ask("/restart alfa")  # its first announcement may have come before any subscription
-        tap.wait_for("/election", lambda rows: any(row["coordinator"] == "alfa" for row in rows))
-        tap.wait_for("/messages bot-1 200", lambda rows: len(rows) > 100)
-        tap.ask("/partition alfa | beta")
-        tap.wait_for("/findings", lambda rows: any("announce" in row["text"] for row in rows))
-        tap.ask("/kill bot-2")
-        with chromium() as browser, tab(browser, address) as page:
-            page.wait_for_selector(".node.down")
+    system = System().chat()
+    system.announce("alfa")
+    system.chat(40).request("bia", "beta", "history", answered=False)
+    system.wire.wait(4)
+    system.announce("beta")
+    for _again in range(20):
+        system.wire.wait(0.2)
+        for server in SERVERS:
+            system.request("ana", server, "publish", "oi")
+    events: list[Event] = []
+    tap = Tap(events.append, names={address: name for name, address in HOSTS.items()})
+    tap.feed(pcap(system.wire.packets))
+    tap.finish()
+    with tempfile.TemporaryDirectory() as folder, chromium() as browser:
+        address = exported(events, Path(folder), "chat")
+        with tab(browser, address) as page:
+            page.wait_for_selector(".tap-findings li")
             for lang in ("pt", "en"):
                 page.get_by_role("button", name=lang.upper(), exact=True).click()
                 page.screenshot(path=DOCS / f"tap.{lang}.png")
-        tap.leave()
 
 
 if __name__ == "__main__":
