@@ -1,6 +1,6 @@
 // The places of the roles on the stage, in rem, and the lines between them.
 
-import { routeOf } from "../tap/routes.js";
+import { routeOf } from "./routes.js";
 import { rolesOf, servers } from "./health.js";
 import { STREAM } from "./state.js";
 import { sortOf, total } from "./traffic.js";

@@ -1,9 +1,9 @@
 // The way of a line between two containers. It runs only in the aisles between the groups, so it crosses no box.
 // Lines between the same two kinds of containers share one track in each aisle, and so look like one tree.
 
-/** @typedef {import("../model/stage.js").Plan} Plan */
-/** @typedef {import("../model/stage.js").Box} Box */
-/** @typedef {import("../model/stage.js").Point} Point */
+/** @typedef {import("./stage.js").Plan} Plan */
+/** @typedef {import("./stage.js").Box} Box */
+/** @typedef {import("./stage.js").Point} Point */
 /** @typedef {Plan["frames"][number]} Frame */
 
 const CLEAR = 0.25; // rem between a line and a box or a group
