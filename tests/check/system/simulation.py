@@ -124,6 +124,9 @@ class World:
         if server in self.running:
             worker, broker = self.links[server, "broker", 5556]
             broker.send(name.encode(), b"", body)
+        if "first-login-lost" in self.habits and name == "b2":
+            self.habits = [habit for habit in self.habits if habit != "first-login-lost"]
+            server = ""
         if server not in self.running or ("mute-server" in self.habits and server == "s1"):
             self.links.pop((name, "broker", 5555))[0].close()
             return None

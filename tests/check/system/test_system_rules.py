@@ -27,6 +27,7 @@ OLD = {"edition": "2025", "servers": 3}
         ("envelope", OLD),
         ("envelope json no-clock no-reference", OLD | {"part": 2}),
         ("no-proxy no-reference no-clock", {"part": 1}),
+        ("first-login-lost", {"part": 1}),
         ("no-reference no-clock no-replication", {"part": 2}),
         ("no-sync no-replication", {"part": 3}),
         ("copies-last whole-times offsets", {"part": 4}),
@@ -121,7 +122,7 @@ def test_reference_that_sends_back_the_clock_neither_adds_one_nor_takes_the_maxi
     assert not_ok(recorded("envelope reference-echoes-clock", **OLD, part=4)) == {"P22": "wrong", "P23": "wrong"}
 
 
-@pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
+@pytest.mark.parametrize("habits", ["split-start", pytest.param("split-start unheard", marks=pytest.mark.full)])
 def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky_start(habits):
     record = recorded(habits, part=4)
     assert not_ok(record) == {}
@@ -131,6 +132,13 @@ def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky
 def test_election_is_withheld_if_no_server_can_announce_its_result():
     results = not_ok(recorded("no-publisher", part=4))
     assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})
+
+
+def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_restarts_of_the_check():
+    record = recorded("usurps no-catch-up", part=4)
+    assert sum(act.what == "kill" for act in record.acts) == 2
+    results = not_ok(record)
+    assert [results[rule] for rule in ("P27", "P28", "P29", "P30")] == ["wrong", *["not reached"] * 3]
 
 
 def test_slow_engine_changes_no_verdict():

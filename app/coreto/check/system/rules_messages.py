@@ -105,7 +105,8 @@ def answers(seen: System) -> Conclusion:
 def logs_in(seen: System) -> Conclusion:
     firsts = []
     for name, calls in seen.bots.items():
-        login = next((call for call in calls if call.purpose == "login"), None)
+        logins = [call for call in calls if call.purpose == "login"]
+        login = next((call for call in logins if call.reply), next(iter(logins), None))  # a bot may try again
         if login is None and len(calls) >= CASES_MIN and all(call.purpose for call in calls):
             return wrong(
                 _("{name} sent {count} requests, and none is a login.", name=name, count=len(calls)), calls[0].request

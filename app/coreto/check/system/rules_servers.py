@@ -219,7 +219,9 @@ def elects(seen: System) -> Conclusion:
 
 def announces(seen: System) -> Conclusion:
     since = seen.time_of("kill")
-    new = [naming.said for naming in seen.announcements if naming.said.time > since and naming.server != seen.victim]
+    # A server that the check restarts later may announce itself as it does at every start.
+    until = min((act.time for act in seen.record.acts if act.what == "kill" and act.time > since), default=NEVER)
+    new = [one.said for one in seen.announcements if since < one.said.time < until and one.server != seen.victim]
     if new:
         return ok(_("The new coordinator was announced."), new[0])
     is_heard = any(
@@ -286,7 +288,8 @@ def keeps_one_coordinator(seen: System) -> Conclusion:
     if used_to_ask and not asked and has_worked:
         sentence = _("After the restart, no server asks another for the time: each acts as the coordinator.")
         return Conclusion("fragile", sentence, [naming.said for naming in seen.announcements[-2:]])
-    rivals = {one.server for one in seen.announcements if one.server == one.said.author and one.said.time < seen.died}
+    # If several have announced themselves, only an exchange of the time shows that the others accept the last one.
+    rivals = {one.server for one in seen.announcements if one.server == one.said.author}
     is_unheeded = len(rivals) > 1 and not any(said.is_called(TIME_WORDS) for said in seen.between)
     if (coordinator := seen.coordinator(until)) and not (is_unheeded and not seen.time_requests):
         last = [naming.said for naming in seen.namings if naming.said.time < until][-1:]

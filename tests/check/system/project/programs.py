@@ -148,6 +148,9 @@ class Server(Program):
         self.count, self.coordinator, self.announcements = 0, "", 0
         self.path = ("/tmp/" if self.has("no-volume") else "/data/") + ("state" if self.has("one-file") else self.name)
         self.records = [] if self.has("forgets") else self.load()
+        if self.has("usurps"):
+            self.coordinator = self.name
+            self.net.publish("servers", self.pack("election", coordinator=self.name))
         if self.has("split-start") and not self.records:  # its first announcement is lost
             self.coordinator = self.name
         if not self.has("no-reference"):
@@ -196,7 +199,7 @@ class Server(Program):
 
     def hear(self, topic, raw):
         message = self.unpack(raw)
-        if topic == "servers" and not (self.has("unheard") and not self.count):
+        if topic == "servers" and not (self.has("unheard") and not self.count) and not self.has("usurps"):
             self.coordinator = message["coordinator"]
             self.announcements += 1
         elif topic == "copy":
