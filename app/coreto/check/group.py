@@ -32,8 +32,8 @@ class Group(msgspec.Struct, frozen=True):
         return own | (self.system.results() if self.system else {})
 
     def is_judged(self) -> bool:
-        """Whether any rule has a verdict. That containers start is no achievement of the group's programs."""
-        return any(result in PASSED for rule, result in self.results().items() if rule != "P1")
+        """Whether any rule has a verdict. That containers start and speak ZeroMQ says nothing about what they do."""
+        return any(result in PASSED for rule, result in self.results().items() if rule not in ("P1", "P2"))
 
     def has_run(self) -> bool:
         """Whether everything that was handed in could be run."""

@@ -1,4 +1,4 @@
-"""What becomes of a check if the engine fails."""
+"""What becomes of a check if the engine fails, or the system does next to nothing."""
 
 import threading
 from unittest.mock import MagicMock
@@ -6,7 +6,9 @@ from unittest.mock import MagicMock
 import pytest
 
 from coreto.check.editions import read_edition
+from coreto.check.group import Group
 from coreto.check.system import live
+from coreto.check.system.report import SystemReport, SystemVerdict
 from coreto.compose.engine import ComposeError
 
 
@@ -20,3 +22,11 @@ def test_finished_check_is_kept_even_if_its_containers_cannot_be_removed(monkeyp
     lines = []
     record = live.record_system(tmp_path, live.Setup(edition=read_edition("2026")), lines.append, threading.Event())
     assert (record.trouble, lines) == (trouble, told)
+
+
+def test_system_that_was_only_seen_to_speak_zeromq_gets_no_number():
+    results: dict = {"P1": "no verdict", "P2": "ok", "P4": "no verdict"}
+    verdicts = [
+        SystemVerdict(rule=rule, result=results[rule], title="", part="", demand="", cause="") for rule in results
+    ]
+    assert Group("g", system=SystemReport(edition="2026", verdicts=tuple(verdicts))).count("wrong") is None
