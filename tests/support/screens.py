@@ -169,7 +169,7 @@ def lost_quorum(folder: Path) -> None:
                 time.sleep(SETTLE_SECONDS)
                 ana.keep("1-coordinator-gone")
                 signal_all(stopped[1:], "STOP")
-                ana.waits("no quorum: 1 of 3", scroll=True)
+                ana.waits("Problem: no quorum: 1 of 3", scroll=True)
                 ana.types("nobody can store this")
                 ana.waits("nobody can store this", 1)
                 ana.waits("Not sent: nobody can store this")
@@ -369,7 +369,12 @@ class Window:
 
     def keep(self, moment: str) -> None:
         """Write the screen to tests/prompt/screens."""
-        text = made_alike(self.shows(escapes=self._escapes))
+        text = ""
+        for _look in range(5):  # the prompt is drawn again a moment after each output
+            before, text = text, made_alike(self.shows(escapes=self._escapes))
+            if text == before or moment == "during":
+                break
+            time.sleep(10 * PAUSE)
         (FOLDER / f"{self.name}-{moment}.txt").write_text(text, "utf-8")
 
 
