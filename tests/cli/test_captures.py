@@ -53,8 +53,8 @@ def test_summary_says_who_is_who_and_marks_what_is_inferred(ran, capture):
     assert "Format: MessagePack" in lines
     assert any(line.startswith("Lamport field: ≈ tick") for line in lines)
     assert "Coordinator: ≈ beta (by the latest announcement)" in lines
-    assert "+2.7s ana got no reply from alfa to its request “history”." in lines
-    assert "ana ficou sem resposta de alfa" in ran("tap", capture, "--lang", "pt").out
+    assert "+2.7s ana got no reply to its request “history”: alfa went down or closed the connection." in lines
+    assert "alfa saiu do ar ou fechou a conexão" in ran("tap", capture, "--lang", "pt").out
 
 
 def test_json_has_the_promised_keys(ran, capture):
