@@ -197,7 +197,10 @@ class World:
         return System(self.recording, self.recording.record.edition)
 
     def ask(self, target, frames, seconds):
-        return self.request(VISITOR, target.host, target.port, frames[-1]) is not None
+        is_answered = self.request(VISITOR, target.host, target.port, frames[-1]) is not None
+        if not is_answered:
+            self.sleep(seconds)
+        return is_answered
 
     def listen(self, host, port):
         self.subscribe(VISITOR, "")
