@@ -23,14 +23,14 @@ from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 from coreto.wire.codec import UndecodableError
 from coreto.wire.dialect import PLAIN, Dialect, write_in
-from coreto.wire.envelope import read, write
+from coreto.wire.envelope import read, read_reply, write
 from coreto.wire.publication import read_publication
-from coreto.wire.services import READERS
+from coreto.wire.services import READERS, Shape
 
 REQUEST_SECONDS = 0.01
 """Pause after each request, so that a bot without pauses does not fill the record."""
 LEAD = 100_000
-"""The Lamport value of a publication with `Meddling.lead` is this far ahead of all replies."""
+"""A Lamport value that the taps raise is this far ahead of all others."""
 
 
 class Interference:
@@ -73,6 +73,9 @@ class RequestTap(Worker):
         self._words = interference.dialect.requests
         """The program's names for services and fields, where they differ from Coreto's."""
         self._lives: dict[bytes, int] = {}
+        self._creator = b""
+        """The connection that waits for the reply to the `channel` that `hides_channels` has caused."""
+        self._shape = Shape()
 
     def open(self) -> None:
         self._front = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
@@ -84,7 +87,16 @@ class RequestTap(Worker):
             self._from_program(frames)
             time.sleep(REQUEST_SECONDS)
         for frames in self.receive(self._back, DRAIN_MAX):
-            self._reply(frames[:-1], frames[-1])
+            self._reply(frames[:-1], self._ahead(frames[-1]) if frames[0] == self._creator else frames[-1])
+
+    def _ahead(self, reply: bytes) -> bytes:
+        """Raise the Lamport value of a reply. A bot gets this reply once, so its next request must show whether it
+        has read the value."""
+        self._creator = b""
+        service, data = read_reply(reply)
+        if not isinstance(data.get("clock"), int):
+            return reply
+        return write(self._shape, service, data, data["clock"] + LEAD, time.time())
 
     def _from_program(self, frames: Frames) -> None:
         interference = self._interference
@@ -98,7 +110,10 @@ class RequestTap(Worker):
         keeps = service in WRITES and interference.keep_next
         self._lives[frames[0]] = interference.life
         self._note(frames[0], own, sent=True, withheld=keeps, meant=b"" if meant == own[-1] else meant)
-        interference.hides_channels &= service != "channel"
+        if interference.hides_channels and service == "channel":
+            interference.hides_channels = False
+            if interference.translates:  # the server is ours
+                self._creator, self._shape = frames[0], read(meant).shape
         if keeps:
             interference.keep_next = False
         elif (data := self._own_answer(service)) is not None:
