@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from coreto.check import pairs
 from coreto.check.limits import Limits, ProcessTree
 from coreto.check.pairs import Pair, check_pairs
 from coreto.check.report import ALL_RULES, Job, Recipe
@@ -28,6 +29,17 @@ def test_client_of_one_group_passes_the_check_with_the_server_of_another_group(t
         run = shlex.join([sys.executable, "program.py", *WORDS[kind]])
         (tmp_path / kind / "check.toml").write_text(f"[{kind}]\nrun = {json.dumps(run)}\n", "utf-8")
     assert check_pairs(tmp_path, Job("client", Recipe(())), print) == {"client": {"server": Pair("ok")}}
+
+
+@pytest.mark.parametrize("results", [("ok",), ("wrong", "ok"), ("wrong", "wrong")])
+def test_pair_is_wrong_only_if_it_fails_twice(tmp_path, monkeypatch, results):
+    (tmp_path / "group").mkdir()
+    (tmp_path / "group" / "check.toml").write_text('[client]\nrun = "a"\n[server]\nrun = "b"\n', "utf-8")
+    left = list(map(Pair, results))
+    monkeypatch.setattr(pairs, "run_enclosed", lambda _job: left.pop(0))
+    monkeypatch.setattr(pairs, "pair_of", lambda pair: pair)
+    assert check_pairs(tmp_path, Job("client", Recipe(())), print) == {"group": {"group": Pair(results[-1])}}
+    assert not left
 
 
 def test_folder_without_a_client_or_server_is_refused(tmp_path):

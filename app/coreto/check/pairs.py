@@ -62,13 +62,19 @@ def check_pairs(folder: Path, job: Job, tell: Tell) -> Pairs:
             (client, problem), (server, other_problem) = built_clients[names[0]], built_servers[names[1]]
             both = msgspec.structs.replace(job, kind="pair", program=client, server=server, only=PAIR_RULES)
             problem = problem or other_problem
-            pair = Pair("no verdict", problem) if problem else pair_of(run_enclosed(both))
+            pair = Pair("no verdict", problem) if problem else _try_pair(both)
             tell(f"{names[0]} → {names[1]}: " + (pair.problem or _("the client and the server work together")))
             return pair
 
         wanted = [(client, server) for client in clients for server in servers]
         found = dict(zip(wanted, workers.map(check, wanted), strict=True))
     return {client: {server: found[client, server] for server in servers} for client in clients}
+
+
+def _try_pair(job: Job) -> Pair:
+    """A pair is wrong only if it fails twice: programs with threads can lose a message by chance."""
+    pair = pair_of(run_enclosed(job))
+    return pair_of(run_enclosed(job)) if pair.result == "wrong" else pair
 
 
 def _recipes(folder: Path, tell: Tell) -> tuple[dict[str, Recipe], dict[str, Recipe]]:
