@@ -50,6 +50,8 @@ from coreto.wire.services import Incoming, ListServers
 if TYPE_CHECKING:
     from coreto.roles.stream import StreamLink
 
+FILES_SECONDS = 0.15
+"""Minimum seconds between two checks that the files of a server are still in place."""
 SCRUB_SECONDS = 1.0
 """Minimum seconds between two steps of the scrub (see `StoredLog.scrub`)."""
 SCRUB_ROWS = 32
@@ -261,7 +263,7 @@ class Serving:
         self._halt = halt
         self._stream = stream
         self._requests = RequestLimit(node, lines, node.settings.client_rate)
-        self._next_scrub = 0.0
+        self._next_look = self._next_scrub = 0.0
 
     def deadline(self) -> float:
         return min(self.node.deadline(), self._requests.deadline())
@@ -287,9 +289,16 @@ class Serving:
         node.tick(now)
         node.flush(now)
         self._perform_all(now)
+        if now >= self._next_look:
+            self._look_at_disk(now)
+
+    def _look_at_disk(self, now: float) -> None:
+        self._next_look = now + FILES_SECONDS
         if now >= self._next_scrub:
             self._next_scrub = now + SCRUB_SECONDS
             self._store.scrub(SCRUB_ROWS)
+        else:
+            self._store.check_files()
 
     def status(self, now: float) -> dict[str, Any]:
         """Return the data for a reply to `status`, including how many committed entries are missing from this server's
