@@ -13,7 +13,7 @@ from coreto.net.security import (
     read_code,
 )
 from coreto.net.sockets import AddressError, connected_socket, inner_socket
-from tests.support.intruders import INTRUDERS, intruder
+from tests.support.intruders import INTRUDERS, intruder, try_to_send
 
 ANY_PORT = "tcp://127.0.0.1:*"
 WAIT_MS = 300
@@ -34,7 +34,7 @@ def address(guarded, key, router):
 
 
 def arrives(socket, sender, wait_ms):
-    sender.send(b"hello")
+    try_to_send(sender, b"hello")
     return bool(socket.poll(wait_ms))
 
 

@@ -1,6 +1,5 @@
 """Programs without the key cannot change a cluster with a key, whatever they send."""
 
-import contextlib
 import threading
 from typing import Any
 
@@ -22,7 +21,7 @@ from coreto.wire.backend import Ready, write_backend
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch, Position
 from coreto.wire.peer import Append, Prepare, write_peer
-from tests.support.intruders import INTRUDERS, intruder
+from tests.support.intruders import INTRUDERS, intruder, try_to_send
 from tests.support.logs import birth
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
@@ -66,7 +65,7 @@ def test_server_with_the_cluster_key_gets_requests(guarded, backend, key):
 @pytest.mark.parametrize("kind", INTRUDERS)
 def test_server_without_the_cluster_key_gets_no_requests(guarded, backend, key, kind):
     with intruder(guarded, zmq.DEALER, backend, kind, key) as server:
-        server.send(ready())
+        try_to_send(server, ready())
         assert not server.poll(WAIT_MS)
 
 
@@ -127,7 +126,7 @@ def reference(guarded, launch, key, tmp_path):
 
 
 def told(socket, service, **fields):
-    socket.send_multipart((b"", msgpack.packb({"service": service, "data": {"timestamp": 0.0, "clock": 1, **fields}})))
+    try_to_send(socket, b"", msgpack.packb({"service": service, "data": {"timestamp": 0.0, "clock": 1, **fields}}))
 
 
 @pytest.fixture
@@ -192,9 +191,8 @@ def test_peer_message_with_the_cluster_key_is_handled(guarded, server, asker, ke
 @pytest.mark.parametrize("kind", INTRUDERS)
 def test_peer_messages_without_the_cluster_key_are_refused(guarded, server, asker, key, kind):
     with intruder(guarded, zmq.DEALER, inner_address(server.address, key), kind, key) as peer:
-        with contextlib.suppress(zmq.Again):  # the connection was refused already, so nothing can be sent
-            for frame in forged():
-                peer.send(frame, zmq.DONTWAIT)
+        for frame in forged():
+            try_to_send(peer, frame)
         assert not peer.poll(WAIT_MS)
     status = asker.ask("status")
     assert (status["role"], status["promised"]) == ("coordinator", 1)

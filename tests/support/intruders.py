@@ -1,5 +1,9 @@
 """Connections without the key of a cluster."""
 
+import contextlib
+
+import zmq
+
 from coreto.net.security import ClusterKey, make_key
 from coreto.net.sockets import Context, Socket
 
@@ -21,3 +25,9 @@ def intruder(context: Context, kind: int, address: str, intruding: str, key: Clu
         socket.curve_publickey, socket.curve_secretkey = other.public, other.secret
     socket.connect(address)
     return socket
+
+
+def try_to_send(socket: Socket, *frames: bytes) -> None:
+    """Send a message, unless the connection was refused already: a plain `send` would then wait for ever."""
+    with contextlib.suppress(zmq.Again):
+        socket.send_multipart(frames, zmq.DONTWAIT)
