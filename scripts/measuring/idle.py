@@ -20,9 +20,8 @@ from coreto.lab.bench.load import Job
 from scripts.measuring.memory import WINDOW, at_the_prompt
 from scripts.measuring.steps import cpu_seconds
 
-SETTLE_SECONDS = 5.0
-QUIET_SHARE = 0.1
-"""A cluster that takes more of a core is still indexing its messages."""
+SETTLE_SECONDS, SECONDS_PER_MESSAGE = 5.0, 0.0001
+"""The wait before a measurement, until the servers have indexed their messages."""
 
 
 def main() -> None:
@@ -36,8 +35,7 @@ def main() -> None:
         with ExitStack() as stack:
             folders = [Path.cwd(), *([options.beside] if options.beside else [])]
             pids = [stack.enter_context(_cluster(folder, options.messages, has_prompt)) for folder in folders]
-            while max(_shares(pids, SETTLE_SECONDS)) > QUIET_SHARE:
-                continue
+            time.sleep(SETTLE_SECONDS + options.messages * SECONDS_PER_MESSAGE)
             for folder, share in zip(folders, _shares(pids, options.seconds), strict=True):
                 print(
                     f"{folder.name}, {'with' if has_prompt else 'without'} a prompt: {share:.2%} of a core", flush=True
