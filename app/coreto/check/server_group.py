@@ -110,7 +110,7 @@ class Group:
         program = self.callers[number].program
         if program is not None:
             program.terminate() if gently else program.kill()
-        self.reference.dead.add(self.name_of(number))
+        self.reference.bury(self.name_of(number))
 
     def revive(self) -> None:
         for number, caller in self.callers.items():

@@ -39,6 +39,9 @@ _TIME = re.compile(
 )
 """Matches other messages that may be about the time. A short key must begin a word: a number may spell `op`."""
 
+LATE_SECONDS = 2.0
+"""The first heartbeat within this time after a kill may have been on its way already, so it is no sign of life."""
+
 
 class StandInProxy(Worker):
     """A proxy that records all publications."""
@@ -74,6 +77,7 @@ class StandInReference(Worker):
         self.rows: dict[str, dict[str, Any]] = {}
         """The entry of each server, in the order of their ranks. Other threads may read it: it is only replaced."""
         self.dead: set[str] = set()
+        self._killed_at: dict[str, float] = {}
         self.ports = {int(bind.rpartition(":")[2]) for bind in binds}
         self._binds = binds
         self._recorder = recorder
@@ -95,6 +99,11 @@ class StandInReference(Worker):
                 self._recorder.note(message)
             send(self._socket, (*route, reply))
 
+    def bury(self, name: str) -> None:
+        """Take a killed server off the list."""
+        self._killed_at[name] = time.monotonic()
+        self.dead.add(name)
+
     def _serve(self, service: str, data: dict[Any, Any]) -> dict[str, Any]:
         name = server_name(data)
         if service == "list":
@@ -105,7 +114,9 @@ class StandInReference(Worker):
             if isinstance(address := data.get("address"), str):
                 told["addr"] = address if "://" in address else f"tcp://{address}"
             self.rows = {**self.rows, name: {**former, **told, "name": name}}
-            self.dead.discard(name)
+            if service == "rank" or time.monotonic() > self._killed_at.pop(name, -LATE_SECONDS) + LATE_SECONDS:
+                self._killed_at.pop(name, None)
+                self.dead.discard(name)
             return {"status": "OK", "rank": former["rank"]}
         return {"status": "OK", "time": time.time()} | ({"election": "OK"} if service == "election" else {})
 
