@@ -134,7 +134,6 @@ def test_election_is_withheld_if_no_server_can_announce_its_result():
     assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})
 
 
-@pytest.mark.full
 def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_restarts_of_the_check():
     record = recorded("usurps no-catch-up", part=4)
     assert sum(act.what == "kill" for act in record.acts) == 2
