@@ -185,11 +185,12 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
 
 def test_failing_build_names_the_service_and_its_last_lines(engine, tmp_path):
     mark = secrets.token_hex(8)
-    (tmp_path / "Dockerfile").write_text(f"FROM python:3.11-slim\nRUN echo missing-$((6 * 7)) && false {mark}\n")
+    (tmp_path / "Dockerfile").write_text(f"FROM python:3.11-slim\nRUN echo missing-$((6 * 7)) >&2 && false {mark}\n")
     with Run(engine, small_project(tmp_path, "server: {build: .}")) as run, pytest.raises(BuildError) as failure:
         run.build()
     assert str(failure.value) == "The image of server could not be built or downloaded."
     assert any("missing-42" in line for line in failure.value.lines)
+    assert "\x1b" not in "".join(failure.value.lines)  # the classic builder shows a step's errors in red
     assert left_behind(engine, name_of(run)) == []
     assert mark not in engine.run("ps", "--all", "--no-trunc", "--format={{.Command}}")
 

@@ -25,6 +25,7 @@ from coreto.check.limits import Limits, ProcessTree
 from coreto.check.recorder import Recorder
 from coreto.check.shell import ON_WINDOWS, CommandError
 from coreto.launcher.spawn import apart
+from coreto.output.visible import without_escapes
 from coreto.texts import _
 
 READ_BYTES = 65536
@@ -32,10 +33,6 @@ END_SECONDS = 2.0
 """Maximum wait until a killed process has exited."""
 ROWS, COLUMNS = 50, 200
 """Size of the terminal."""
-
-_ESCAPE = re.compile(r"\x1b(?:\[[0-9;?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])|[\x00\x07\x08]|\r(?=\n)")
-"""Escape sequences for a terminal, and invisible control characters."""
-
 
 _ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:|.*\berror( \w+)?: ")
 """Matches a line that names an error. Node.js, Java and Go print other lines after it."""
@@ -167,7 +164,7 @@ class Program:
         self._begun.wait()
         decoder = codecs.getincrementaldecoder("utf-8")("replace")
         while raw := _read_some(self._output):
-            text = _ESCAPE.sub("", decoder.decode(raw))
+            text = without_escapes(decoder.decode(raw))
             self.screen = (self.screen + text)[-READ_BYTES:]
             self.printed_at = time.monotonic()
             self._recorder.note(Printed(time=0.0, program=self.name, text=text))

@@ -16,6 +16,7 @@ from typing import IO, Literal
 import msgspec
 
 from coreto.compose.engine import LINES_SHOWN, ComposeError, Engine, end
+from coreto.output.visible import without_escapes
 from coreto.texts import _
 
 AT_ONCE = 2
@@ -111,11 +112,11 @@ def _remove_step(engine: Engine, containers: list[str]) -> None:
 
 
 def read_line(stream: IO[bytes]) -> str | None:
-    """Return the next line, cut to `LINE_BYTES_MAX`, or None at the end."""
+    """Return the next line, without colours and cut to `LINE_BYTES_MAX`, or None at the end."""
     raw = rest = stream.readline(LINE_BYTES_MAX)
     while len(rest) == LINE_BYTES_MAX and not rest.endswith(b"\n"):
         rest = stream.readline(LINE_BYTES_MAX)
-    return raw.decode(errors="replace").rstrip("\r\n") if raw else None
+    return without_escapes(raw.decode(errors="replace")).rstrip("\r\n") if raw else None
 
 
 def _read(job: Job, process: subprocess.Popen[bytes], news: queue.Queue[tuple[Job, str | None]]) -> None:

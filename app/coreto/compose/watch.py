@@ -122,8 +122,10 @@ class Watch:
         deadline = time.monotonic() + COMMAND_SECONDS
         with self._lock:
             while not holds():
-                if time.monotonic() > deadline or self._finished.is_set():
+                if self._finished.is_set():
                     raise ComposeError(_("The project is no longer running."))
+                if time.monotonic() > deadline:
+                    raise ComposeError(_("Docker did not finish within {seconds} s.", seconds=round(COMMAND_SECONDS)))
                 self._lock.wait(SLICE_SECONDS)
 
     def finish(self) -> None:

@@ -7,6 +7,7 @@ Zero-width characters make different names look alike.
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from collections.abc import Iterable
 from typing import TextIO
@@ -26,6 +27,9 @@ _UNSEEN = frozenset("\u034f\u115f\u1160\u17b4\u17b5\u180b\u180c\u180d\u2800\u316
 _PICTURES = 0x2400
 """The Unicode symbols for the C0 control characters begin here: ESC becomes ␛."""
 
+_ESCAPE = re.compile(r"\x1b(?:\[[0-9;?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-Z\\-_])|[\x00\x07\x08]|\r(?=\n)")
+"""Escape sequences for a terminal, and invisible control characters."""
+
 _JOINER = "\u200d"
 _EMOJI_MODIFIERS = frozenset("\ufe0f\U0001f3fb\U0001f3fc\U0001f3fd\U0001f3fe\U0001f3ff")
 
@@ -40,6 +44,11 @@ def visible(text: str) -> str:
 def visible_lines(text: str) -> list[str]:
     """Return the lines of a string, with control and invisible characters replaced by visible symbols."""
     return [visible(line) for line in text.split("\n")]
+
+
+def without_escapes(text: str) -> str:
+    """Return another program's output without its colours and cursor movements."""
+    return _ESCAPE.sub("", text)
 
 
 def is_plain(text: str) -> bool:
