@@ -99,6 +99,7 @@ def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_no
     ("habits", "how", "expected"),
     [
         ("no-catch-up", {}, {"P32": "fragile"}),
+        ("no-catch-up one-volume", {}, {"P32": "fragile"}),
         ("no-volume", {"part": 1}, {"P11": "fragile"}),
         ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
         ("long-expiry", {"part": 3}, {"P25": "no verdict"}),

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from itertools import islice
 
+from coreto.check.system.holdings import not_fetched
 from coreto.check.system.record import held
 from coreto.check.system.seen import Call
 from coreto.check.system.visitor import POLL_SECONDS, QUIET_SECONDS, REPLY_SECONDS, SECONDS_MAX, Visitor
@@ -258,4 +259,4 @@ class Course(Visitor):
         looks = [look for look in self._record.looks if look.server == seen.victim]
         before = held(look for look in looks if look.time < seen.time_of("kill"))
         missed = seen.marks(seen.time_of("kill"), seen.time_of("restart")) if self._replicates() else []
-        return before <= looks[-1].holds() and self._hold([seen.victim], missed)
+        return before <= looks[-1].holds() and not not_fetched(seen, missed)

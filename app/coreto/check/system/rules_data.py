@@ -7,7 +7,8 @@ from collections.abc import Iterable, Sequence
 
 from coreto.check.system.coordination import System
 from coreto.check.system.course import SETTLE_SECONDS
-from coreto.check.system.record import Look, Stored, held
+from coreto.check.system.holdings import changed_files, holders, looks, not_fetched, shared_files
+from coreto.check.system.record import Stored, held
 from coreto.check.system.rule import CASES_MIN, Conclusion, names, ok, unsure, wrong
 from coreto.check.system.seen import MARK, NEVER, Call
 from coreto.texts import _
@@ -15,24 +16,12 @@ from coreto.texts import _
 FILES_SHOWN = 6
 
 
-def looks(seen: System, server: str = "", since: float = 0.0, until: float = NEVER) -> list[Look]:
-    return [look for look in seen.record.looks if server in ("", look.server) and since <= look.time < until]
-
-
-def _holders(seen: System, texts: Iterable[str], server: str = "") -> list[Stored]:
-    """Return the files in which any of these texts was found, each once."""
-    wanted = set(texts)
-    return list(
-        {file.place: file for look in looks(seen, server) for file in look.files if file.holds & wanted}.values()
-    )
-
-
 def _file_lines(seen: System) -> list[str]:
     """Describe the files that hold marks, or that changed."""
     lines = []
     for server in seen.servers:
         last = {file.path: file for look in looks(seen, server) for file in look.files}
-        shown = [file for file in last.values() if file.holds or file.path in _changed(seen, server)][:FILES_SHOWN]
+        shown = [file for file in last.values() if file.holds or file.path in changed_files(seen, server)][:FILES_SHOWN]
         lines += [f"{server}:{file.path}  " + _("marks: {count}", count=_count(file.holds)) for file in shown]
     return lines
 
@@ -41,18 +30,10 @@ def _count(texts: Iterable[str]) -> int:
     return sum(bool(MARK.fullmatch(text)) for text in texts)
 
 
-def _changed(seen: System, server: str = "") -> set[str]:
-    digests: dict[tuple[str, str], set[int]] = {}
-    for look in looks(seen, server):
-        for file in look.files:
-            digests.setdefault((look.server, file.path), set()).add(file.digest)
-    return {path for (_server, path), several in digests.items() if len(several) > 1}
-
-
 def _nowhere(seen: System, sentence: str, call: Call) -> Conclusion:
     """Conclude from something that is in no file, unless it could be somewhere that the check cannot read."""
     every = looks(seen)
-    changed = _changed(seen)
+    changed = changed_files(seen)
     is_hidden = any(
         file.is_opaque and (file.path in changed or not file.is_mounted or not changed)
         for look in every
@@ -78,7 +59,7 @@ def stores_names(seen: System) -> Conclusion:
         if calls and not texts & found:
             name = calls[0].user or calls[0].channel or str(calls[0].request.names[0].value)
             return _nowhere(seen, _("The name {name} is in no file of any server.", name=name), calls[0])
-        files += _holders(seen, texts)
+        files += holders(seen, texts)
     if not files:
         return unsure(_("No accepted login was recognised."))
     return _forgets(seen, is_mark=False) or _is_kept(files)
@@ -87,9 +68,9 @@ def stores_names(seen: System) -> Conclusion:
 def stores_messages(seen: System) -> Conclusion:
     sent = _early(seen, seen.marks())
     own = [call for call in _early(seen, seen.calls_for("publish")) if not call.mark]
-    changed = _changed(seen)
-    files = _holders(seen, (call.mark for call in sent))
-    files = files or [file for file in _holders(seen, (call.text for call in own)) if file.path in changed]
+    changed = changed_files(seen)
+    files = holders(seen, (call.mark for call in sent))
+    files = files or [file for file in holders(seen, (call.text for call in own)) if file.path in changed]
     published = {mark for said in seen.posts for mark in MARK.findall(said.body.decode("latin-1"))}
     sent = [call for call in sent if call.mark in published]
     if files:
@@ -136,32 +117,16 @@ def _forgets(seen: System, *, is_mark: bool) -> Conclusion | None:
     return None
 
 
-def _shared(seen: System) -> list[Stored]:
-    """Return the data files that servers share. In a shared folder, each server may still have files of its own."""
-    tokens = {call.mark for call in seen.marks()} or {call.user for call in seen.calls_for("login") if call.user}
-    written = _changed(seen) if not seen.marks() else None
-    files = [file for file in _holders(seen, tokens) if written is None or file.path in written]
-    mounts = {member.name: member.mounts.values() for member in seen.record.members if seen.answered(member.name)}
-    users = {
-        file.place: {
-            name for name, sources in mounts.items() if any(f"{file.place}/".startswith(f"{one}/") for one in sources)
-        }
-        for file in files
-    }
-    common = [file for file in files if len(users[file.place]) > 1]
-    return common if len(common) < len({name for file in common for name in users[file.place]}) else []
-
-
 def has_own_files(seen: System) -> Conclusion:
     if len(seen.servers) < 2:
         return unsure(_("This needs at least two servers."))
-    if shared := _shared(seen):
+    if shared := shared_files(seen):
         return wrong(
             _("The servers write to the same file: {files}.", files=names(f.path for f in shared)),
             lines=_file_lines(seen),
         )
     mounts = [set(member.mounts.values()) for member in seen.record.members if member.name in seen.servers]
-    files = _holders(seen, {*(call.mark for call in seen.marks()), *(call.user for call in seen.calls_for("login"))})
+    files = holders(seen, {*(call.mark for call in seen.marks()), *(call.user for call in seen.calls_for("login"))})
     if files and (not set.intersection(*mounts) or len(files) >= len(seen.servers)):
         return ok(_("Files with data: {count}.", count=len(files)))
     return unsure(_("No files with data were found, or it is not certain whose they are."), lines=_file_lines(seen))
@@ -179,7 +144,7 @@ def _owed(seen: System, server: str) -> list[Call]:
 def replicates(seen: System) -> Conclusion:
     if len(seen.servers) < 2:
         return unsure(_("This needs at least two servers."))
-    if shared := _shared(seen):
+    if shared := shared_files(seen):
         sentence = _(
             "The servers have no copies of their own: they share {files}.", files=names(f.path for f in shared)
         )
@@ -206,7 +171,7 @@ def replicates(seen: System) -> Conclusion:
 def _has_copies(seen: System) -> bool:
     """In a shared folder every server sees every file, so each mark must be in as many files as there are servers."""
     owed = _owed(seen, seen.servers[0])
-    return sum(len(_holders(seen, [call.mark])) >= len(seen.servers) for call in owed[-CASES_MIN:]) >= CASES_MIN
+    return sum(len(holders(seen, [call.mark])) >= len(seen.servers) for call in owed[-CASES_MIN:]) >= CASES_MIN
 
 
 def _lacks(seen: System, server: str, missing: list[Call], total: int) -> Conclusion:
@@ -216,7 +181,7 @@ def _lacks(seen: System, server: str, missing: list[Call], total: int) -> Conclu
     # If the bots' messages did arrive, the servers took the check's copies for repetitions.
     handled = {one.call.text for one in seen.served[server]}
     texts = {call.text for call in _early(seen, seen.calls_for("publish")) if not call.mark} - handled
-    changed = _changed(seen, server)
+    changed = changed_files(seen, server)
     arrived = texts & {text for look in own for file in look.files if file.path in changed for text in file.holds}
     is_certain = all(look.is_complete for look in own) and own[-1].time - missing[-1].time > SETTLE_SECONDS
     if not is_certain or (len(arrived) >= CASES_MIN and len(missing) > total / 4):
@@ -228,7 +193,7 @@ def _lacks(seen: System, server: str, missing: list[Call], total: int) -> Conclu
 def catches_up(seen: System) -> Conclusion:
     if not seen.victim or not seen.survivors:
         return unsure(_("This needs at least two servers."))
-    if shared := _shared(seen):
+    if shared := shared_files(seen):
         sentence = _(
             "The servers have no copies of their own: they share {files}.", files=names(f.path for f in shared)
         )
@@ -239,11 +204,7 @@ def catches_up(seen: System) -> Conclusion:
     after = looks(seen, seen.victim, restart)
     if len(owed) < CASES_MIN or not after or not seen.answered(seen.victim, restart) or replicates(seen).result != "ok":
         return unsure(_("Too few of the check's messages were found in the files of {name}.", name=seen.victim))
-    files = {file.place for look in after for file in look.files if file.holds & {call.mark for call in owed}}
-    missing = [call for call in owed if call.mark not in held(after)]
-    if not missing and len(_holders(seen, [owed[-1].mark])) <= len(seen.survivors) <= len(files):
-        missing = owed  # a shared folder: these are the survivors' files
-    if missing:
+    if missing := not_fetched(seen, owed):
         has_waited = after[-1].time - restart >= SETTLE_SECONDS
         sentence = _("{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
                      "it was down.", seconds=round(after[-1].time - restart), name=seen.victim, count=len(missing),
@@ -263,7 +224,7 @@ def costs(seen: System) -> list[str]:
         lost = sum(since - 1 < call.time < until and call.reply is None for call in seen.calls)
         found.append(_("The first reply after the death of {name} came after {seconds} s. Requests without a reply: "
                        "{count}.", name=seen.victim, seconds=round(first.time - since, 1), count=lost))  # fmt: skip
-    if (cut := seen.act("cut")) and (heal := seen.act("heal")) and not _shared(seen):
+    if (cut := seen.act("cut")) and (heal := seen.act("heal")) and not shared_files(seen):
         alone = {one.call for one in seen.served.get(cut.name, ())}
         accepted = [call for call in seen.marks(cut.time + 1, heal.time) if call in alone]
         after = [held(looks(seen, server, heal.time)) for server in seen.servers if looks(seen, server, heal.time)]
