@@ -9,7 +9,7 @@ from typing import NoReturn
 
 from coreto.launcher.signals import ignore, install
 
-COLLECT_AFTER = 10_000
+COLLECT_AFTER = 100_000
 """New objects between two runs of the garbage collector. Loading the program creates many objects and no garbage."""
 
 

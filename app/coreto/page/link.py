@@ -13,6 +13,7 @@ import socket
 import sys
 from collections import deque
 from collections.abc import Sequence
+from functools import cache
 
 import msgspec
 
@@ -61,11 +62,14 @@ class Fetch(msgspec.Struct, frozen=True):
     """Error messages for the user at the prompt."""
 
 
-_events = msgspec.json.Decoder(list[AnyEvent])
+@cache
+def _decoder() -> msgspec.json.Decoder[list[Event]]:
+    """Only the page's process needs it, and the cluster starts sooner without."""
+    return msgspec.json.Decoder(list[AnyEvent])
 
 
 def read_events(line: bytes) -> Sequence[Event]:
-    return _events.decode(line)
+    return _decoder().decode(line)
 
 
 class EventQueue:
