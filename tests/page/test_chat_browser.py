@@ -236,6 +236,16 @@ def test_text_in_a_duplicated_tab_goes_where_its_own_heading_says(room, window):
         assert [row.message for row in client.history(user="prof", peer="eva")] == ["segredo"]
 
 
+def test_direct_message_that_is_typed_as_a_command_puts_its_conversation_into_the_list(room, window):
+    window(room[1]).enter("rui")
+    lia = window(room[1]).enter("lia")
+    lia.type("/message rui até logo")
+    lia.show_places()
+    expect(lia.page.locator('[data-place="@rui"]')).to_be_visible()
+    lia.page.click('[data-place="@rui"]')
+    lia.sees("até logo")
+
+
 def test_hostile_text_stays_text_and_commands_answer_outside_the_conversation(room, window):
     phone = window(room[1], before=NO_STORAGE).enter("<b>__proto__")
     phone.say(HOSTILE)
