@@ -130,6 +130,14 @@ def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky
     assert "No coordinator was at work after the start" in " ".join(judge(record).remarks)
 
 
+def test_return_that_goes_unheard_counts_although_a_later_one_is_lucky():
+    assert not_ok(recorded("split-start first-return-lost", part=4)) == {"P30": "fragile"}
+
+
+def test_server_that_loses_all_early_messages_but_stores_later_ones_is_fragile():
+    assert not_ok(recorded("loses-early-marks", part=2)) == {"P20": "fragile"}
+
+
 def test_election_is_withheld_if_no_server_can_announce_its_result():
     results = not_ok(recorded("no-publisher", part=4))
     assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})

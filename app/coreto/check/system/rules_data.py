@@ -69,7 +69,7 @@ def stores_messages(seen: System) -> Conclusion:
     sent = _early(seen, seen.marks())
     own = [call for call in _early(seen, seen.calls_for("publish")) if not call.mark]
     changed = changed_files(seen)
-    files = holders(seen, (call.mark for call in sent))
+    files = holders(seen, (call.mark for call in seen.marks()))
     files = files or [file for file in holders(seen, (call.text for call in own)) if file.path in changed]
     published = {mark for said in seen.posts for mark in MARK.findall(said.body.decode("latin-1"))}
     sent = [call for call in sent if call.mark in published]
@@ -81,9 +81,10 @@ def stores_messages(seen: System) -> Conclusion:
 
 
 def _loses(seen: System, sent: Sequence[Call]) -> Conclusion | None:
+    """If no mark at all was stored, the servers may have taken the check's copies for repetitions."""
     found = held(looks(seen))
     lost = [call for call in sent if call.mark not in found]
-    if len(lost) < max(CASES_MIN, len(sent) / 4) or len(lost) == len(sent) or seen.act("stop") is None:
+    if len(lost) < max(CASES_MIN, len(sent) / 4) or not _count(found) or seen.act("stop") is None:
         return None
     sentence = _(
         "{count} of {total} published messages are in no file of any server.", count=len(lost), total=len(sent)

@@ -281,13 +281,15 @@ def keeps_one_coordinator(seen: System) -> Conclusion:
         sentence = _("After the restart, several servers keep announcing themselves: {names}.",
                      names=names(one.server for one in claims))  # fmt: skip
         return Conclusion("fragile", sentence, [one.said for one in claims[-2:]])
-    asked = [said for said in seen.time_requests if since < said.time < until and said.sender == said.author]
-    used_to_ask = any(said.time < seen.calm_until and said.sender == said.author for said in seen.time_requests)
-    wanted = 2 * (seen.edition.numbers.sync_messages or 1)
-    has_worked = all(len(seen.answered(one, back[0].request.time, until)) >= wanted for one in seen.servers)
-    if used_to_ask and not asked and has_worked:
-        sentence = _("After the restart, no server asks another for the time: each acts as the coordinator.")
+    sentence = _("After the restart, no server asks another for the time: each acts as the coordinator.")
+    if _nobody_follows(seen, seen.victim, since, until):
         return Conclusion("fragile", sentence, [naming.said for naming in seen.announcements[-2:]])
+    # An announcement that is sent right after a start is lost only sometimes, so an earlier restart counts too.
+    for act, following in pairwise(seen.record.acts):
+        is_silent = not any(act.time < one.said.time < following.time for one in seen.announcements)
+        is_earlier = act.what == "restart" and act.time < since
+        if is_earlier and is_silent and _nobody_follows(seen, act.name, act.time, following.time):
+            return Conclusion("fragile", sentence, time=act.time)
     # If several have announced themselves, only an exchange of the time shows that the others accept the last one.
     rivals = {one.server for one in seen.announcements if one.server == one.said.author}
     is_unheeded = len(rivals) > 1 and not any(said.is_called(TIME_WORDS) for said in seen.between)
@@ -295,6 +297,15 @@ def keeps_one_coordinator(seen: System) -> Conclusion:
         last = [naming.said for naming in seen.namings if naming.said.time < until][-1:]
         return ok(_("After the restart, {name} is the coordinator.", name=coordinator), *last)
     return unsure(_("No coordinator was recognised after the restart."))
+
+
+def _nobody_follows(seen: System, returned: str, since: float, until: float) -> bool:
+    """Whether servers that otherwise ask for the time did much work without that, after one of them had returned."""
+    asked = [said.time for said in seen.time_requests if said.sender == said.author]
+    back, wanted = seen.answered(returned, since, until), 2 * (seen.edition.numbers.sync_messages or 1)
+    has_worked = back and all(len(seen.answered(one, back[0].request.time, until)) >= wanted for one in seen.servers)
+    used_to_ask = any(time < seen.calm_until for time in asked)
+    return bool(has_worked) and used_to_ask and not any(since < time < until for time in asked)
 
 
 def stays_available(seen: System) -> Conclusion:

@@ -153,6 +153,9 @@ class Server(Program):
             self.net.publish("servers", self.pack("election", coordinator=self.name))
         if self.has("split-start") and not self.records:  # its first announcement is lost
             self.coordinator = self.name
+        if self.has("first-return-lost") and self.name == "s1" and self.records and not self.net.read("/tmp/back"):
+            self.coordinator = self.name
+            self.net.write("/tmp/back", b"1")
         if not self.has("no-reference"):
             self.ask("reference", 5559, "rank", user=self.name)
         if not self.has("no-proxy"):
@@ -184,7 +187,10 @@ class Server(Program):
         if record not in self.records:
             self.records.append(record)
             kinds = [kind for kind in ("login", "publish") if self.has(f"keeps-no-{kind}")]
-            raw = self.scrambled(json.dumps([one for one in self.records if one.split("|")[0] not in kinds]).encode())
+            kept = [one for one in self.records if one.split("|")[0] not in kinds]
+            if self.has("loses-early-marks"):  # as if another server had overwritten them
+                kept = [one for one in kept if not "qz0000" < one.split("|")[-1] < "qz0013"]
+            raw = self.scrambled(json.dumps(kept).encode())
             raw = base64.b64encode(raw) if self.has("base64") else raw
             self.net.write(self.path, gzip.compress(raw, mtime=0) if self.has("gzip") else raw)
 
