@@ -28,6 +28,7 @@ FAULTY = (
     Student("client", "wants-sucesso", {"C17": "envelope"}, CLIENT),
     Student("client", "prints-bytes", {"C10": "format"}, CLIENT),
     Student("client", "reads-json", {"C10": "format"}, CLIENT),
+    Student("client", "reads-json deaf-at-second-start", {"C10": "format"}, CLIENT),
     Student("client", "json", {"C1": "format"}, CLIENT),
     Student("client", "bot crashes-on-list", {"C17": "envelope"}, BOT),
     Student("client", "bot creates-without-clock", {"C3": "clock-field"}, BOT),

@@ -53,6 +53,8 @@ GREETINGS_MAX = 2
 """Maximum messages sent to a client that shows none of them."""
 LOGINS_MAX = 3
 """A client that logs in this often has not understood the reply."""
+STARTS_MAX = 4
+"""Maximum starts of a client until it subscribes again. One that shares a socket between threads sometimes does not."""
 
 PEOPLE = (("ana", "anabela"), ("lia", "liane"), ("mari", "marilia"), ("rafa", "rafaela"), ("edu", "eduarda"))
 """The client's user, and another user whose name begins with the same letters."""
@@ -114,7 +116,7 @@ class ClientCourse:
         self._count = 0
         self._may_retry = operator.is_tireless and interference.translates
         self._publishes = "publish" in job.edition.demands
-        self._is_bot = False
+        self._is_bot = self._has_subscribed = False
 
     def close(self) -> None:
         """Close the connection over which the checker sends messages as other users."""
@@ -206,7 +208,16 @@ class ClientCourse:
             return True
         seen = self._recorder.exchange()
         wanted = [self._user(), *(act.words["channel"] for act in seen.acts("joined") if act.time > seen.started)]
-        return self._recorder.wait(GOAL_SECONDS / 2, lambda now: all(is_covered(one, now.topics()) for one in wanted))
+        has_all = self._recorder.wait(
+            GOAL_SECONDS / 2, lambda now: all(is_covered(one, now.topics()) for one in wanted)
+        )
+        self._has_subscribed |= has_all
+        return has_all
+
+    def _enter_again(self) -> bool:
+        """Restart the client; return whether it works and has subscribed."""
+        tries = STARTS_MAX if self._has_subscribed and self._operator.is_tireless else 1
+        return any(self._enter() and self._is_subscribed() for _try in range(tries))
 
     def _try_other_replies(self, evidence: tuple[Message, ...]) -> bool:
         """Start the client with replies in other words until it works; return whether it does."""
@@ -233,7 +244,7 @@ class ClientCourse:
         return COMPLAINT.search(printed) is not None
 
     def _revive(self) -> None:
-        if not self._operator.is_alive and not (self._enter() and self._is_subscribed()):
+        if not self._operator.is_alive and not self._enter_again():
             raise StuckError(self._operator.excuse())
 
     # What the client does.
@@ -336,8 +347,7 @@ class ClientCourse:
         for number in range(len(list(other_publications(self._sample())))):
             self._interference.only = b"nothing yet"  # the client's own first message would come back in our format
             if not self._operator.is_alive or self._recorder.exchange().printed(act.time).strip():
-                self._enter()  # the thread that reads publications may have died
-                self._is_subscribed()
+                self._enter_again()  # the thread that reads publications may have died
                 self._operator.settle()
             sample = self._sample()
             self._interference.only = sample.message.encode()

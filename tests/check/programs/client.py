@@ -6,6 +6,7 @@ import sys
 import threading
 import time
 from datetime import datetime
+from pathlib import Path
 
 import msgpack
 import zmq
@@ -152,5 +153,10 @@ user = f"bot{random.randrange(1000)}" if HAS("bot") else question("Digite seu no
 while not ask("login", user=user):
     user = question("Digite seu nome:")
 wanted += [user, "servers"] if HAS("also-servers") else [user]
-threading.Thread(target=listen, daemon=True).start()
+if HAS("deaf-at-second-start"):  # as if it used its SUB socket from two threads
+    with Path("starts").open("a") as starts:
+        is_deaf = starts.tell() == 1
+        starts.write(".")
+if not (HAS("deaf-at-second-start") and is_deaf):
+    threading.Thread(target=listen, daemon=True).start()
 (run_bot if HAS("bot") else run_commands if HAS("commands") else run_menu)()
