@@ -150,6 +150,13 @@ def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_rest
     assert [results[rule] for rule in ("P27", "P28", "P29", "P30")] == ["wrong", *["not reached"] * 3]
 
 
+def test_servers_that_never_ask_for_the_time_are_told_who_announced_itself():
+    record = recorded("usurps no-catch-up", part=4, servers=3)
+    verdict = next(one for one in judge(record).verdicts if one.rule == "P27")
+    assert verdict.result == "wrong"
+    assert "announced itself as the coordinator: s2, s3" in verdict.cause
+
+
 def test_slow_engine_changes_no_verdict():
     record = recorded("no-catch-up busy-engine")
     assert record.looks[-1].time - record.acts[0].time > SECONDS_MAX

@@ -165,7 +165,14 @@ def _never_asks(seen: System, wanted: int) -> Conclusion:
     upward = [said for requests in seen.to_reference.values() for said in requests if said.is_called(TIME_WORDS)]
     if upward:
         return wrong(_("The servers ask the reference for the time, and never the coordinator."), upward[0])
-    return wrong(_("The servers answered {count} requests, and none asked another for the time.", count=sum(counts)))
+    sentence = _("The servers answered {count} requests, and none asked another for the time.", count=sum(counts))
+    early = [one for one in seen.announcements if one.said.time < seen.calm_until]
+    rivals = {one.server: one.said for one in early if one.server == one.said.author}
+    if len(rivals) < 2:
+        return wrong(sentence)
+    cause = _("Each of these announced itself as the coordinator: {names}. If one missed the announcement of another "
+              "by chance, the next run may end differently.", names=names(rivals))  # fmt: skip
+    return wrong(f"{sentence} {cause}", *list(rivals.values())[:2])
 
 
 def _no_election(seen: System) -> Conclusion | None:
