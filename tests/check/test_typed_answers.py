@@ -40,3 +40,13 @@ def test_answers_from_the_file_are_typed_in_order_and_the_last_one_is_repeated()
     typist = Typist([("Opção", "1", "3"), ("Nome", "{user}")], WORDS)
     assert [typist.reply("Opção? ", "write", "oi") for _time in range(3)] == ["1", "3", "3"]
     assert typist.reply("Opção? 1\nNome: ", "write", "oi") == "ana"
+
+
+@pytest.mark.parametrize("shape", ["{}. {}", "[{}] {}", "{} - {}"])
+@pytest.mark.parametrize(("goal", "number"), [("users", 1), ("write", 3), ("join", 4)])
+def test_option_is_found_behind_the_words_that_another_thread_printed(shape, goal, number):
+    names = ("Listar usuários", "Criar canal", "Publicar em canal", "Inscrever em canal")
+    lines = [shape.format(place, name) for place, name in enumerate(names, 1)]
+    lines[number - 1] = f"\n[Receptor] relógio 1040{lines[number - 1]}\n"
+    screen = "\n".join(["[12:00:05] Publicar está pronto", "Menu", "-", *lines, "Escolha uma opção: "])
+    assert Typist((), {}).reply(screen, goal, "oi") == str(number)

@@ -12,8 +12,8 @@ from typing import Literal
 
 Goal = Literal["login", "join", "write", "direct", "create", "users", "channels"]
 
-_OPTION = re.compile(r"^\W*(\d{1,2}|[a-z])\W*[-\u2013.:)\]]\W*(\w.*)$", re.IGNORECASE)
-"""A line of a menu: a number or letter, punctuation, and words."""
+_OPTION = re.compile(r"^\W*(\d{1,2}|[a-z])(?!:\d)\W*[-\u2013.:)\]]\W*(\w.*)$", re.IGNORECASE)
+"""A line of a menu: a number or letter, punctuation, and words. A time of day is none."""
 _COMMAND = re.compile(r"^[\s*•-]*(/[a-z_]+|[a-z_]+(?= [<\[]| {2,}-))((?: [<\[][^>\]]+[>\]])*)(.*)$", re.IGNORECASE)
 """A line in a list of commands: the command, its arguments in brackets, and a description."""
 _PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"
@@ -54,6 +54,20 @@ def open_question(screen: str) -> str:
     """Return the question with which the output ends, or an empty string if it ends with a line of a log."""
     last = screen.strip().rpartition("\n")[2].strip()
     return last if _PROMPT.match(last) and not _OPEN_PROMPT.search(last) else ""
+
+
+def _glued_options(lines: Sequence[str]) -> dict[str, str]:
+    """Return the options that a numbered menu seems to lack, because another thread printed into their lines."""
+    matches = {place: found for place, line in enumerate(lines) if (found := _OPTION.match(line))}
+    numbered = {place: found for place, found in matches.items() if found[1].isdigit()}
+    if len(numbered) < 2:
+        return {}
+    numbers, model = {int(found[1]) for found in numbered.values()}, numbered[max(numbered)]
+    sign = re.escape(model.string[model.end(1) : model.start(2)])
+    near = [line for place, line in enumerate(lines) if place not in matches and {place - 1, place + 1} & set(numbered)]
+    missing = set(range(1, max(numbers) + 2)) - numbers
+    glued = (re.search(rf"({number}){sign}(\w.*)$", line) for number in missing for line in near)
+    return {found[2]: found[1] for found in glued if found}
 
 
 class Typist:
@@ -121,6 +135,7 @@ class Typist:
     def _read_menu(self, screen: str) -> None:
         lines = [line.strip() for line in screen.splitlines()]
         options = {found[2].strip(): found[1] for line in lines if (found := _OPTION.match(line))}
+        options |= _glued_options([line for line in lines if line])
         for line in lines:
             if found := _COMMAND.match(line):
                 arguments = re.findall(r"[<\[]([^>\]]+)", found[2])
