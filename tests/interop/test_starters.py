@@ -265,6 +265,8 @@ def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(comm
                     (heard,) = subscriber.wait_for(1)
                 assert (heard.topic, heard.body["data"]["message"]) == ("geral", "olá")
                 assert client.ask("dance")["status"] == "erro"
+                # If server-b was slow to reach the broker, server-a has given every answer so far.
+                wait_until(lambda: b"ana" in (tmp_path / "server-b.log").read_bytes(), "server-b has stored the login")
                 for role in running:
                     role.close()
                 running = [start("server-b")]

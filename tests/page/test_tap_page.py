@@ -28,12 +28,13 @@ def button(place, name):
 
 
 def read_a_bot(page):
-    """Its log and its messages contain HTML and terminal codes, which must stay text."""
+    """Its log and its messages contain HTML, which must stay text, and terminal codes, which are left out."""
     button(page, "Logs").click()
     button(page.locator(".tap-names"), "bot-1").click()
     log = page.locator(".tap-log")
     page.get_by_role("searchbox").fill("<b>stored")
-    expect(log).to_contain_text("title\ufffd<b>stored</b> by")
+    expect(log).to_contain_text("<b>stored</b> by")
+    expect(log).not_to_contain_text("title")
     page.get_by_role("searchbox").fill("onerror")
     button(log, "→ broker: post").last.dispatch_event("click")
     expect(page.locator(".tap-message")).to_contain_text(HOSTILE)

@@ -92,14 +92,22 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_d
     assert serious_accessibility_problems(page) == []
 
 
-def test_line_across_the_stage_cuts_the_network_and_a_role_has_a_menu(page):
-    press(page, "s")
-    box = page.locator("[data-role=s1]").bounding_box()
+def draw_line_below_s1(page):
+    """Return whether the line was drawn: none begins on a moving dot, or while the stage is still being laid out."""
+    box = page.locator(".stage.cuts [data-role=s1]").bounding_box()
     below = box["y"] + box["height"] + 20
     page.mouse.move(box["x"] - 100, below)
     page.mouse.down()
     page.mouse.move(box["x"] + 400, below, steps=3)
+    page.wait_for_timeout(200)
+    is_drawn = page.locator(".knife").count() > 0
     page.mouse.up()
+    return is_drawn
+
+
+def test_line_across_the_stage_cuts_the_network_and_a_role_has_a_menu(page):
+    press(page, "s")
+    wait_until(lambda: draw_line_below_s1(page), "a line is drawn", SECONDS)
     expect(page.locator("button.fault")).to_have_count(2)
     expect(page.locator("[data-role=s1]")).to_contain_text("cut off")
     page.locator("button.fault").first.press("Enter")
