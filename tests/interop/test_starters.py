@@ -237,6 +237,10 @@ def both_have(client, service, name):
     return all(name in client.ask(service)[service] for _turn in range(6))
 
 
+def both_wrote(folder, name):
+    return all(name.encode() in (folder / f"server-{letter}.log").read_bytes() for letter in "ab")
+
+
 @pytest.mark.parametrize("kind", KINDS)
 def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(commands, tmp_path, context, kind):
     servers = free_address()
@@ -260,13 +264,13 @@ def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(comm
                 client.write("channel", channel=PROBE_CHANNEL)
                 for service, stored in (("users", "ana"), ("channels", "geral"), ("channels", PROBE_CHANNEL)):
                     wait_until(partial(both_have, client, service, stored), f"both have {stored}")
+                    # If one was slow to reach the broker, the other has given every answer so far.
+                    wait_until(partial(both_wrote, tmp_path, stored), f"both wrote {stored}")
                 with Subscriber(context, village.xpub, "geral").tune_in(client) as subscriber:
                     client.write("publish", user="ana", channel="geral", message="olá")
                     (heard,) = subscriber.wait_for(1)
                 assert (heard.topic, heard.body["data"]["message"]) == ("geral", "olá")
                 assert client.ask("dance")["status"] == "erro"
-                # If server-b was slow to reach the broker, server-a has given every answer so far.
-                wait_until(lambda: b"ana" in (tmp_path / "server-b.log").read_bytes(), "server-b has stored the login")
                 for role in running:
                     role.close()
                 running = [start("server-b")]
