@@ -12,7 +12,7 @@ THRESHOLDS = 50_000, 50, 100
 
 def tune_collector() -> None:
     """Make garbage collections rare, and let them skip all objects that exist now. Call this when all roles have
-    started. The start leaves only 0.2 MB of garbage, and looking for it would take a tenth of the start."""
+    started. The start leaves only 0.2 MB of garbage, which is not worth a collection of 30 ms."""
     gc.freeze()
     gc.set_threshold(*THRESHOLDS)
 
