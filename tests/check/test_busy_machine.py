@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import struct
 import sys
 import time
 from types import SimpleNamespace
@@ -127,7 +128,17 @@ def test_processor_time_of_a_process_is_known():
 
 
 @pytest.mark.parametrize(
-    ("fields", "exchange"), [({"clock": 0x6F70, "timestamp": 1}, ""), ({"op": "get_time"}, "other")]
+    ("fields", "exchange"),
+    [
+        ({"clock": 0x6F70, "timestamp": 1}, ""),
+        ({"timestamp": struct.unpack(">d", b"\x41\xda\xcb\xe0\x27\xb0op")[0], "clock": 1}, ""),
+        ({"timestamp": int.from_bytes(b"\x6b\xb0op"), "clock": 1}, ""),
+        ({"timestamp": int.from_bytes(b"\0\0\1\xa2\xb0cmd"), "clock": 1}, ""),
+        ({"op": "get_time"}, "other"),
+        ({"timestamp": 1.5, "op": "get_time"}, "other"),
+        ({"clock": 0xCB, "time": 1.5}, "other"),
+        ({"clock": 0xCB, "op": "get_time"}, "other"),
+    ],
 )
 def test_number_whose_bytes_spell_a_key_is_no_message_about_the_time(fields, exchange):
     eavesdropper = Eavesdropper(lambda _packet: False)

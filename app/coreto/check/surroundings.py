@@ -37,7 +37,9 @@ _TIME = re.compile(
     rb'|\xa4time|"time"',
     re.I,
 )
-"""Matches other messages that may be about the time. A short key must begin a word: a number may spell `op`."""
+"""Matches other messages that may be about the time. A short key must begin a word."""
+_NUMBER = re.compile(rb"(?<=\w)(?:[\xcb\xcf\xd3].{8}|[\xca\xce\xd2].{4}|[\xcd\xd1]..)", re.S)
+"""Matches a MessagePack number after its key. The bytes of a timestamp spell a short word now and then."""
 
 LATE_SECONDS = 2.0
 """The first heartbeat within this time after a kill may have been on its way already, so it is no sign of life."""
@@ -168,7 +170,7 @@ class Eavesdropper:
     def see(self, packet: Packet) -> None:
         if b"rank" in packet.payload and b"list" not in packet.payload and len(self._ranks) < PACKETS_MAX:
             self._ranks.append(packet)
-        if len(self._times) < PACKETS_MAX and _TIME.search(packet.payload) and not self._is_with_reference(packet):
+        if len(self._times) < PACKETS_MAX and _is_about_time(packet.payload) and not self._is_with_reference(packet):
             self._times.append(packet.payload)
 
     def name_at(self, address: str, reference: Exchange) -> str:
@@ -185,9 +187,13 @@ class Eavesdropper:
         payloads = list(self._times)
         if not payloads:
             return ""
-        theirs = [one.frames[-1] for one in seen.messages("broker", sent=True) if _TIME.search(one.frames[-1])]
+        theirs = [one.frames[-1] for one in seen.messages("broker", sent=True) if _is_about_time(one.frames[-1])]
         among = [payload for payload in payloads if not any(frame in payload for frame in theirs)]
         return "clock" if any(map(_CLOCK.search, among)) else "other" if among else ""
+
+
+def _is_about_time(raw: bytes) -> bool:
+    return bool(_TIME.search(_NUMBER.sub(b"\0", raw)))
 
 
 class PortForwarder:
