@@ -85,13 +85,6 @@ def coordinator(room):
 def test_events_that_explain_an_election_are_the_same_on_both_machines(room):
     for name in LEARNERS:
         room.promote(name)
-    later = time.time() + 0.5  # the new voters are committed when only one of the two has them
-
-    def has_heard(name):
-        events = room.control.events(traffic=True, since=later)
-        return any(isinstance(event, Received) and (event.lane, event.kind) == (name, "append") for event in events)
-
-    wait_until(lambda: all(map(has_heard, LEARNERS)), "both know that they vote")
     room.control.ask(Kill("s1"))
     wait_until(lambda: coordinator(room).name in LEARNERS, "a joined server took over")
     winner, events = coordinator(room), room.control.events()

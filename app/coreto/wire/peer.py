@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
-from coreto.wire.log import APPLY_VERSION, Batch, BrokerKey, Config, Epoch, Position
+from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Batch, BrokerKey, Config, Epoch, Position
 from coreto.wire.services import Incoming
 from coreto.wire.tagged import TaggedCodec
 
@@ -50,6 +50,10 @@ class HelloAnswer(PeerMessage, frozen=True, kw_only=True, tag="hello_answer"):
     promised: Epoch
     match: int
     apply: int = APPLY_VERSION
+    last: Position = POSITION_ZERO
+    """The end of the sender's log."""
+    config: Config | None = None
+    """The voters in the sender's log. The receiver may have missed a change of them."""
 
 
 class Join(PeerMessage, frozen=True, kw_only=True, tag="join"):

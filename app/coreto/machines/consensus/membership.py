@@ -235,8 +235,11 @@ class Membership:
         self._outbox.emit(Connect(replica, name, address))
 
     def _send_elsewhere(self, message: Join, now: float) -> None:
-        coordinator = self._replica.coordinator
-        for voter in self._log.config.voters if self._replica.is_live(now) else ():
+        coordinator, is_live = self._replica.coordinator, self._replica.is_live(now)
+        if not is_live and message.sender not in self._log.voters:
+            # The sender may have become a voter while we were down, and need our answers to win an election.
+            self._connect(message.sender, message.name, message.address)
+        for voter in self._log.config.voters if is_live else ():
             if voter.replica == coordinator:
                 address = self._addresses.get(coordinator) or voter.address
                 self._connect(message.sender, message.name, message.address)

@@ -8,6 +8,9 @@ Each time a server starts, it sends every voter a HELLO with the state of its di
 disk has, the server that sent the HELLO halts. A server takes part in elections only after a majority of the voters has
 accepted its HELLO.
 
+A server may have missed a change of the voters, and too many of those that it knows may be down. So a majority of the
+voters in a better log counts too.
+
 A newer epoch may replace the end of a log. So a shorter log is a sign of a restored disk only within the same epoch.
 
 Each time a server starts, it gets the next number (`incarnation`) and a random nonce. If a data folder was copied, two
@@ -24,7 +27,7 @@ import msgspec
 from coreto.journal.events import ClusterRefused
 from coreto.machines.consensus.context import Context
 from coreto.machines.ports import Value
-from coreto.wire.log import EPOCH_ZERO, Epoch, majority
+from coreto.wire.log import EPOCH_ZERO, POSITION_ZERO, Config, Epoch, Position, majority
 from coreto.wire.peer import Hello, HelloAnswer, PeerMessage
 
 HELLO_AGAIN = 1.0
@@ -111,14 +114,23 @@ class Introduction:
         last = self._log.last.index
         self._hello = Hello(promised=promised, last=last, nonce=nonce, name=identity.name, address=address)
         self._known_by = {identity.replica}
+        self._best: tuple[Position, Config | None] = POSITION_ZERO, None
+        """The end and the voters of the best log in any answer."""
         self._next = float("-inf")
         self.contradiction: HelloAnswer | None = None
         """The answer from a peer that remembers more than our disk has; this server must halt."""
 
     @property
     def done(self) -> bool:
-        """Whether a majority of the voters has accepted our HELLO."""
-        return majority(self._known_by, self._log.config)
+        """Whether a majority of the voters has accepted our HELLO, in our log or in a better one."""
+        newer = self._newer_config
+        return majority(self._known_by, self._log.config) or (newer is not None and majority(self._known_by, newer))
+
+    @property
+    def _newer_config(self) -> Config | None:
+        """The voters in the best log that we have heard of, or None if that log is our own."""
+        last, config = self._best
+        return config if last > self._log.last else None
 
     def deadline(self) -> float:
         return float("inf") if self._log.voters <= self._known_by else self._next
@@ -147,17 +159,25 @@ class Introduction:
         self._known_by -= {peer} - {self._me}
         self._next = float("-inf")
 
+    def greet_candidate(self, candidate: str) -> None:
+        """Send HELLO to a candidate whom we may not promise yet. Its answer shows whether the voters have changed."""
+        self._outbox.send(candidate, self._hello)
+
     def on_answer(self, message: HelloAnswer) -> None:
         """Handle a voter's answer to our HELLO."""
         if message.life != self._hello.nonce:
             return
+        if message.last > self._best[0]:
+            self._best = message.last, message.config
         if message.known:
             self._known_by.add(message.sender)
         else:
             self.contradiction = message
 
     def _unanswered(self) -> list[str]:
-        return [voter.replica for voter in self._log.config.voters if voter.replica not in self._known_by]
+        newer = self._newer_config
+        voters = (*self._log.config.voters, *(newer.voters if newer is not None else ()))
+        return [voter.replica for voter in voters if voter.replica not in self._known_by]
 
 
 CLUSTERS_MAX = 16

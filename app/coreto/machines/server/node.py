@@ -312,6 +312,8 @@ class Node:
         if self._pause.skips(now):
             return
         self.replica.tick(now)
+        if not self.election.introduced:  # a change of the voters may have completed our majority
+            self._join_elections(now)
         self.election.tick(now)
         self._start_wanted_candidacy(now)
         self.requests.tick(now)
@@ -440,7 +442,8 @@ class Node:
 
     def _on_hello(self, message: Hello, now: float) -> None:
         self._contact.connect_sender(message.sender, message.name, message.address)
-        self._outbox.send(message.sender, self._memory.check_hello(message))
+        answer = self._memory.check_hello(message)
+        self._outbox.send(message.sender, msgspec.structs.replace(answer, last=self.log.last, config=self.log.config))
 
     def _on_hello_answer(self, message: HelloAnswer, now: float) -> None:
         if message.apply != APPLY_VERSION:
@@ -468,6 +471,8 @@ class Node:
     def _on_prepare(self, message: Prepare, now: float) -> None:
         if self._introduction.done:
             self.replica.on_prepare(message, now)
+        else:
+            self._introduction.greet_candidate(message.sender)
 
     def _on_promise(self, message: Promise, now: float) -> None:
         self._memory.record(message.sender, message.incarnation, message.epoch, 0)
