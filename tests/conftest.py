@@ -1,6 +1,7 @@
 """Fixtures of the tests that run the program."""
 
 import itertools
+import subprocess
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack
@@ -21,6 +22,9 @@ from tests.support.tools import MISSING, require
 
 hypothesis.settings.register_profile("any machine", deadline=None)
 hypothesis.settings.load_profile("any machine")
+# pytest changes the environment for each test. A child that another thread starts with vfork would read it meanwhile,
+# and fail with "Bad address". See "Disabling use of vfork() or posix_spawn()" in the documentation of subprocess.
+subprocess._USE_VFORK = False
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
