@@ -21,3 +21,4 @@ def test_server_of_another_cluster_stops_and_stores_no_message_of_a_running_chat
     status = client.ask("status")
     assert (status["voters"], status["conflict"]) == (["s1", "s2", "s3"], "")
     assert [row["name"] for row in connect(cluster.reference).ask("list")["list"]] == ["s1", "s2", "s3"]
+    assert cluster.errors().count("s9 belongs to another cluster") == 1

@@ -98,7 +98,7 @@ class Heard(Event, frozen=True, kw_only=True, tag="heard"):
 
 
 class ClusterRefused(Event, frozen=True, kw_only=True, tag="cluster_refused"):
-    """Reports that a server or the broker refused a server from another cluster (`other`).
+    """Reports that a server, the broker or the reference refused a server from another cluster (`other`).
 
     `other` is empty if the sender was started by another user of the computer, or runs an `older` version.
     """

@@ -25,6 +25,7 @@ from coreto.journal.events import (
     AddressChanged,
     BrokerOpened,
     ClockRound,
+    ClusterRefused,
     Event,
     FilesScarce,
     RoleEnded,
@@ -150,6 +151,8 @@ class BaseCluster(ABC):
         self.folder = DataFolder(plan.data or Path(self._temporary.name if self._temporary else ""))
         self._stream = LogStream(self.folder.stream, plan.addresses, self._marked, plan.say)
         self._troubles = StreamTroubles()
+        self._refused = ("", "")
+        """Name and cluster of the last server that was refused."""
         every_role = ChainMap[str, Any](cast(dict[str, Any], roles), self._joined, self._stream.servers)
         self._injector = FaultInjector(
             every_role, self._server_names, self._start_again, self._wipe, self._role_gone, self._recorder.note
@@ -537,6 +540,8 @@ class BaseCluster(ABC):
             corrected = [clock.name for clock in event.clocks if clock.adjustment is not None]
             self._injector.compared(corrected, time.monotonic() - self._plan.settings.sync_deadline)
         is_news = not isinstance(event, StreamTrouble) or self._troubles.note(event)
+        if isinstance(event, ClusterRefused) and event.role != "server":  # the broker and the reference may both say it
+            is_news, self._refused = self._refused != (event.sender, event.other), (event.sender, event.other)
         if is_news and (sentence := notice(event)):
             self._plan.say(sentence)
         self.ring.record(event)

@@ -96,7 +96,7 @@ def _refused_server(event: ClusterRefused) -> str:
             "servers, start the cluster with --listen, and give them its join code.",
             name=event.name,
         )
-    if event.role == "broker":
+    if event.role != "server":
         return _(
             "The server {name} belongs to another cluster and was refused: its own window says what to do.",
             name=event.sender,

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from coreto.journal.events import ServerListed
+from coreto.journal.events import ClusterRefused, ServerListed
 from coreto.machines.broker.rate_limit import BURST, PUSH_BACK
 from coreto.machines.broker.served_cluster import KEEP
 from coreto.machines.clock import ApplicationClock
@@ -367,6 +367,8 @@ def test_server_of_another_cluster_is_not_listed_and_must_stop(reference):
         beat(reference, NOW + second, "a", "b", cluster="ours")
         other = reference.ask("rank", NOW + second, user="a", replica="r-z", address="tcp://z:1", cluster="other")
     assert (other["code"], other["rule"]) == ("bad_request", "other_cluster")
+    refused = [(event.sender, event.other) for event in reference.events if isinstance(event, ClusterRefused)]
+    assert refused == [("a", "other")], "it is reported, and only once"
     rows = reference.ask("list", NOW + 5)["list"]
     assert [(row["name"], row["replica"], row["addr"]) for row in rows] == [("a", "r-a", ""), ("b", "r-b", "")]
 

@@ -63,8 +63,6 @@ CATCH_UP = 0.2
 """Seconds for which delayed requests may arrive after a suspension."""
 OPEN_AGAIN = 0.3
 """Seconds between two requests for the number of this run."""
-REFUSED_MAX = 16
-"""Maximum servers of other clusters that are reported."""
 
 
 class Server(msgspec.Struct):
@@ -131,8 +129,6 @@ class Dispatch:
         self._served = ServedCluster(settings.broker_silent, cluster)
         self._cluster = cluster
         """The id of the cluster that is served."""
-        self._refused: set[str] = set()
-        """Replica ids of the servers from other clusters that were reported."""
         self._start = 0
         """The number of this run: the log index of our first command, or 0 if it is unknown."""
         self._open_again = float("-inf")
@@ -531,8 +527,7 @@ class Dispatch:
         if not self._served.excludes(ready.cluster):
             return
         self._effects.append(self._make_send(link, OtherCluster()))
-        if ready.replica not in self._refused and len(self._refused) < REFUSED_MAX:
-            self._refused.add(ready.replica)
+        if self._served.note_refusal(ready.replica):
             refused = ClusterRefused(role="broker", name="broker", sender=ready.name, other=ready.cluster)
             self._effects.append(Report(refused))
 

@@ -22,6 +22,8 @@ KEEP = 10.0
 """Seconds without a heartbeat after which a different cluster may be served."""
 WAITING_MAX = 16
 """Maximum other clusters that are remembered."""
+REFUSED_MAX = 16
+"""Maximum servers of other clusters that are reported."""
 
 
 class Waiting(msgspec.Struct):
@@ -42,6 +44,7 @@ class ServedCluster:
         self._is_fixed = bool(cluster)
         self._heard_at = float("-inf")
         self._waiting: dict[str, Waiting] = {}
+        self._refused: set[str] = set()
 
     def admits(self, cluster: str, now: float, *, was_served: bool) -> bool:
         """Handle a heartbeat from a server of `cluster`, and return whether this cluster is served."""
@@ -68,3 +71,10 @@ class ServedCluster:
     def excludes(self, cluster: str) -> bool:
         """Return whether the servers of `cluster`, which is waiting, must stop."""
         return self._is_fixed or self._heard_at - self._waiting[cluster].since >= self._patience
+
+    def note_refusal(self, replica: str) -> bool:
+        """Remember that a server was told to stop, and return whether this should be reported."""
+        is_news = replica not in self._refused and len(self._refused) < REFUSED_MAX
+        if is_news:
+            self._refused.add(replica)
+        return is_news

@@ -27,7 +27,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.journal.events import ServerListed
+from coreto.journal.events import ClusterRefused, ServerListed
 from coreto.machines.broker.rate_limit import RateLimit
 from coreto.machines.broker.served_cluster import ServedCluster
 from coreto.machines.chat.answers import error_data
@@ -239,9 +239,14 @@ class Registry:
         if not cluster or not is_trusted:
             return
         # A server sends heartbeats only after it got a rank.
-        if not self._served.admits(cluster, now, was_served=isinstance(request, Heartbeat)):
-            excludes = self._served.excludes(cluster)
-            raise RefusalError("other_cluster", name=request.user) if excludes else RefusalError("no_coordinator")
+        if self._served.admits(cluster, now, was_served=isinstance(request, Heartbeat)):
+            return
+        if not self._served.excludes(cluster):
+            raise RefusalError("no_coordinator")
+        if self._served.note_refusal(request.replica):  # the server may stop before the broker has heard of it
+            refused = ClusterRefused(role="reference", name="reference", sender=request.user, other=cluster)
+            self._effects.append(Report(refused))
+        raise RefusalError("other_cluster", name=request.user)
 
     def _hear(self, route: Route, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool) -> Registered:
         server = self._servers.get(request.user)
