@@ -20,6 +20,7 @@ from coreto.check.pace import Patience, TooSlowError
 from coreto.check.recorder import Recorder, StuckError
 from coreto.check.report import RULES, Job, Recipe
 from coreto.check.rule import judge
+from coreto.check.server_group import GroupCourse
 from coreto.check.surroundings import Eavesdropper
 from coreto.lab.scenarios.stage import StallMeter
 from coreto.wire.codec import encode
@@ -146,3 +147,22 @@ def test_number_whose_bytes_spell_a_key_is_no_message_about_the_time(fields, exc
         Packet("10.77.0.11", "10.77.0.1", 5557, is_opening=False, payload=encode(fields, "msgpack"), source_port=40000)
     )
     assert eavesdropper.time_exchange(Exchange(())) == exchange
+
+
+def test_announcement_between_two_slow_kills_counts():
+    recorder = Recorder(StallMeter())
+    frames = b"servers", encode({"service": "election", "data": {"coordinator": "s2"}}, "msgpack")
+
+    def stop(number):
+        if number == 1:
+            recorder.note(Message(time=0.0, program="server", hop="proxy", sent=True, frames=frames))
+        time.sleep(0.02)
+
+    group = SimpleNamespace(
+        callers=dict.fromkeys((1, 2, 3)),
+        name_of="s{}".format,
+        stop=stop,
+        keep_busy=lambda _seconds, holds, messages: holds(recorder.exchange()),
+    )
+    killed, told = GroupCourse(group, recorder, Job("server", Recipe(("true",), ".")))._kill_and_listen([1, 3])
+    assert (killed, [message.frames for message in told]) == (["s1", "s3"], [frames])

@@ -333,10 +333,9 @@ class GroupCourse:
         group, recorder = self._group, self._recorder
         killed = [group.name_of(number) for number in victims]
         living = [group.name_of(number).encode() for number in group.callers if number not in victims]
-        former = self._announced()
+        former, since = self._announced(), recorder.now  # a quick server announces itself between two kills
         for number in victims:
             group.stop(number)
-        since = recorder.now
 
         def told(seen: Exchange) -> list[Message]:
             return [one for one in _announcements(seen, since) if coordinator_in(one) not in (*killed, former)] or [
