@@ -295,5 +295,5 @@ def test_folder_of_a_different_server_is_refused(village, tmp_path):
         assert other.returncode == 1
         assert f"--name {name}" in other.stderr
     finally:
-        village.start_server(name)
+        village.start_server(name).wait_said("is listening on")  # the reference may still list the former process
         wait_until(village.coordinator, "all of them on the list")

@@ -294,6 +294,7 @@ def test_next_start_ends_orphans_and_keeps_the_password(tmp_path):
     try:
         first.open(OWN)
         wait_until(lambda: all(accepts(base + NATS + number) for number in range(3)), "NATS listens")
+        assert all(server.wait_ready() for server in first.servers.values())
         orphans = [server._process for server in first.servers.values()]
         for server in first.servers.values():
             server._is_wanted = False

@@ -34,6 +34,7 @@ class Role:
         self.name = name
         self._out, self._err = folder / f"{name}.out", folder / f"{name}.err"
         with self._out.open("ab") as out, self._err.open("ab") as err:
+            self._said_before = len(self.errors())
             self.process = subprocess.Popen(
                 [*command, *map(str, arguments)],
                 stdin=subprocess.DEVNULL,
@@ -52,9 +53,13 @@ class Role:
         return self._err.read_text("utf-8")
 
     def wait_said(self, words: str, seconds: float = SAID_SECONDS) -> None:
-        """Wait until it has printed something on standard error."""
-        wait_until(lambda: words in self.errors() or self.process.poll() is not None, f"{self.name}: {words}", seconds)
-        assert words in self.errors(), self.errors()
+        """Wait until this process, and not an earlier one with its name, has printed something on standard error."""
+
+        def has_said() -> bool:
+            return words in self.errors()[self._said_before :]
+
+        wait_until(lambda: has_said() or self.process.poll() is not None, f"{self.name}: {words}", seconds)
+        assert has_said(), self.errors()
 
     def end(self, number: signal.Signals = signal.SIGTERM) -> int:
         """Send a signal and return the exit status; fail when it takes too long."""
