@@ -1,26 +1,31 @@
 """Free ports on the loopback interface.
 
 A port that is free now may be taken before it is bound; so each process that runs tests uses its own range of ports.
+A role with a key also binds the port `PEER_PORT_STEP` above its own, so that port must be in the same range.
 """
 
 import os
 import random
 import socket
+from collections import deque
 
-OFFSETS = (*range(8), 13, 14, 25, *range(46, 52))
-"""The offsets that a cluster binds above its base port, with up to six servers."""
-SPAN = 55
+from coreto.net.security import PEER_PORT_STEP
+
+OFFSETS = (*range(8), 13, 14, 15, 25, *range(30, 38), *range(46, 52), *range(55, 58))
+"""The offsets that a cluster binds above its base port, with NATS, up to six servers, and three that join."""
+SPAN = 65
 """Number of ports reserved for each base port."""
-ATTEMPTS = 100
+ATTEMPTS = 1000
 WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
 """Number of this process among those that run tests, from pytest-xdist."""
 
 
 def share(ports: range) -> range:
-    """Return the part of these ports for this process."""
+    """Return the part of these ports for this process, with room for the second port of each if it is large enough."""
     size = len(ports) // WORKERS
-    return ports[WORKER * size : (WORKER + 1) * size]
+    own = ports[WORKER * size : (WORKER + 1) * size]
+    return own[:-PEER_PORT_STEP] if size > PEER_PORT_STEP + 4 * SPAN else own
 
 
 SINGLES = share(range(10_000, 20_000))
@@ -30,13 +35,17 @@ BASES = share(range(20_000, 32_000))
 _chance = random.SystemRandom()
 _given: set[int] = set()
 """Single ports that were already returned, so that two roles of one test get different ones."""
+_recent: deque[set[int]] = deque(maxlen=4)
+"""The ports of the latest base ports. Their clusters may not have started yet, or may start again."""
 
 
 def free_base_port() -> int:
     """Return a base port whose whole range is free at this moment."""
     for _ in range(ATTEMPTS):
         base = _chance.choice(BASES[:-SPAN])
-        if all(is_free(base + offset) for offset in OFFSETS):
+        ports = {base + offset + above for offset in OFFSETS for above in (0, PEER_PORT_STEP)}
+        if all(map(ports.isdisjoint, _recent)) and all(map(is_free, ports)):
+            _recent.append(ports)
             return base
     raise AssertionError(f"no free range of ports found in {ATTEMPTS} attempts")
 
@@ -45,8 +54,9 @@ def free_port() -> int:
     """Return a free port that was not returned before."""
     for _ in range(ATTEMPTS):
         port = _chance.choice(SINGLES)
-        if port not in _given and is_free(port):
-            _given.add(port)
+        ports = {port, port + PEER_PORT_STEP}
+        if ports.isdisjoint(_given) and all(map(is_free, ports)):
+            _given.update(ports)
             return port
     raise AssertionError(f"no free port found in {ATTEMPTS} attempts")
 
