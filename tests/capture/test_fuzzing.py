@@ -6,9 +6,9 @@ import random
 import msgspec
 import pytest
 
-from coreto.capture.payloads import read_payload, write_payload
-from coreto.capture.protobuf import Protobuf
-from coreto.capture.schema import Schema, SchemaError
+from coreto.capture.formats.payloads import read_payload, write_payload
+from coreto.capture.formats.protobuf import Protobuf
+from coreto.capture.formats.schema import Schema, SchemaError
 from coreto.journal.events import AnyEvent
 from coreto.views.picture.draw import draw_svg, plot_svg
 from coreto.views.wording import say

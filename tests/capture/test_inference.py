@@ -6,7 +6,7 @@ import msgpack
 import pytest
 
 from coreto.capture.corrections import Corrections
-from coreto.capture.schema import Schema
+from coreto.capture.formats.schema import Schema
 from tests.support.captures import (
     BROKER,
     CLIENTS,

@@ -7,9 +7,9 @@ import msgpack
 import pytest
 
 from coreto.capture.files import read_protos
-from coreto.capture.payloads import path_to, read_payload, split_topic, write_payload
-from coreto.capture.protobuf import Protobuf
-from coreto.capture.schema import Schema, SchemaError
+from coreto.capture.formats.payloads import path_to, read_payload, split_topic, write_payload
+from coreto.capture.formats.protobuf import Protobuf
+from coreto.capture.formats.schema import Schema, SchemaError
 from tests.support.captures import protobuf, varint
 
 PROTO = """

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coreto.capture import tcp, zmtp
 from coreto.capture.tap import Tap
+from coreto.capture.wire import tcp, zmtp
 from tests.support.captures import (
     ACK,
     BEGAN,

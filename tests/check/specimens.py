@@ -18,9 +18,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from coreto.check.enclosure import enclosing_command
-from coreto.check.report import ALL_RULES, CheckReport, Job, Kind, Recipe
-from coreto.check.runner import run_enclosed
+from coreto.check.programs.enclosure import enclosing_command
+from coreto.check.programs.report import ALL_RULES, CheckReport, Job, Kind, Recipe
+from coreto.check.programs.runner import run_enclosed
 
 RECORDED = Path(__file__).parent / "recorded"
 STARTERS = Path(__file__).parents[2] / "docs/protocol/starters"

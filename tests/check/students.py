@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 import pytest
 
 from coreto.check.editions import read_edition
-from coreto.check.enclosure import enclosing_command
-from coreto.check.report import CheckReport, Job, Kind, Recipe
-from coreto.check.runner import run_enclosed
+from coreto.check.programs.enclosure import enclosing_command
+from coreto.check.programs.report import CheckReport, Job, Kind, Recipe
+from coreto.check.programs.runner import run_enclosed
 from tests.check.specimens import AT_ONCE, PATIENCE
 from tests.support.tools import missing, require
 

@@ -10,18 +10,18 @@ from types import SimpleNamespace
 import pytest
 import zmq
 
-from coreto.check.asker import Asker
-from coreto.check.caller import Caller
-from coreto.check.course import TRIES, Step, take_steps
-from coreto.check.exchange import Ended, Exchange, Message
-from coreto.check.limits import process_table
-from coreto.check.network import Network, Packet
-from coreto.check.pace import Patience, TooSlowError
-from coreto.check.recorder import Recorder, StuckError
-from coreto.check.report import RULES, Job, Recipe
-from coreto.check.rule import judge
-from coreto.check.server_group import GroupCourse
-from coreto.check.surroundings import Eavesdropper
+from coreto.check.programs.asker import Asker
+from coreto.check.programs.caller import Caller
+from coreto.check.programs.course import TRIES, Step, take_steps
+from coreto.check.programs.exchange import Ended, Exchange, Message
+from coreto.check.programs.limits import process_table
+from coreto.check.programs.network import Network, Packet
+from coreto.check.programs.pace import Patience, TooSlowError
+from coreto.check.programs.recorder import Recorder, StuckError
+from coreto.check.programs.report import RULES, Job, Recipe
+from coreto.check.programs.server_group import GroupCourse
+from coreto.check.programs.surroundings import Eavesdropper
+from coreto.check.rules.rule import judge
 from coreto.lab.scenarios.stage import StallMeter
 from coreto.wire.codec import encode
 from tests.support.waiting import wait_until

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from coreto.check import enclosure
-from coreto.check.copies import copy_folder
-from coreto.check.network import answer_name
-from coreto.check.report import Job, Recipe
-from coreto.check.runner import run_enclosed
-from coreto.check.shell import CommandError, runnable, system_environment, words_of
-from coreto.check.submission import SubmissionError, read_submission
+from coreto.check.programs import enclosure
+from coreto.check.programs.copies import copy_folder
+from coreto.check.programs.network import answer_name
+from coreto.check.programs.report import Job, Recipe
+from coreto.check.programs.runner import run_enclosed
+from coreto.check.programs.shell import CommandError, runnable, system_environment, words_of
+from coreto.check.programs.submission import SubmissionError, read_submission
 from tests.check.students import require_enclosure
 
 

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from coreto.check.classes.folder import ClassCheck, Plan
 from coreto.check.editions import read_edition
-from coreto.check.folder import ClassCheck, Plan
-from coreto.check.report import Job, Kind, Recipe
+from coreto.check.programs.report import Job, Kind, Recipe
+from coreto.check.reports.tables import folder_lines
 from coreto.check.system.live import Setup
 from coreto.check.system.report import judge
-from coreto.check.tables import folder_lines
 from tests.check.specimens import WORDS, source
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(900)]

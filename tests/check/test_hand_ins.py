@@ -8,14 +8,15 @@ from xml.etree import ElementTree
 
 import pytest
 
-from coreto.check import archives, folder, tables
-from coreto.check.archives import ArchiveError, unpack
+from coreto.check.classes import archives, folder
+from coreto.check.classes.archives import ArchiveError, unpack
+from coreto.check.classes.group import Group, class_status
+from coreto.check.classes.hand_ins import find_hand_ins, open_project
 from coreto.check.editions import read_edition
-from coreto.check.group import Group, class_status
-from coreto.check.hand_ins import find_hand_ins, open_project
-from coreto.check.report import Job, Recipe
-from coreto.check.submission import SubmissionError
-from coreto.check.system import formats
+from coreto.check.programs.report import Job, Recipe
+from coreto.check.programs.submission import SubmissionError
+from coreto.check.reports import system_formats as formats
+from coreto.check.reports import tables
 from coreto.check.system.live import Setup
 from coreto.check.system.record import Record, encode_record, read_record
 from coreto.check.system.report import judge

@@ -7,11 +7,11 @@ import sys
 
 import pytest
 
-from coreto.check import pairs
-from coreto.check.limits import Limits, ProcessTree
-from coreto.check.pairs import Pair, check_pairs
-from coreto.check.report import ALL_RULES, Job, Recipe
-from coreto.check.submission import SubmissionError
+from coreto.check.classes import pairs
+from coreto.check.classes.pairs import Pair, check_pairs
+from coreto.check.programs.limits import Limits, ProcessTree
+from coreto.check.programs.report import ALL_RULES, Job, Recipe
+from coreto.check.programs.submission import SubmissionError
 from tests.check.specimens import EDITS, SPECIMENS, WORDS, source
 from tests.support.waiting import wait_until
 

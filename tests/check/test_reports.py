@@ -5,10 +5,19 @@ from xml.etree import ElementTree
 
 import pytest
 
-from coreto.check.drawing import draw_failure, events_of
-from coreto.check.formats import FormatError, gradescope, junit, page, points, read_weights, report_data, table_csv
-from coreto.check.report import CheckReport, exit_status
-from coreto.check.text_report import report_lines
+from coreto.check.programs.report import CheckReport, exit_status
+from coreto.check.reports.drawing import draw_failure, events_of
+from coreto.check.reports.formats import (
+    FormatError,
+    gradescope,
+    junit,
+    page,
+    points,
+    read_weights,
+    report_data,
+    table_csv,
+)
+from coreto.check.reports.text_report import report_lines
 from coreto.journal.traffic import Sent
 from tests.check.recordings import good, judged
 from tests.check.test_client_rules import BROKEN

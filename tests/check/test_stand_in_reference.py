@@ -1,6 +1,6 @@
 """The reference that the checker gives to a server."""
 
-from coreto.check.surroundings import StandInReference
+from coreto.check.programs.surroundings import StandInReference
 
 
 def test_heartbeat_that_was_on_its_way_does_not_list_a_killed_server_again():

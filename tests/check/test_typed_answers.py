@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.check.typist import Typist
+from coreto.check.programs.typist import Typist
 
 WORDS = {"user": "ana", "channel": "geral", "other": "bia"}
 MENU = "1 - Entrar em um canal\n2 - Mensagem privada\n3 - Publicar mensagem\n0 - Sair\nOpção: "

@@ -21,7 +21,7 @@ DRAWING = ("coreto.lab.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plo
 TYPES = {
     "scenario": "coreto.lab.scenarios.model:Scenario",
     "dialect": "coreto.wire.dialect:Dialect",
-    "check.toml": "coreto.check.submission:Submission",
+    "check.toml": "coreto.check.programs.submission:Submission",
     "journal": "coreto.journal.events:AnyEvent",
 }
 LISTS = ("scenario list", "play --all", "dialects", "guide --lang en", "guide --lang pt")

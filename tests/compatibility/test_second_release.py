@@ -9,7 +9,7 @@ import shutil
 
 import pytest
 
-from coreto.check.submission import read_submission
+from coreto.check.programs.submission import read_submission
 from coreto.cli.parser import parse
 from coreto.client import Client, RefusedError
 from tests.compatibility.test_first_version import FILES, ran, unpacked

@@ -13,8 +13,8 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.check.report import Job, Recipe
-from coreto.check.runner import run_enclosed
+from coreto.check.programs.report import Job, Recipe
+from coreto.check.programs.runner import run_enclosed
 from coreto.net.sockets import bound_socket
 from tests.check.specimens import WORDS
 from tests.support.cluster import Cluster

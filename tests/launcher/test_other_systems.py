@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.check.limits import process_table
+from coreto.check.programs.limits import process_table
 from coreto.cli.doctor import check_folder, check_versions
 from coreto.journal import file as journal_file
 from coreto.lab.guide import documents

@@ -128,7 +128,7 @@ LIMITS = (
     ("simulator.lessons:SCRIPT_BYTES_MAX", "a protocol script", "um roteiro do protocolo"),
     ("journal.file:FILE_BYTES_MAX", "a journal that is written", "um diário ao ser gravado"),
     ("journal.file:LINE_BYTES_MAX", "one line of a journal", "uma linha de um diário"),
-    ("check.submission:BYTES_MAX", "`check.toml`", "`check.toml`"),
+    ("check.programs.submission:BYTES_MAX", "`check.toml`", "`check.toml`"),
     ("check.editions:BYTES_MAX", "an edition of the assignment", "uma edição do enunciado"),
     ("compose.plan:CONTAINERS_MAX", "containers of a project", "contêineres de um projeto"),
     ("compose.project:BYTES_MAX", "the folder of a project", "a pasta de um projeto"),
@@ -136,7 +136,7 @@ LIMITS = (
 FILES = (
     ("lab.scenarios.model:Scenario", "Scenario", "Cenário", "scenarios.md"),
     ("wire.dialect:Dialect", "Dialect", "Dialeto", "connect.md"),
-    ("check.submission:Submission", "`check.toml`", "`check.toml`", "check.md"),
+    ("check.programs.submission:Submission", "`check.toml`", "`check.toml`", "check.md"),
     ("check.editions:Edition", "Edition", "Edição", "check-system.md"),
 )
 TYPES = {"Str": "text", "Int": "integer", "Float": "number", "Bool": "true, false", "Dict": "table", "Any": "any"}

@@ -11,12 +11,12 @@ from collections import OrderedDict, deque
 from collections.abc import Callable
 from typing import Protocol
 
+from coreto.capture.formats.payloads import Payload, is_word, read_payload, split_topic, write_word
+from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.hosts import Hosts
 from coreto.capture.message import Host, Link, WireMessage
-from coreto.capture.network import Way, write_address
-from coreto.capture.payloads import Payload, is_word, read_payload, split_topic, write_word
-from coreto.capture.protobuf import Protobuf
-from coreto.capture.tcp import Stream, trouble_of
+from coreto.capture.wire.network import Way, write_address
+from coreto.capture.wire.tcp import Stream, trouble_of
 
 OPEN_MAX, OPEN_BYTES_MAX = 10_000, 8 << 20
 """Maximum requests that wait for a reply; beyond this, the oldest are forgotten."""

@@ -15,10 +15,10 @@ from pathlib import Path
 import msgspec
 
 from coreto.capture.corrections import Corrections
+from coreto.capture.formats.schema import Schema, SchemaError
 from coreto.capture.message import WireMessage
-from coreto.capture.packets import begins_capture
-from coreto.capture.schema import Schema, SchemaError
 from coreto.capture.tap import Tap
+from coreto.capture.wire.packets import begins_capture
 from coreto.journal.sink import Sink
 from coreto.texts import ExplainedError, _
 from coreto.texts.toml_file import read_toml_file

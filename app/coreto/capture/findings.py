@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from coreto.capture.conversations import Side
-from coreto.capture.coordinator import Announcement
+from coreto.capture.formats.payloads import leaves
 from coreto.capture.hosts import Hosts
+from coreto.capture.meaning.coordinator import Announcement
 from coreto.capture.message import Host, WireMessage
-from coreto.capture.payloads import leaves
 from coreto.journal.tapped import Found
 
 FINDINGS_MAX = 200

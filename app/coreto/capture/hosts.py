@@ -13,8 +13,8 @@ from collections import Counter
 from collections.abc import Iterator
 
 from coreto.capture.corrections import Corrections
+from coreto.capture.formats.payloads import WORD_MAX, is_numbered, is_word, leaves
 from coreto.capture.message import Host, Link, WireMessage
-from coreto.capture.payloads import WORD_MAX, is_numbered, is_word, leaves
 
 HOSTS_MAX = 256
 """Maximum hosts; all further ones count as one."""

@@ -6,8 +6,8 @@ from typing import Any
 
 import msgspec
 
+from coreto.capture.formats.payloads import path_to, write_payload
 from coreto.capture.message import Host, WireMessage
-from coreto.capture.payloads import path_to, write_payload
 from coreto.journal.event import Event
 from coreto.journal.events import HostSeen, Inferred, Received, Sent
 from coreto.journal.sink import Sink

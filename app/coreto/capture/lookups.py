@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import re
 
-from coreto.capture.dns import Lookup
 from coreto.capture.findings import Findings
 from coreto.capture.hosts import NAMES_MAX, Hosts, names_of
 from coreto.capture.message import Host
+from coreto.capture.wire.dns import Lookup
 
 MISSING_SECONDS = 10.0
 NAME_CHARACTERS_MAX = 253

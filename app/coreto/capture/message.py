@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from coreto.capture.payloads import Payload
+from coreto.capture.formats.payloads import Payload
 
 
 class Link(NamedTuple):

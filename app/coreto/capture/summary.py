@@ -6,7 +6,7 @@ from collections import Counter
 
 import msgspec
 
-from coreto.capture.packets import Packets
+from coreto.capture.wire.packets import Packets
 from coreto.texts import N_, _
 
 UNREAD = {

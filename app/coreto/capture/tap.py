@@ -6,19 +6,16 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Hashable, Mapping
 
 from coreto.capture.conversations import Conversations, Side
-from coreto.capture.coordinator import Announcement, Coordinators
 from coreto.capture.corrections import Corrections
-from coreto.capture.dns import read_lookup
 from coreto.capture.findings import Findings, Watch
+from coreto.capture.formats.protobuf import Protobuf
+from coreto.capture.formats.schema import Schema
 from coreto.capture.hosts import Hosts
 from coreto.capture.journaling import OUTSIDE, Journaling
-from coreto.capture.lamport import Lamport
 from coreto.capture.lookups import Lookups
+from coreto.capture.meaning.coordinator import Announcement, Coordinators
+from coreto.capture.meaning.lamport import Lamport
 from coreto.capture.message import Host, WireMessage
-from coreto.capture.network import Network, write_address
-from coreto.capture.packets import Packets
-from coreto.capture.protobuf import Protobuf
-from coreto.capture.schema import Schema
 from coreto.capture.summary import (
     AnnouncementSummary,
     FindingSummary,
@@ -27,7 +24,10 @@ from coreto.capture.summary import (
     describe_trouble,
     describe_unread,
 )
-from coreto.capture.tcp import Connections, trouble_of
+from coreto.capture.wire.dns import read_lookup
+from coreto.capture.wire.network import Network, write_address
+from coreto.capture.wire.packets import Packets
+from coreto.capture.wire.tcp import Connections, trouble_of
 from coreto.journal.event import Event
 from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, RoleStarted
 from coreto.journal.sink import Sink

@@ -12,15 +12,15 @@ from typing import Any
 
 import msgspec
 
-from coreto.check.drawing import events_of
 from coreto.check.editions import BUILT_IN, Edition, EditionError, read_edition
-from coreto.check.formats import FormatError, read_weights, report_data, write_files
-from coreto.check.limits import Limits
-from coreto.check.report import ALL_RULES, DEFAULT_EDITION, RULES, CheckReport, Job, Recipe, exit_status
-from coreto.check.rule import Rule, due_rules, parts_of
-from coreto.check.runner import run_enclosed, run_prepared
-from coreto.check.submission import SubmissionError, read_submission
-from coreto.check.text_report import report_lines
+from coreto.check.programs.limits import Limits
+from coreto.check.programs.report import ALL_RULES, DEFAULT_EDITION, RULES, CheckReport, Job, Recipe, exit_status
+from coreto.check.programs.runner import run_enclosed, run_prepared
+from coreto.check.programs.submission import SubmissionError, read_submission
+from coreto.check.reports.drawing import events_of
+from coreto.check.reports.formats import FormatError, read_weights, report_data, write_files
+from coreto.check.reports.text_report import report_lines
+from coreto.check.rules.rule import Rule, due_rules, parts_of
 from coreto.cli.journals import header
 from coreto.cli.printing import fail, say
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
@@ -54,7 +54,7 @@ def run_one(options: argparse.Namespace) -> int:
 
 def run_pairs(options: argparse.Namespace) -> int:
     """Try every client with every server. Return 1 if a pair does not work together, else 3 if one has no verdict."""
-    from coreto.check.pairs import check_pairs, pair_lines
+    from coreto.check.classes.pairs import check_pairs, pair_lines
 
     try:
         pairs = check_pairs(Path(options.folder).resolve(), shared_job(options), _progress(options))
@@ -100,7 +100,7 @@ def _progress(options: argparse.Namespace) -> Callable[[str], None]:
 
 def run_list(options: argparse.Namespace) -> int:
     """Print all rules, or explain one of them."""
-    from coreto.check.system.rules import SYSTEM_RULES
+    from coreto.check.rules.system.catalogue import SYSTEM_RULES
 
     number = (options.rule or "").upper()
     if number and number not in ALL_RULES and number not in SYSTEM_RULES:
@@ -133,7 +133,7 @@ def run_list(options: argparse.Namespace) -> int:
 
 def _system_rows(options: argparse.Namespace, number: str) -> list[dict[str, Any]]:
     """Describe the rules about whole systems, or only the one with this number, with the keys of a program's rule."""
-    from coreto.check.system.rules import SYSTEM_RULES, rules_of
+    from coreto.check.rules.system.catalogue import SYSTEM_RULES, rules_of
 
     part = getattr(options, "part", None)
     editions = [_edition(options)] if getattr(options, "edition", None) else [read_edition(n, part) for n in BUILT_IN]

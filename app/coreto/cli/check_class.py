@@ -11,19 +11,19 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.check import tables
-from coreto.check.archives import ArchiveError, archive_ending
+from coreto.check.classes.archives import ArchiveError, archive_ending
+from coreto.check.classes.folder import PAGE, ClassCheck, Plan, prepare_results
+from coreto.check.classes.group import Group, class_status
+from coreto.check.classes.hand_ins import open_project
 from coreto.check.editions import Edition, EditionError, read_edition
-from coreto.check.folder import PAGE, ClassCheck, Plan, prepare_results
-from coreto.check.formats import FormatError, read_weights, write_file
-from coreto.check.group import Group, class_status
-from coreto.check.hand_ins import open_project
-from coreto.check.submission import SubmissionError
-from coreto.check.system import formats
+from coreto.check.programs.submission import SubmissionError
+from coreto.check.reports import system_formats as formats
+from coreto.check.reports import tables
+from coreto.check.reports.formats import FormatError, read_weights, write_file
+from coreto.check.rules.system.catalogue import SYSTEM_RULES
 from coreto.check.system.live import Setup, record_system
 from coreto.check.system.record import Record, encode_record, read_record
 from coreto.check.system.report import SystemReport, judge
-from coreto.check.system.rules import SYSTEM_RULES
 from coreto.cli.check import shared_job
 from coreto.cli.journals import header
 from coreto.cli.printing import fail, say

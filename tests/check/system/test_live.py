@@ -5,8 +5,8 @@ from unittest.mock import MagicMock
 
 import pytest
 
+from coreto.check.classes.group import Group
 from coreto.check.editions import read_edition
-from coreto.check.group import Group
 from coreto.check.system import live
 from coreto.check.system.report import SystemReport, SystemVerdict
 from coreto.compose.engine import ComposeError

@@ -6,11 +6,11 @@ import re
 import msgspec
 import pytest
 
+from coreto.check.classes.group import Group
 from coreto.check.editions import read_edition
-from coreto.check.group import Group
+from coreto.check.reports.tables import group_page
 from coreto.check.system.report import judge
 from coreto.check.system.visitor import SECONDS_MAX
-from coreto.check.tables import group_page
 from tests.check.system.simulation import not_ok, recorded, small_edition
 
 OLD = {"edition": "2025", "servers": 3}

@@ -14,7 +14,7 @@ import zmq
 
 from coreto.capture.files import read_corrections
 from coreto.check.editions import Edition
-from coreto.check.submission import FILE
+from coreto.check.programs.submission import FILE
 from coreto.check.system.coordination import System
 from coreto.check.system.course import Course
 from coreto.check.system.disks import LITTER

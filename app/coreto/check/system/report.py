@@ -8,12 +8,12 @@ from collections.abc import Iterator
 import msgspec
 
 from coreto.check.editions import Edition
-from coreto.check.rule import Result
+from coreto.check.rules.rule import Result
+from coreto.check.rules.system.catalogue import SYSTEM_RULES, rules_of
+from coreto.check.rules.system.data import costs
+from coreto.check.rules.system.rule import Conclusion, SystemRule, unsure
 from coreto.check.system.coordination import System
 from coreto.check.system.record import Record, Recording
-from coreto.check.system.rule import Conclusion, SystemRule, unsure
-from coreto.check.system.rules import SYSTEM_RULES, rules_of
-from coreto.check.system.rules_data import costs
 from coreto.check.system.said import Said
 from coreto.journal.sink import Sink
 from coreto.texts import N_, _

@@ -1,0 +1,214 @@
+"""Decodes the body of a message whose format nobody has named: MessagePack, JSON, Protobuf or text."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any
+
+from coreto.capture.formats.protobuf import Protobuf, as_printable
+from coreto.wire.codec import UndecodableError, decode
+
+DECODED_BYTES_MAX = 256 << 10
+"""A longer body stays bytes: decoded, it could take a hundred times as much memory."""
+DEPTH_MAX = 4
+FIELDS_MAX = 64
+"""Fields that are nested deeper, or come later, are not used to infer anything."""
+SHOWN_CHARACTERS, SHOWN_TEXT, SHOWN_DEPTH = 2000, 400, 8
+"""About how much of a payload a journal gets: in all, of one string, and levels of nesting."""
+WORD_MAX = 64
+"""Maximum length of a kind, a topic or a name."""
+TIME_MIN = 10**9
+"""An integer from here on may be a time: Unix seconds passed it in 2001."""
+
+_KIND_KEYS = ("service", "type", "action", "op", "operation", "cmd", "command", "method", "kind", "event", "func",
+              "function", "msg_type", "message_type", "tipo", "acao", "servico", "operacao", "comando",
+              "funcao")  # fmt: skip
+_KIND_SET = frozenset(_KIND_KEYS)
+_DIRECTIONS = frozenset(("request", "req", "response", "reply", "rep", "res", "requisicao", "pedido", "resposta"))
+"""Words that say only which way a message goes. Another key may say what it is for."""
+_WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
+_NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
+_MAY_BEGIN = frozenset([*range(0x80, 0xE0), *b"{[\xef"])
+"""First bytes of a map, list or string in MessagePack, and of JSON with or without a byte order mark."""
+_JSON = re.compile(rb"\s+[{\[]")
+_BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
+
+
+class Payload:
+    """A decoded body. Every hop of a message has the same one."""
+
+    __slots__ = ("_numbers", "format", "kind", "stamp", "value", "way")
+
+    def __init__(self, form: str, value: Any, kind: str = "") -> None:  # noqa: ANN401 -- any value may come in
+        self.format = form
+        self.value = value
+        self.kind = kind
+        """The word that says what the message is for, or an empty string."""
+        self.stamp = 0
+        """Its Lamport value by what was inferred when it was sent, or 0."""
+        self.way = ""
+        """The socket and port over which it was first sent. A field's number means the same only on the same way."""
+        self._numbers: dict[str, int] | None = None
+
+    def number(self, key: str) -> int | None:
+        """Return `numbers.get(key)`, without listing all fields if it is in one of the usual places."""
+        fields = self.value
+        if type(fields) is dict:
+            value = fields.get(key)
+            if value is None and type(data := fields.get("data")) is dict and not key.isdigit():
+                value = data.get(key)
+            if type(value) is int and 0 <= value < TIME_MIN:
+                return value
+        return self.numbers.get(key)
+
+    @property
+    def numbers(self) -> dict[str, int]:
+        """The integers that could be Lamport values, by the key of their field."""
+        if self._numbers is None:
+            numbers: dict[str, int] = {}
+            self._numbers = numbers
+            for key, value in leaves(self.value):
+                if (type(value) is int or (type(value) is float and value.is_integer())) and 0 <= value < TIME_MIN:
+                    numbers.setdefault(key, int(value))
+        return self._numbers
+
+
+def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str = "") -> Payload:
+    """Decode a body. `only` is the format that the user has named, if any; `pattern` is that of the message."""
+    if not body:
+        return Payload("empty", "")
+    first = body[0]
+    if len(body) > DECODED_BYTES_MAX or only == "bytes":
+        return Payload("bytes", body)
+    if only in ("msgpack", "json") or (not only and (first in _MAY_BEGIN or (first <= 32 and _JSON.match(body)))):
+        try:
+            value, form = decode(body)
+            return Payload(form, value, _kind(value))
+        except UndecodableError:
+            pass
+    # Short texts are often valid Protobuf too, but no text begins with a control character.
+    is_protobuf = only == "protobuf" or (not only and (first < 32 or as_printable(body) is None))
+    if is_protobuf and (fields := protobuf.decode(body, pattern)):
+        return Payload("protobuf", fields, _kind(fields))
+    text = as_printable(body)
+    if text is None:
+        return Payload("bytes", body)
+    word = _WORD.match(text)
+    return Payload("text", text, word[0] if word else "")
+
+
+def split_topic(frame: bytes) -> tuple[bytes, bytes]:
+    """Return the topic and the body of a publication that has only one frame."""
+    topic, space, _rest = frame[: WORD_MAX + 1].partition(b" ")
+    if space and topic[:1] not in b"{[\n" and b"{" not in topic and as_printable(topic):
+        return topic, frame[len(topic) + 1 :]
+    bare = None if frame.startswith(b"[") else _BARE_TOPIC.match(frame)
+    return (bare[0], frame[bare.end() :]) if bare else (b"", frame)
+
+
+def leaves(value: object) -> list[tuple[str, Any]]:
+    """Return the key and the value of each field that is no map, outer fields first.
+
+    The key of a field with a name is that name. A field with a number has the keys around it too: `3.2`.
+    """
+    if type(value) is list:
+        value = dict(enumerate(value[:FIELDS_MAX]))
+    found: list[tuple[str, Any]] = []
+    maps: list[tuple[str, int, Any]] = [("", 1, value)] if type(value) is dict else []
+    for outer, depth, fields in maps:
+        for key, inner in fields.items() if len(fields) <= FIELDS_MAX else islice(fields.items(), FIELDS_MAX):
+            name = key if type(key) is str else _key(key)
+            if outer and name.isdigit():
+                name = f"{outer}.{name}"
+            if type(inner) is not dict:
+                found.append((name, inner))
+            elif depth < DEPTH_MAX and len(maps) < FIELDS_MAX:
+                maps.append((name, depth + 1, inner))
+        if len(found) >= FIELDS_MAX:
+            break
+    return found
+
+
+def is_numbered(key: str) -> bool:
+    return key.rpartition(".")[2].isdigit()
+
+
+def is_word(value: object) -> bool:
+    """Whether it could be a name: a number, a date and a UUID are none."""
+    return isinstance(value, str) and _NAME.fullmatch(value) is not None
+
+
+def path_to(value: object, key: str) -> str:
+    """Return all keys that lead to the field that `leaves` calls `key`, joined by dots."""
+    maps: list[tuple[str, Any]] = [("", value)] if isinstance(value, dict) and not is_numbered(key) else []
+    for path, fields in maps:
+        if key in fields:
+            return path + key
+        if len(maps) < FIELDS_MAX:
+            maps += [(f"{path}{_key(name)}.", inner) for name, inner in fields.items() if isinstance(inner, dict)]
+    return key
+
+
+def write_payload(value: object) -> str:
+    """Return a value as JSON. What is too long or too deep is replaced by `…`."""
+    return json.dumps(_Shortener().short(value, 0), ensure_ascii=False, separators=(",", ":"))
+
+
+def write_word(raw: bytes) -> str:
+    return raw[: WORD_MAX * 4].decode("utf-8", "replace")[:WORD_MAX]
+
+
+def _key(key: object) -> str:
+    return write_word(key) if isinstance(key, bytes) else str(key)[:WORD_MAX]
+
+
+def _kind(value: object) -> str:
+    direction = ""
+    if type(value) is dict and not _KIND_SET.isdisjoint(value):
+        for key in _KIND_KEYS:
+            if key in value and type(kind := value[key]) is str:
+                if kind.lower() not in _DIRECTIONS:
+                    return kind[:WORD_MAX]
+                direction = direction or kind
+    return direction
+
+
+class _Shortener:
+    def __init__(self) -> None:
+        self._left = SHOWN_CHARACTERS
+
+    def short(self, value: object, depth: int) -> object:
+        self._left -= 4
+        if isinstance(value, dict | list) and depth >= SHOWN_DEPTH:
+            return "…"
+        if isinstance(value, dict):
+            # Plain fields first, so that a long list does not displace the clock that follows it.
+            items = list(islice(value.items(), SHOWN_CHARACTERS))
+            plain = sorted(items, key=lambda item: isinstance(item[1], list) + isinstance(item[1], dict | list))
+            shown = {key: (self._text(_key(key)), self.short(inner, depth + 1)) for key, inner in self._some(plain)}
+            more = {"…": "…"} if len(shown) < len(value) else {}
+            return dict(shown[key] for key, _inner in items if key in shown) | more
+        if isinstance(value, list):
+            some = [self.short(inner, depth + 1) for inner in self._some(value)]
+            return some + ["…"] * (len(some) < len(value))
+        if isinstance(value, bytes):
+            return self._text("0x" + value[:SHOWN_TEXT].hex())
+        if value is None or isinstance(value, bool):
+            return value
+        if (isinstance(value, int) and abs(value) < 1 << 64) or (isinstance(value, float) and math.isfinite(value)):
+            return value
+        return self._text(str(value))
+
+    def _some(self, values: list[Any]) -> Iterator[Any]:
+        for value in values:
+            if self._left <= 0:
+                return
+            yield value
+
+    def _text(self, text: str) -> str:
+        self._left -= min(len(text), SHOWN_TEXT)
+        return text if len(text) <= SHOWN_TEXT else text[:SHOWN_TEXT] + "…"

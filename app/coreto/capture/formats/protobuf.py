@@ -1,0 +1,231 @@
+"""Decodes Protocol Buffers, with or without a schema (protobuf.dev/programming-guides/encoding).
+
+Theory of operation. The bytes give each field a number and one of four wire types, but they do not name the message's
+type. Without a schema, fields go by number, and what a field holds is guessed. With one, the message gets the type that
+all its fields fit. If several types fit, a field gets a name only if all of them agree on it.
+"""
+
+from __future__ import annotations
+
+import re
+from struct import unpack
+from typing import Any
+
+from coreto.capture.formats.schema import Field, Schema
+
+DEPTH_MAX = 8
+"""Messages that are nested deeper stay bytes."""
+SHAPES_MAX = 4096
+"""Maximum sets of fields whose types are remembered."""
+
+_VARINT, _FIXED64, _BYTES, _FIXED32 = 0, 1, 2, 5
+_SIGN = 1 << 63
+_NUMBER_MAX = (1 << 29) - 1
+_FIXED = {"double": "<d", "fixed64": "<Q", "sfixed64": "<q", "float": "<f", "fixed32": "<I", "sfixed32": "<i"}
+_WIRES = {
+    **dict.fromkeys(("int32", "int64", "uint32", "uint64", "sint32", "sint64", "bool"), _VARINT),
+    **dict.fromkeys(("double", "fixed64", "sfixed64"), _FIXED64),
+    **dict.fromkeys(("float", "fixed32", "sfixed32"), _FIXED32),
+    **dict.fromkeys(("string", "bytes"), _BYTES),
+}
+_OPPOSITE = {
+    "request": re.compile(r"(Re[sp]|Resp|Response|Resposta|Reply)(?![a-z])"),
+    "reply": re.compile(r"(Req|Request|Requisicao)(?![a-z])"),
+}
+"""Words in the name of a type that is not meant for a request, or not for a reply."""
+_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
+
+_Raw = tuple[int, int, Any]
+"""The number of a field, its wire type, and its integer or bytes."""
+
+
+def as_printable(raw: bytes) -> str | None:
+    """Return the text in `raw`, or None if it is not UTF-8 or has control characters other than line ends and tabs."""
+    try:
+        text = raw.decode()
+    except UnicodeDecodeError:
+        return None
+    return text if text.isprintable() or not _CONTROL.search(text) else None
+
+
+class Protobuf:
+    """Decodes messages with the names of one schema."""
+
+    def __init__(self, schema: Schema | None = None) -> None:
+        self._schema = schema or Schema()
+        self._parts = self._schema.parts()
+        self._types: dict[tuple[tuple[int, int], ...], list[str]] = {}
+
+    def decode(self, raw: bytes, pattern: str = "") -> dict[str, Any] | None:
+        """Return the fields, or None if `raw` is not Protobuf. `pattern`: request, reply, or anything else."""
+        fields = _split(raw)
+        if fields is None:
+            return None
+        if not self._schema.messages:
+            return _guessed(fields, 0)
+        types = self._fitting(fields)
+        if len(types) > 1 and pattern in _OPPOSITE:
+            types = [name for name in types if not _OPPOSITE[pattern].search(name.rpartition(".")[2])] or types
+        return self._named(fields, types, 0)
+
+    def _fitting(self, fields: list[_Raw]) -> list[str]:
+        shape = tuple(dict.fromkeys((number, wire) for number, wire, _value in fields))
+        types = self._types.get(shape)
+        if types is None:
+            types = [name for name in self._schema.messages if all(self._has(name, *field) for field in shape)]
+            if len(self._types) < SHAPES_MAX:
+                self._types[shape] = types
+        if len(types) > 1:
+            types = [name for name in types if self._fits(name, fields, 0)]
+        return [name for name in types if name not in self._parts] or types
+
+    def _has(self, scope: str, number: int, wire: int) -> bool:
+        field = self._schema.messages[scope].get(number)
+        if field is None:
+            return False
+        if field.type in _WIRES:
+            return wire == _WIRES[field.type] or (field.repeated and wire == _BYTES)
+        found = self._schema.find(field.type, scope)
+        if found in self._schema.enums:
+            return wire == _VARINT or (field.repeated and wire == _BYTES)
+        return wire == _BYTES or not found
+
+    def _fits(self, scope: str, fields: list[_Raw], depth: int) -> bool:
+        for number, wire, value in fields:
+            if not self._has(scope, number, wire):
+                return False
+            kind = self._schema.messages[scope][number].type
+            if (kind == "string" and as_printable(value) is None) or (kind == "bool" and not wire and value > 1):
+                return False
+            found = self._schema.find(kind, scope)
+            if found in self._schema.messages and depth < DEPTH_MAX:
+                inner = _split(value)
+                if inner is None or not self._fits(found, inner, depth + 1):
+                    return False
+        return True
+
+    def _named(self, fields: list[_Raw], types: list[str], depth: int) -> dict[str, Any]:
+        found: dict[str, Any] = {}
+        for number, wire, value in fields:
+            known = {self._schema.messages[name][number] for name in types if self._has(name, number, wire)}
+            if len({field.name for field in known}) != 1:
+                _put(found, str(number), _guess(wire, value, depth))
+                continue
+            field = next(iter(known))
+            values = self._values(field, types[0], wire, value, depth) if len(known) == 1 else None
+            values = [_guess(wire, value, depth)] if values is None else values
+            if field.repeated and len(known) == 1 and isinstance(found.setdefault(field.name, []), list):
+                found[field.name] += values
+            elif values:
+                found[field.name] = values[-1]
+        return found
+
+    def _values(self, field: Field, scope: str, wire: int, value: Any, depth: int) -> list[Any] | None:  # noqa: ANN401
+        if field.type in ("string", "bytes"):
+            return [value.decode("utf-8", "replace") if field.type == "string" else value]
+        if field.type in _FIXED:
+            count, rest = divmod(len(value), 8 if _WIRES[field.type] == _FIXED64 else 4)
+            return None if rest else list(unpack(f"<{count}{_FIXED[field.type][1]}", value))
+        found = "" if field.type in _WIRES else self._schema.find(field.type, scope)
+        if field.type in _WIRES or found in self._schema.enums:
+            numbers = [value] if wire == _VARINT else _packed(value)
+            names = self._schema.enums.get(found, {})
+            return numbers and [names.get(_signed(number)) or _integer(field.type, number) for number in numbers]
+        inner = _split(value) if found and wire == _BYTES and depth < DEPTH_MAX else None
+        return None if inner is None else [self._named(inner, [found], depth + 1)]
+
+
+def _split(raw: bytes) -> list[_Raw] | None:
+    fields: list[_Raw] = []
+    at, size = 0, len(raw)
+    try:
+        while at < size:
+            tag = raw[at]
+            tag, at = (tag, at + 1) if tag < 0x80 else _varint(raw, at)
+            number, wire = tag >> 3, tag & 7
+            if not 0 < number <= _NUMBER_MAX:
+                return None
+            if wire in (_VARINT, _BYTES):
+                value = raw[at]
+                value, at = (value, at + 1) if value < 0x80 else _varint(raw, at)
+                if wire == _VARINT:
+                    fields.append((number, wire, value))
+                    continue
+            elif wire in (_FIXED64, _FIXED32):
+                value = 8 if wire == _FIXED64 else 4
+            else:
+                return None
+            fields.append((number, wire, raw[at : at + value]))
+            at += value
+    except IndexError:
+        return None
+    return fields if at == size else None
+
+
+def _varint(raw: bytes, at: int) -> tuple[int, int]:
+    value = 0
+    for shift in range(0, 70, 7):
+        byte = raw[at]
+        at += 1
+        value |= (byte & 0x7F) << shift
+        if byte < 0x80:
+            return value & 0xFFFF_FFFF_FFFF_FFFF, at
+    raise IndexError(at)
+
+
+def _packed(raw: bytes) -> list[int] | None:
+    numbers, at = [], 0
+    try:
+        while at < len(raw):
+            number, at = _varint(raw, at)
+            numbers.append(number)
+    except IndexError:
+        return None
+    return numbers
+
+
+def _signed(number: int) -> int:
+    return number - (1 << 64) if number >> 63 else number
+
+
+def _integer(kind: str, number: int) -> int:
+    if kind == "bool":
+        return bool(number)
+    if kind.startswith("sint"):
+        return (number >> 1) ^ -(number & 1)
+    return number if kind.startswith("uint") else _signed(number)
+
+
+def _guessed(fields: list[_Raw], depth: int) -> dict[str, Any]:
+    found: dict[str, Any] = {}
+    for number, wire, value in fields:
+        key, guess = str(number), value if wire == _VARINT and value < _SIGN else _guess(wire, value, depth)
+        if key in found:
+            _put(found, key, guess)
+        else:
+            found[key] = guess
+    return found
+
+
+def _put(found: dict[str, Any], key: str, value: object) -> None:
+    if key not in found:
+        found[key] = value
+    elif isinstance(found[key], list):
+        found[key].append(value)
+    else:
+        found[key] = [found[key], value]
+
+
+def _guess(wire: int, value: Any, depth: int) -> object:  # noqa: ANN401 -- an integer or bytes, by the wire type
+    if wire == _VARINT:
+        return _signed(value)
+    if wire != _BYTES:
+        # The bits of a small integer, read as a float, give an absurdly small number.
+        (real,) = unpack("<d" if wire == _FIXED64 else "<f", value)
+        return real if 1e-9 < abs(real) < 1e19 else int.from_bytes(value, "little", signed=True)
+    text = as_printable(value)
+    # A message whose first field is a string begins with a line feed, and may look like text.
+    if text is not None and not text.startswith("\n"):
+        return text
+    inner = _split(value) if depth < DEPTH_MAX else None
+    return _guessed(inner, depth + 1) if inner else value if text is None else text

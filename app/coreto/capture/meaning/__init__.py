@@ -1,0 +1,1 @@
+"""What the values mean. Each conclusion is inferred once, with its reason."""

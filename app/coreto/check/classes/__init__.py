@@ -1,0 +1,1 @@
+"""Checks the hand-ins of a class."""

@@ -1,0 +1,1 @@
+"""Checks one program between stand-ins for the others."""

@@ -1,0 +1,1 @@
+"""The rules about a whole system."""

@@ -1,0 +1,175 @@
+"""Rules about logical clocks. Arrival is not processing, and threads race, so these accuse only where one message
+certainly follows another, and only of a habit."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
+
+from coreto.check.rules.system.messages import examples, governed, lacking
+from coreto.check.rules.system.rule import CASES_MIN, Conclusion, checked, names, unsure, wrong
+from coreto.check.system.coordination import System
+from coreto.check.system.said import Said
+from coreto.texts import _
+
+HABIT_SHARE = 0.25
+"""Share of a program's messages of one kind that must break a rule."""
+
+Pair = tuple[Said, Said]
+
+
+def has_clock(seen: System) -> Conclusion:
+    # Only the edition with fixed names gives the reference a logical clock.
+    messages = [
+        said for said in governed(seen, with_reference="envelope" in seen.edition.demands) if said.is_transparent
+    ]
+    if without := lacking(messages, lambda said: seen.stamp(said) is None and not said.may_have_clock()):
+        sentence = _("Messages without a logical clock: {count} of {total}, from {names}.", count=len(without),
+                     total=len(messages), names=names(said.author for said in without))  # fmt: skip
+        return wrong(sentence, *examples(without))
+    unknown = [said for said in messages if seen.stamp(said) is None]
+    if len(unknown) > len(messages) / 10:
+        sentence = _('It is not certain which field is the logical clock. Name it in check.toml: [tap] lamport = "…".')
+        return unsure(sentence, *examples(unknown))
+    return checked([said for said in messages if seen.stamp(said) is not None])
+
+
+def ticks(seen: System) -> Conclusion:
+    if echo := _echo(seen):
+        sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo[1].sender)
+        return wrong(sentence, *echo)
+    pairs = [pair for pair in (*_in_sequence(seen), *_in_turn(seen)) if _have_stamps(seen, pair)]
+    if habit := _habit(pairs, [pair for pair in pairs if not _rises(seen, pair)]):
+        sentence = _(
+            "{name} sent the clock value {second} after {first}. Such cases: {count}.",
+            name=habit[0][1].sender,
+            first=seen.stamp(habit[0][0]),
+            second=seen.stamp(habit[0][1]),
+            count=_count(habit),
+        )
+        return _accusation(sentence, habit)
+    twins = [pair for pair in _published_and_answered(seen) if _have_stamps(seen, pair)]
+    if habit := _habit(twins, [(one, other) for one, other in twins if seen.stamp(one) == seen.stamp(other)]):
+        sentence = _("{name} sent two messages with the clock value {value}. Such cases: {count}.",
+                     name=habit[0][1].sender, value=seen.stamp(habit[0][0]), count=_count(habit))  # fmt: skip
+        return _accusation(sentence, habit)
+    return checked([second for _first, second in pairs], CASES_MIN)
+
+
+def takes_maximum(seen: System) -> Conclusion:
+    pairs = [pair for pair in _caused(seen) if _have_stamps(seen, pair)]
+    broken = [pair for pair in pairs if not _rises(seen, pair)]
+    # A program that is ahead anyway shows nothing, so the share is taken of the cases in which it had to jump.
+    before = {second: first for first, second in _in_sequence(seen) if _have_stamps(seen, (first, second))}
+    telling = [pair for pair in pairs if pair[1] not in before or not _rises(seen, (pair[0], before[pair[1]]))]
+    if habit := _habit(telling, [pair for pair in broken if pair in telling]):
+        sentence = _("{name} received the clock value {first}, and then sent {second}. Such cases: {count}.",
+                     name=habit[0][1].sender, first=seen.stamp(habit[0][0]), second=seen.stamp(habit[0][1]),
+                     count=_count(habit))  # fmt: skip
+        return _accusation(sentence, habit)
+    return checked([second for _first, second in telling], CASES_MIN)
+
+
+def _echo(seen: System) -> Pair | None:
+    """Return a request and its reply, if a program answers every request with the value that it got. A counter of its
+    own could match by chance only while the values go up in steps of 1."""
+    answers: dict[str, list[Pair]] = defaultdict(list)
+    for pair in _caused(seen):
+        if pair[1].sender not in seen.bots and _have_stamps(seen, pair):
+            answers[pair[1].sender].append(pair)
+    for pairs in answers.values():
+        values = [seen.stamp(request) or 0 for request, _reply in pairs]
+        is_echo = values == [seen.stamp(reply) for _request, reply in pairs]
+        if is_echo and sum(abs(after - before) > 1 for before, after in pairwise(values)) >= CASES_MIN:
+            return pairs[-1]
+    return None
+
+
+def _count(habit: list[Pair]) -> int:
+    return sum(second.sender == habit[0][1].sender for _first, second in habit)
+
+
+def _accusation(sentence: str, habit: list[Pair]) -> Conclusion:
+    """Show the first case, and one of another program."""
+    others = [pair for pair in habit if pair[1].sender != habit[0][1].sender]
+    if others:
+        sentence += " " + _("So did {names}.", names=names(second.sender for _first, second in others))
+    return wrong(sentence, *habit[0], *(others[0] if others else ()))
+
+
+def _have_stamps(seen: System, pair: Pair) -> bool:
+    return all(seen.stamp(said) is not None for said in pair)
+
+
+def _rises(seen: System, pair: Pair) -> bool:
+    return (seen.stamp(pair[0]) or 0) < (seen.stamp(pair[1]) or 0)
+
+
+def _habit(cases: list[Pair], broken: list[Pair]) -> list[Pair]:
+    """Return the broken cases of each program and kind of message for which they are a habit."""
+
+    def grouped(pairs: Iterable[Pair]) -> dict[object, list[Pair]]:
+        found: dict[object, list[Pair]] = defaultdict(list)
+        for pair in pairs:
+            found[pair[1].sender, pair[1].pattern, pair[1].shape].append(pair)
+        return found
+
+    totals = grouped(cases)
+    habits = (own for key, own in grouped(broken).items() if len(own) >= max(CASES_MIN, HABIT_SHARE * len(totals[key])))
+    return [pair for own in habits for pair in own]
+
+
+def _in_sequence(seen: System) -> Iterator[Pair]:
+    """Yield each two messages in a row from a socket that must receive in between, so that they were made in order."""
+    connections: dict[tuple[int, str], list[Said]] = defaultdict(list)
+    for said in governed(seen, with_reference="envelope" in seen.edition.demands):
+        if said.sender == said.author and (said.pattern == "reply" or said.sender in seen.bots):
+            connections[said.wire.connection, said.sender].append(said)
+    for messages in connections.values():
+        yield from (
+            (one, other) for one, other in pairwise(messages) if one.body != other.body or one.pattern == "reply"
+        )
+
+
+def _in_turn(seen: System) -> Iterator[Pair]:
+    """Yield each two replies in a row to different connections, if the second was asked for after the first had left.
+    Many programs open a connection for each request."""
+    last: dict[tuple[str, int], Said] = {}
+    for said in governed(seen, with_reference="envelope" in seen.edition.demands):
+        if said.sender == said.author and (request := said.wire.request) is not None:
+            before = last.get((said.sender, said.wire.port))
+            if before and before.wire.connection != said.wire.connection and before.number < request.number:
+                yield before, said
+            last[said.sender, said.wire.port] = said
+
+
+def _published_and_answered(seen: System) -> Iterator[Pair]:
+    """Yield a publication and the reply that a server sent for the same request: one with the reply's clock value, if
+    there is any. A value deep inside a copy for other servers may be data, and not the clock of the message."""
+    posts = set(seen.posts)
+    carriers: dict[tuple[str, str], list[Said]] = defaultdict(list)
+    for said in seen.publications:
+        if said in posts or ((leaf := seen.clock(said)) and len(leaf.path) == 1):
+            for text in said.texts:
+                carriers[said.sender, text].append(said)
+    for server, served in seen.served.items():
+        for one in served:
+            if one.call.mark and one.reply and (own := carriers.get((server, one.call.text))):
+                yield next((said for said in own if seen.stamp(said) == seen.stamp(one.reply)), own[0]), one.reply
+
+
+def _caused(seen: System) -> Iterator[Pair]:
+    """Yield each message that a program had certainly read before it made the second one."""
+    for served in seen.served.values():
+        yield from ((one.request, one.reply) for one in served if one.reply)
+    yield from ((said, seen.replies[said.number]) for said in seen.sideways if said.number in seen.replies)
+    if "envelope" in seen.edition.demands:
+        for requests in seen.to_reference.values():
+            yield from ((said, seen.replies[said.number]) for said in requests if said.number in seen.replies)
+    for calls in seen.bots.values():
+        for one, other in pairwise(calls):
+            wires = one.request.wire, other.request.wire
+            is_lockstep = wires[0].connection == wires[1].connection and wires[0].sender_socket == "REQ"
+            if one.reply and is_lockstep and one.reply.number < other.request.number and wires[0].body != wires[1].body:
+                yield one.reply, other.request

@@ -1,0 +1,83 @@
+"""What a rule about a whole system is, and what it can conclude."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
+
+from coreto.check.rules.rule import Result
+from coreto.check.system.coordination import System
+from coreto.check.system.said import Said
+from coreto.texts import _
+
+CASES_MIN = 3
+"""A habit, and not a race, is what happens at least this often."""
+NAMES_SHOWN = 6
+
+
+class Conclusion(NamedTuple):
+    """The result of a rule, what was seen, and the messages and other lines that show it."""
+
+    result: Result
+    sentence: str
+    messages: Sequence[Said | None] = ()
+    lines: Sequence[str] = ()
+    time: float | None = None
+    """Its moment, if that is not the time of the last message."""
+
+
+class SystemRule(NamedTuple):
+    """A rule. The title is translated when it is shown."""
+
+    number: str
+    demand: str
+    """The demand of the edition that it checks. Without that demand, the rule does not apply."""
+    title: str
+    judge: Callable[[System], Conclusion]
+    needs: tuple[str, ...] = ()
+    """If the rule has no verdict and one of these rules is broken, that one is named as the cause."""
+    counts: bool = False
+    """Whether it accuses because messages are missing, which proves nothing if the capture has gaps."""
+    unless: str = ""
+    """A demand with which the rule does not apply."""
+    last_kill: bool = False
+    """Whether it may judge the last kill: if the first did not hit a coordinator, the check tries again."""
+
+
+def ok(sentence: str, *messages: Said | None) -> Conclusion:
+    return Conclusion("ok", sentence, messages)
+
+
+def wrong(sentence: str, *messages: Said | None, lines: Sequence[str] = ()) -> Conclusion:
+    return Conclusion("wrong", sentence, messages, lines)
+
+
+def unsure(sentence: str, *messages: Said | None, lines: Sequence[str] = ()) -> Conclusion:
+    return Conclusion("no verdict", sentence, messages, lines)
+
+
+def checked(messages: Sequence[Said | None], least: int = 1) -> Conclusion:
+    """Conclude that a rule holds in these messages, if there are enough of them."""
+    if len(messages) < least:
+        return unsure(_("Too few messages could be examined."), *messages)
+    return ok(_("Cases examined: {count}.", count=len(messages)), messages[0])
+
+
+def names(several: Iterable[str]) -> str:
+    listed = sorted(set(several))
+    return ", ".join(listed[:NAMES_SHOWN]) + (", …" if len(listed) > NAMES_SHOWN else "")
+
+
+def last_lines(seen: System, name: str, until: float, count: int = 6) -> list[str]:
+    return [f"{name} | {entry.text}" for entry in seen.log(name, until + 1)[-count:]]
+
+
+def doubt(seen: System) -> Conclusion | None:
+    """Return why a missing program may exist after all, or None if every container is accounted for."""
+    silent = sorted({*seen.unexplained, *(entry.name for entry in seen.crashes)})
+    if not silent:
+        return None
+    lines = [line for name in silent[:3] for line in last_lines(seen, name, seen.now, 3)]
+    return unsure(
+        _("None was seen, but the role of these containers is unknown: {names}.", names=names(silent)), lines=lines
+    )
