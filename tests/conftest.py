@@ -14,6 +14,7 @@ import zmq
 from tests.support.browser import chromium
 from tests.support.cluster import RUNNING, Cluster
 from tests.support.engine import require_engine
+from tests.support.own_network import enter_own_network
 from tests.support.plain import Context, PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import END_SECONDS, within
@@ -35,6 +36,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Run the longest tests first."""
     items.sort(key=lambda item: item.get_closest_marker("long") is None)
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    """Leave the machine's network, unless a slow test is selected: those install packages."""
+    if not any(item.get_closest_marker("full") for item in session.items):
+        enter_own_network()
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -1,0 +1,38 @@
+"""A network namespace for each process that runs tests, so that no other program can take or reach its ports.
+
+It needs Linux, root and `ip`. Without them the tests use the machine's network, each process its share of the ports.
+"""
+
+import ctypes
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.support.tools import find
+
+CLONE_NEWNET = 0x40000000
+ADDRESS = "10.76.0.2"
+"""The address of "this computer" for tests that listen beyond loopback. Nothing else is on its link."""
+LINKS = f"""link set lo up
+link add name eth0 type veth peer name wall0
+address add {ADDRESS}/24 dev eth0
+link set wall0 up
+link set eth0 up
+"""
+
+
+def enter_own_network() -> bool:
+    """Move this thread, and the threads and children that it starts later, to a new namespace, if that is possible."""
+    ip = find("ip")
+    is_engine_on_network = not os.environ.get("DOCKER_HOST", "unix:").startswith("unix:")
+    if sys.platform != "linux" or ip is None or is_engine_on_network:
+        return False
+    libc = ctypes.CDLL(None)
+    with Path("/proc/thread-self/ns/net").open() as before:
+        if libc.unshare(CLONE_NEWNET) != 0:
+            return False
+        if subprocess.run([ip, "-batch", "-"], input=LINKS, text=True, capture_output=True, check=False).returncode:
+            assert libc.setns(before.fileno(), CLONE_NEWNET) == 0
+            return False
+    return True
