@@ -19,8 +19,4 @@ jobs:
       options: --privileged --init # the tests make network namespaces, and start a container engine
     steps:
       - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2 # for Docker Compose
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
       - run: .ci/run
