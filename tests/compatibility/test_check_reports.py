@@ -1,0 +1,85 @@
+"""The numbers of the rules, the JSON of a check, and its saved record, as 4b4d2ac1 released them."""
+
+import json
+import shutil
+import zlib
+from pathlib import Path
+
+import msgpack
+import pytest
+
+from coreto.check.programs.report import ALL_RULES, CheckReport
+from coreto.check.reports.formats import report_data
+from coreto.check.rules.system.catalogue import SYSTEM_RULES
+from coreto.check.system.record import encode_record, read_record
+from coreto.cli import main
+from tests.check.recordings import judged
+from tests.check.test_client_rules import BROKEN
+
+FILES = Path(__file__).parent / "files"
+RECORD = FILES / "system-4b4d2ac1.record"
+"""The small system of the tests. Its bots ignore the clock values that they receive, and no server catches up."""
+RELEASED = json.loads((FILES / "check-shapes-4b4d2ac1.json").read_text("utf-8"))
+TYPES = {"boolean": bool, "number": int | float, "text": str, "object": dict}
+
+
+def departures(value, shape, place=""):
+    """Yield each place at which a value lacks a released key, or has another type. New keys are welcome."""
+    if isinstance(shape, dict):
+        for key, inner in shape.items():
+            yield from departures(value[key], inner, f"{place}.{key}") if key in value else [f"{place}.{key}"]
+    elif isinstance(shape, list):
+        if not isinstance(value, list):
+            yield place
+        for item in value if shape else ():
+            yield from departures(item, shape[0], f"{place}[]")
+    elif not (isinstance(value, TYPES[shape]) or (value is None and place.endswith((".time", ".passed")))):
+        yield place
+
+
+def contains(new, old):
+    if isinstance(old, dict):
+        return all(key in new and contains(new[key], value) for key, value in old.items())
+    if isinstance(old, list) and old and isinstance(old[0], dict | list):
+        return len(new) == len(old) and all(map(contains, new, old))
+    return new[: len(old)] == old or sorted(new) == sorted(old) if isinstance(old, list) else new == old
+
+
+def test_each_released_number_still_means_its_demand():
+    rules = ALL_RULES | SYSTEM_RULES
+    assert {number: "".join(rules[number].demands[:1]) for number in RELEASED["rules"]} == RELEASED["rules"]
+
+
+def test_report_on_a_program_keeps_its_keys():
+    exchange = BROKEN["C6"]()
+    data = json.loads(json.dumps(report_data(CheckReport("client", 7, judged("client", exchange), exchange))))
+    assert any(row["messages"] for row in data["rules"])
+    assert list(departures(data, RELEASED["program"])) == []
+
+
+def test_list_of_rules_keeps_its_keys(capsys):
+    assert main(["check", "list", "--json"]) == 0
+    assert list(departures(json.loads(capsys.readouterr().out), RELEASED["list"])) == []
+
+
+def test_released_record_is_judged_again_into_the_released_keys_and_files(tmp_path, capsys):
+    shutil.copy(RECORD, tmp_path / "system.record")
+    assert main(["check", "system", str(tmp_path), "--json"]) == 1
+    data = json.loads(capsys.readouterr().out)
+    assert list(departures(data, RELEASED["system"])) == []
+    results = {row["rule"]: row["result"] for row in data["rules"]}
+    assert (results["P4"], results["P23"], results["P32"] == "ok") == ("ok", "wrong", False)
+    assert {"system.record", "replay.jsonl", "report.html"} <= {path.name for path in tmp_path.iterdir()}
+
+
+def test_released_record_is_read_whole():
+    old, new = (
+        msgpack.unpackb(zlib.decompress(raw), strict_map_key=False)
+        for raw in (RECORD.read_bytes(), encode_record(read_record(RECORD)))
+    )
+    assert [key for key in old if key != "version" and not contains(new[key], old[key])] == []
+
+
+@pytest.mark.parametrize("value", [{}, {"rules": [{"rule": 1}]}])
+def test_comparison_finds_a_missing_key_and_another_type(value):
+    assert list(departures(value, {"rules": [{"rule": "text"}]}))
