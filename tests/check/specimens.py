@@ -193,7 +193,7 @@ def main() -> int:
             print(f"{kind:<10}{name:<5} {max(one.seconds for one in reports):5.1f} s  {verdicts}", flush=True)
             for verdict in (verdict for one in reports for verdict in one.verdicts):
                 if verdict.result not in ("ok", "not reached") and verdict.rule not in expected(name):
-                    print(f"          {verdict.rule}: {verdict.sentence}", flush=True)
+                    print(f"          {verdict.rule}: {verdict.cause}", flush=True)
     print(f"{right} of {len(chosen) * options.times} as expected")
     return 0 if right == len(chosen) * options.times else 1
 

@@ -65,5 +65,5 @@ def checks_of(
 
 def story(report: CheckReport) -> str:
     """Return what helps to understand an unexpected result."""
-    sentences = [f"{one.rule} {one.result}: {one.sentence}" for one in report.verdicts if one.result != "ok"]
+    sentences = [f"{one.rule} {one.result}: {one.cause}" for one in report.verdicts if one.result != "ok"]
     return "\n".join([report.trouble, *sentences, report.exchange.printed()[-1500:]])

@@ -21,7 +21,7 @@ from coreto.check.programs.recorder import Recorder, StuckError
 from coreto.check.programs.report import RULES, Job, Recipe
 from coreto.check.programs.server_group import GroupCourse
 from coreto.check.programs.surroundings import Eavesdropper
-from coreto.check.rules.rule import judge
+from coreto.check.rules.judging import judge
 from coreto.lab.scenarios.stage import StallMeter
 from coreto.wire.codec import encode
 from tests.support.waiting import wait_until

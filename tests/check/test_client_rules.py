@@ -159,7 +159,7 @@ def test_program_that_exits_immediately_is_reported_with_its_last_line_of_output
     exchange = Exchange((Ended(time=1.0, reason="status 1, TypeError: x"),))
     verdicts = judged("client", exchange)
     assert verdicts[0].result == "no verdict"
-    assert "TypeError: x" in verdicts[0].sentence
+    assert "TypeError: x" in verdicts[0].cause
 
 
 def test_client_that_has_exited_gets_no_verdict_on_the_refusal_that_it_never_received():

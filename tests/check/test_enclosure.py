@@ -38,7 +38,7 @@ def test_build_that_fails_gives_its_error_and_no_verdict(tmp_path):
 def test_server_that_lacks_a_library_gets_no_verdict(tmp_path):
     report = run_enclosed(Job("server", Recipe((sys.executable, "-c", "import pymongo_of_the_group"), str(tmp_path))))
     assert {verdict.result for verdict in report.verdicts} == {"no verdict", "not reached"}
-    assert "pymongo_of_the_group" in report.verdicts[0].sentence
+    assert "pymongo_of_the_group" in report.verdicts[0].cause
 
 
 def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypatch):

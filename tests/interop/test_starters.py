@@ -153,7 +153,7 @@ def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
     run = (*map(str, commands(kind, part)), *WORDS[part])
     report = run_enclosed(Job(part, Recipe(run, str(tmp_path))))
     assert not report.trouble
-    assert {v.rule: v.sentence for v in report.verdicts if v.result != "ok"} == {}
+    assert {v.rule: v.cause for v in report.verdicts if v.result != "ok"} == {}
 
 
 @pytest.mark.parametrize(("first", "second"), [("python", "node"), ("node", "python"), *PAIRS])

@@ -20,7 +20,7 @@ from coreto.check.programs.submission import SubmissionError, read_submission
 from coreto.check.reports.drawing import events_of
 from coreto.check.reports.formats import FormatError, read_weights, report_data, write_files
 from coreto.check.reports.text_report import report_lines
-from coreto.check.rules.rule import Rule, due_rules, parts_of
+from coreto.check.rules.rule import AnyRule, due_rules, parts_of
 from coreto.cli.journals import header
 from coreto.cli.printing import fail, say
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
@@ -143,13 +143,13 @@ def _system_rows(options: argparse.Namespace, number: str) -> list[dict[str, Any
         if rule.number == number or (having and not number):
             rows.append(
                 {"rule": rule.number, "title": _(rule.title), "why": "", "do": "", "example": "", "result": "wrong",
-                 "part": parts_of((rule.demand,), (having or editions)[-1]),
-                 "demands": [edition.cite(rule.demand) for edition in having]}
+                 "part": parts_of(rule.demands, (having or editions)[-1]),
+                 "demands": [edition.cite(rule.demands[0]) for edition in having]}
             )  # fmt: skip
     return rows
 
 
-def _listed(rules: list[Rule], of_systems: list[dict[str, Any]]) -> Iterator[str]:
+def _listed(rules: list[AnyRule], of_systems: list[dict[str, Any]]) -> Iterator[str]:
     titles = {rule.number: _(rule.title) for rule in rules} | {row["rule"]: row["title"] for row in of_systems}
     for letter, heading in (
         ("C", _("Clients")),
@@ -162,11 +162,11 @@ def _listed(rules: list[Rule], of_systems: list[dict[str, Any]]) -> Iterator[str
     yield _("Why, how and an example: coreto check list C6")
 
 
-def _demands(rule: Rule, edition: Edition) -> list[str]:
+def _demands(rule: AnyRule, edition: Edition) -> list[str]:
     return [edition.cite(demand) for demand in rule.demands if demand in edition.demands]
 
 
-def _explained(rule: Rule, edition: Edition) -> Iterator[str]:
+def _explained(rule: AnyRule, edition: Edition) -> Iterator[str]:
     yield f"{rule.number}  {_(rule.title)}"
     yield from (f"    {line}" for line in _demands(rule, edition) or [parts_of((), edition)])
     yield ""

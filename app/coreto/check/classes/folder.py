@@ -218,7 +218,7 @@ def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> lis
     """Return the first reason for which each program, and the system, lacks verdicts."""
     notes = []
     for report in reports:
-        reasons = {verdict.sentence for verdict in report.verdicts if verdict.result == "no verdict"}
+        reasons = {verdict.cause for verdict in report.verdicts if verdict.result == "no verdict"}
         notes += [
             f"{report.kind}: {reason}" for reason in ([report.trouble] if report.trouble else sorted(reasons)[:1])
         ]

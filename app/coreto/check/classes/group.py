@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 import msgspec
 
 from coreto.check.programs.report import CheckReport
-from coreto.check.reports.formats import PASSED, points
-from coreto.check.rules.rule import Result
+from coreto.check.reports.formats import points
+from coreto.check.rules.rule import PASSED, Result
 from coreto.check.system.report import SystemReport
 from coreto.texts import _
 

@@ -113,7 +113,7 @@ def pair_of(report: CheckReport) -> Pair:
     for results in (("wrong",), ("no verdict",)):
         for verdict in report.verdicts:
             if verdict.result in results:
-                return Pair(verdict.result, f"{verdict.rule}: {verdict.sentence}")
+                return Pair(verdict.result, f"{verdict.rule}: {verdict.cause}")
     return Pair("ok")
 
 

@@ -35,7 +35,7 @@ from coreto.check.programs.shell import CommandError
 from coreto.check.programs.surroundings import PortForwarder, StandInBroker, StandInProxy, StandInReference
 from coreto.check.programs.typist import Typist
 from coreto.check.programs.words import propose
-from coreto.check.rules.rule import judge
+from coreto.check.rules.judging import judge
 from coreto.journal.sink import nowhere
 from coreto.lab.scenarios.model import ClusterPart
 from coreto.lab.scenarios.run import EXPLAINED

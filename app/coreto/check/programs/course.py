@@ -12,7 +12,7 @@ from typing import NamedTuple
 from coreto.check.programs.pace import TooSlowError
 from coreto.check.programs.recorder import Recorder, StuckError
 from coreto.check.programs.report import RULES, Job, needed
-from coreto.check.rules.rule import judge
+from coreto.check.rules.judging import judge
 from coreto.texts import _
 
 TRIES = 2

@@ -11,15 +11,16 @@ from coreto.check.editions import Edition, read_edition
 from coreto.check.programs.exchange import Exchange
 from coreto.check.programs.limits import Limits
 from coreto.check.rules.client_rules import CLIENT_RULES
+from coreto.check.rules.judging import ProgramRule, ProgramVerdict
 from coreto.check.rules.reference_rules import REFERENCE_RULES
-from coreto.check.rules.rule import Rule, Verdict, due_rules
+from coreto.check.rules.rule import due_rules
 from coreto.check.rules.server_rules import SERVER_RULES
 from coreto.wire.dialect import PLAIN, Dialect
 
 Kind = Literal["client", "server", "reference", "pair", "build"]
 """A job of the kind `build` only builds its program."""
 DEFAULT_EDITION = "2025"
-RULES: dict[Kind, tuple[Rule, ...]] = {
+RULES: dict[Kind, tuple[ProgramRule, ...]] = {
     "client": CLIENT_RULES,
     "server": SERVER_RULES,
     "reference": REFERENCE_RULES,
@@ -76,7 +77,7 @@ class CheckReport(msgspec.Struct, frozen=True):
 
     kind: Kind
     seed: int
-    verdicts: tuple[Verdict, ...] = ()
+    verdicts: tuple[ProgramVerdict, ...] = ()
     exchange: Exchange = Exchange()
     trouble: str = ""
     """Why there is no verdict at all."""

@@ -7,7 +7,7 @@ from typing import Any
 
 from coreto.check.programs.exchange import Ended, Message, body_of, number_at
 from coreto.check.programs.report import CheckReport
-from coreto.check.rules.rule import Verdict
+from coreto.check.rules.judging import ProgramVerdict
 from coreto.journal.event import Event
 from coreto.journal.events import RoleEnded
 from coreto.journal.traffic import Received, Sent
@@ -30,12 +30,12 @@ def events_of(report: CheckReport) -> list[Event]:
     return list(_events(report))
 
 
-def draw_failure(report: CheckReport, verdict: Verdict, title: str) -> str:
+def draw_failure(report: CheckReport, verdict: ProgramVerdict, title: str) -> str:
     """Draw a space-time diagram of the messages around a failure, and return it as SVG. If the failure has no messages,
     return an empty string."""
-    if not verdict.evidence:
+    if not verdict.messages:
         return ""
-    times = [report.began + message.time for message in verdict.evidence]
+    times = [report.began + message.time for message in verdict.messages]
     window = Window(min(times) - AROUND_SECONDS, max(times) + AROUND_SECONDS)
     return draw_svg(events_of(report), DiagramFilter(window=window, most=EVENTS_MAX), title)
 

@@ -17,7 +17,8 @@ from coreto.check.programs.exchange import Message, body_of, topic_of
 from coreto.check.programs.report import ALL_RULES, CheckReport
 from coreto.check.reports.drawing import draw_failure
 from coreto.check.reports.text_report import MARKS, report_lines, verdict_lines
-from coreto.check.rules.rule import RESULTS, Result, Verdict
+from coreto.check.rules.judging import ProgramVerdict
+from coreto.check.rules.rule import PASSED, RESULTS, Result
 from coreto.texts import N_, _, language
 from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.texts.written import reason_of
@@ -25,8 +26,6 @@ from coreto.wire.names import printable
 
 WEIGHTS_BYTES_MAX = 100_000
 POINTS_MAX = 1_000_000
-PASSED = {"ok": True, "fragile": True, "differs": True, "wrong": False}
-"""Whether the program passes a rule with this result. The other results count neither as passed nor as failed."""
 STYLE = (
     "body{font:16px/1.5 system-ui,sans-serif;max-width:70rem;margin:2rem auto;padding:0 1rem}"
     "pre{overflow:auto;font-size:.85rem;background:#8881;padding:1rem}svg{max-width:100%;height:auto}"
@@ -79,7 +78,7 @@ def report_data(report: CheckReport) -> dict[str, Any]:
     }
 
 
-def _verdict_data(verdict: Verdict) -> dict[str, Any]:
+def _verdict_data(verdict: ProgramVerdict) -> dict[str, Any]:
     rule = ALL_RULES[verdict.rule]
     return {
         "rule": verdict.rule,
@@ -88,10 +87,10 @@ def _verdict_data(verdict: Verdict) -> dict[str, Any]:
         "title": _(rule.title),
         "part": verdict.part,
         "demand": verdict.demand,
-        "cause": verdict.sentence,
+        "cause": verdict.cause,
         "help": "" if verdict.result == "ok" else _(rule.do),
         "needs": list(verdict.needs),
-        "messages": [_message_data(message) for message in verdict.evidence],
+        "messages": [_message_data(message) for message in verdict.messages],
     }
 
 
@@ -165,11 +164,11 @@ def junit(reports: list[tuple[str, CheckReport]]) -> str:
     return "\n".join([*lines, "</testsuites>", ""])
 
 
-def _case(verdict: Verdict, report: CheckReport, suite: str) -> str:
+def _case(verdict: ProgramVerdict, report: CheckReport, suite: str) -> str:
     title = xml_text(f"{verdict.rule} {_(ALL_RULES[verdict.rule].title)}")
     tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
     words = xml_text("\n".join(verdict_lines(verdict, report))) if verdict.result not in ("ok", "not reached") else ""
-    inner = f'<{tag} message="{xml_text(verdict.sentence)}">{words}</{tag}>' if tag else ""
+    inner = f'<{tag} message="{xml_text(verdict.cause)}">{words}</{tag}>' if tag else ""
     inner = f"<system-out>{words}</system-out>" if not tag and words else inner
     return f'<testcase classname="{suite}" name="{title}">{inner}</testcase>'
 
@@ -223,7 +222,7 @@ def gradescope(report: CheckReport, weights: Mapping[str, float]) -> str:
     return msgspec.json.format(msgspec.json.encode(data)).decode()
 
 
-def _graded(verdict: Verdict, report: CheckReport, points: float) -> dict[str, Any]:
+def _graded(verdict: ProgramVerdict, report: CheckReport, points: float) -> dict[str, Any]:
     passed = PASSED.get(verdict.result)
     score = {} if passed is None else {"score": points if passed else 0.0, "status": "passed" if passed else "failed"}
     words = "" if verdict.result == "ok" else "\n".join(verdict_lines(verdict, report))

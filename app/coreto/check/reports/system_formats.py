@@ -9,9 +9,9 @@ from typing import Any
 
 import msgspec
 
-from coreto.check.reports.formats import PASSED, points, xml_text
+from coreto.check.reports.formats import points, xml_text
 from coreto.check.reports.text_report import INDENT, MARKS
-from coreto.check.rules.rule import RESULTS
+from coreto.check.rules.rule import PASSED, RESULTS
 from coreto.check.system.report import Exhibit, SystemReport, SystemVerdict
 from coreto.texts import _
 

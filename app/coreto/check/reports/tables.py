@@ -11,10 +11,10 @@ import msgspec
 
 from coreto.check.classes.group import Group
 from coreto.check.programs.report import ALL_RULES, CheckReport
-from coreto.check.reports.formats import PASSED, junit, page, report_data, table_csv
+from coreto.check.reports.formats import junit, page, report_data, table_csv
 from coreto.check.reports.system_formats import STYLE, system_html, system_suite
 from coreto.check.reports.text_report import MARKS
-from coreto.check.rules.rule import RESULTS, Result
+from coreto.check.rules.rule import PASSED, RESULTS, Result
 from coreto.check.rules.system.catalogue import SYSTEM_RULES
 from coreto.output.visible import visible, width
 from coreto.texts import _

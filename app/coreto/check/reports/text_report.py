@@ -8,7 +8,8 @@ import msgpack
 
 from coreto.check.programs.exchange import Message, body_of
 from coreto.check.programs.report import ALL_RULES, CheckReport
-from coreto.check.rules.rule import RESULTS, Result, Verdict
+from coreto.check.rules.judging import ProgramVerdict
+from coreto.check.rules.rule import RESULTS, Result
 from coreto.texts import N_, _
 from coreto.wire.names import printable
 
@@ -55,15 +56,15 @@ def report_lines(report: CheckReport, journal: str = "") -> Iterator[str]:
     yield from _conditions(report)
 
 
-def verdict_lines(verdict: Verdict, report: CheckReport, journal: str = "") -> Iterator[str]:
+def verdict_lines(verdict: ProgramVerdict, report: CheckReport, journal: str = "") -> Iterator[str]:
     """Yield the lines about one rule whose result is not `ok`."""
     rule = ALL_RULES[verdict.rule]
     headline = _(rule.broken if verdict.result in ("wrong", "fragile") else rule.title)
     yield f"{MARKS[verdict.result]} {rule.number:<4}{headline:<{HEADLINE}} {verdict.part}".rstrip()
-    yield f"{INDENT}{verdict.sentence}"
+    yield f"{INDENT}{verdict.cause}"
     if verdict.demand:
         yield f"{INDENT}{verdict.demand}"
-    if verdict.evidence:
+    if verdict.messages:
         yield ""
         yield from (f"{INDENT}{line}" for line in evidence_lines(verdict))
     if verdict.result == "no verdict":
@@ -80,7 +81,7 @@ def _unknown_lines(report: CheckReport) -> Iterator[str]:
     reasons: dict[str, list[str]] = {}
     for verdict in report.verdicts:
         if verdict.result == "no verdict":
-            reasons.setdefault(verdict.sentence, []).append(verdict.rule)
+            reasons.setdefault(verdict.cause, []).append(verdict.rule)
     for reason, rules in reasons.items():
         yield f"{MARKS['no verdict']} {', '.join(rules)}: {reason}"
         yield ""
@@ -105,9 +106,9 @@ def again(report: CheckReport, rule: str) -> str:
     return f"{before} --only {rule} --seed {report.seed}{dashes}{command}"
 
 
-def evidence_lines(verdict: Verdict) -> Iterator[str]:
+def evidence_lines(verdict: ProgramVerdict) -> Iterator[str]:
     """Yield the messages that led to a verdict, each with the bytes and the value of the field in question."""
-    rows = [(_way(message), _label(message), *_piece(message, verdict.key)) for message in verdict.evidence]
+    rows = [(_way(message), _label(message), *_piece(message, verdict.key)) for message in verdict.messages]
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
     for place, (way, label, octets, letters, meaning) in enumerate(rows):
         is_last = place == len(rows) - 1

@@ -7,7 +7,8 @@ from itertools import pairwise
 
 from coreto.check.programs.exchange import Act, Exchange, body_of
 from coreto.check.programs.words import coordinator_in, server_name
-from coreto.check.rules.rule import Finding, NotSeenError, Rule
+from coreto.check.rules.judging import Finding, NotSeenError
+from coreto.check.rules.rule import Rule
 from coreto.texts import N_, _
 
 CLOCK_RIGHT = 1.0

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 
 from coreto.check.programs.exchange import Act, Exchange, Message, body_of, has_words
 from coreto.check.programs.operators import COMPLAINT, is_raw, is_shown
-from coreto.check.rules.rule import Finding, NotSeenError, Rule
+from coreto.check.rules.judging import Finding, NotSeenError
+from coreto.check.rules.rule import Rule
 from coreto.texts import N_, _
 
 _NOTHING = re.compile(r"undefined|None|null|<nil>|\?|desconhecido|unknown|an[ôo]nimo", re.IGNORECASE)

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from coreto.check.programs.exchange import Act, Call, Content, Exchange, Hop, Message, body_of, number_at, topic_of
 from coreto.check.programs.words import STATUSES, listed_names, outcome_of
 from coreto.check.rules.group_rules import S7, S8, S9, S11
-from coreto.check.rules.rule import Finding, NotDueError, NotSeenError, Rule
+from coreto.check.rules.judging import Finding, NotDueError, NotSeenError
+from coreto.check.rules.rule import Rule
 from coreto.texts import N_, _
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable

@@ -8,18 +8,20 @@ from collections.abc import Iterator
 import msgspec
 
 from coreto.check.editions import Edition
-from coreto.check.rules.rule import Result
+from coreto.check.rules.rule import Result, Verdict
 from coreto.check.rules.system.catalogue import SYSTEM_RULES, rules_of
 from coreto.check.rules.system.data import costs
 from coreto.check.rules.system.rule import Conclusion, SystemRule, unsure
 from coreto.check.system.coordination import System
 from coreto.check.system.record import Record, Recording
 from coreto.check.system.said import Said
+from coreto.compose.plan import VISITOR
 from coreto.journal.sink import Sink
 from coreto.texts import N_, _
 from coreto.wire.names import printable
 
 CONTENT_MAX, BYTES_SHOWN, LINE_MAX, LINES_MAX = 300, 48, 300, 20
+FINDINGS_SHOWN = 3
 GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
 """The tap's reasons for unread connections that may have carried ZeroMQ messages."""
 
@@ -46,20 +48,7 @@ class Exhibit(msgspec.Struct, frozen=True):
     """Its identifier in the replay."""
 
 
-class SystemVerdict(msgspec.Struct, frozen=True, kw_only=True):
-    """The result of one rule."""
-
-    rule: str
-    result: Result
-    title: str
-    part: str
-    demand: str
-    """The sentence of the edition that the rule checks."""
-    cause: str
-    time: float | None = None
-    messages: tuple[Exhibit, ...] = ()
-    lines: tuple[str, ...] = ()
-    needs: tuple[str, ...] = ()
+SystemVerdict = Verdict[Exhibit]
 
 
 class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -114,7 +103,7 @@ def judge(record: Record, edition: Edition | None = None, sink: Sink | None = No
 
 
 def _demand(verdict: SystemVerdict) -> str:
-    return SYSTEM_RULES[verdict.rule].demand
+    return SYSTEM_RULES[verdict.rule].demands[0]
 
 
 def _verdict(rule: SystemRule, found: Conclusion, seen: System, broken: set[str]) -> SystemVerdict:
@@ -123,22 +112,33 @@ def _verdict(rule: SystemRule, found: Conclusion, seen: System, broken: set[str]
         found = Conclusion("not reached", _("This rule depends on {rules}.", rules=", ".join(needs)))
     shown = tuple(_exhibit(said, seen) for said in found.messages if said is not None)
     time = shown[-1].time if shown else None
-    return SystemVerdict(
+    return Verdict(
         rule=rule.number,
         result=found.result,
         title=_(rule.title),
-        part=seen.edition.title(seen.edition.demands[rule.demand].part),
-        demand=seen.edition.cite(rule.demand),
+        part=seen.edition.title(seen.edition.demands[rule.demands[0]].part),
+        demand=seen.edition.cite(rule.demands[0]),
         cause=printable(found.sentence, 2 * LINE_MAX),
         time=time if found.time is None else round(found.time - seen.began, 1),
         messages=shown,
         lines=tuple(printable(line, LINE_MAX) for line in found.lines[:LINES_MAX]),
         needs=needs if found.result == "not reached" else (),
+        findings=_findings(rule, found, seen),
     )
 
 
+def _findings(rule: SystemRule, found: Conclusion, seen: System) -> tuple[str, ...]:
+    """Return the tap's findings that explain a verdict. What the check's own visitor did explains nothing."""
+    if found.result in ("ok", "not reached"):
+        return ()
+    named = [one for one in seen.summary.findings if one.code in rule.findings and VISITOR not in one.names]
+    return tuple(printable(one.text, LINE_MAX) for one in (named if found.findings is None else found.findings))[
+        :FINDINGS_SHOWN
+    ]
+
+
 def _conclusion(rule: SystemRule, seen: System) -> Conclusion:
-    if rule.demand not in seen.record.edition.demands:
+    if rule.demands[0] not in seen.record.edition.demands:
         return unsure(_("The record was made without this demand. Run the check again."))
     found = rule.judge(seen)
     has_gaps = seen.record.is_cut_short or any(seen.summary.unread.get(code) for code in GAPS)

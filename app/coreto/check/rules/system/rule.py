@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
-from coreto.check.rules.rule import Result
+from coreto.capture.summary import FindingSummary
+from coreto.check.rules.rule import Result, Rule
 from coreto.check.system.coordination import System
 from coreto.check.system.said import Said
 from coreto.texts import _
@@ -24,24 +25,12 @@ class Conclusion(NamedTuple):
     lines: Sequence[str] = ()
     time: float | None = None
     """Its moment, if that is not the time of the last message."""
+    findings: Sequence[FindingSummary] | None = None
+    """What the tap found that explains it. None means its findings with the codes that the rule names."""
 
 
-class SystemRule(NamedTuple):
-    """A rule. The title is translated when it is shown."""
-
-    number: str
-    demand: str
-    """The demand of the edition that it checks. Without that demand, the rule does not apply."""
-    title: str
-    judge: Callable[[System], Conclusion]
-    needs: tuple[str, ...] = ()
-    """If the rule has no verdict and one of these rules is broken, that one is named as the cause."""
-    counts: bool = False
-    """Whether it accuses because messages are missing, which proves nothing if the capture has gaps."""
-    unless: str = ""
-    """A demand with which the rule does not apply."""
-    last_kill: bool = False
-    """Whether it may judge the last kill: if the first did not hit a coordinator, the check tries again."""
+SystemRule = Rule[Callable[[System], Conclusion]]
+"""Its first demand gives it its part of the assignment."""
 
 
 def ok(sentence: str, *messages: Said | None) -> Conclusion:
