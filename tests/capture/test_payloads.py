@@ -144,7 +144,7 @@ def test_field_on_which_fitting_types_disagree_keeps_its_number():
 
 def test_names_of_types_tell_a_request_from_a_reply():
     text = "message LoginRequest { string user = 1; } message LoginResponse { string status = 1; }"
-    assert [decoder(text).decode(protobuf({1: "x"}), pattern) for pattern in ("request", "reply")] == [
+    assert [decoder(text).for_pattern(pattern).decode(protobuf({1: "x"})) for pattern in ("request", "reply")] == [
         {"user": "x"},
         {"status": "x"},
     ]

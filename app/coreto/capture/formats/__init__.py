@@ -1,1 +1,1 @@
-"""From the bytes of a frame to a value."""
+"""From the bytes of a frame to a value, and back: one `Format` for each way of writing a message."""

@@ -1,4 +1,4 @@
-"""Decodes the body of a message whose format nobody has named: MessagePack, JSON, Protobuf or text."""
+"""Finds the format of a body that nobody has named, and lists the fields of its value."""
 
 from __future__ import annotations
 
@@ -9,8 +9,14 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
-from coreto.capture.formats.protobuf import Protobuf, as_printable
-from coreto.wire.codec import UndecodableError, decode
+from coreto.capture.formats.base import LIKELY, Format, UndecodableError
+from coreto.capture.formats.json_text import Json
+from coreto.capture.formats.messagepack import MessagePack
+from coreto.capture.formats.protobuf import Protobuf
+from coreto.capture.formats.text import Text, as_printable
+
+FORMATS: dict[str, Format] = {one.name: one for one in (MessagePack(), Json(), Text(), Protobuf())}
+"""Of two formats with the same confidence, the earlier one is tried first."""
 
 DECODED_BYTES_MAX = 256 << 10
 """A longer body stays bytes: decoded, it could take a hundred times as much memory."""
@@ -32,19 +38,21 @@ _DIRECTIONS = frozenset(("request", "req", "response", "reply", "rep", "res", "r
 """Words that say only which way a message goes. Another key may say what it is for."""
 _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
 _NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
-_MAY_BEGIN = frozenset([*range(0x80, 0xE0), *b"{[\xef"])
-"""First bytes of a map, list or string in MessagePack, and of JSON with or without a byte order mark."""
-_JSON = re.compile(rb"\s+[{\[]")
+_WITHOUT_SCHEMA = tuple(one for one in FORMATS.values() if not isinstance(one, Protobuf))
+_TEXT = FORMATS["text"]
 _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 
 
 class Payload:
     """A decoded body. Every hop of a message has the same one."""
 
-    __slots__ = ("_numbers", "format", "kind", "stamp", "value", "way")
+    __slots__ = ("_numbers", "codec", "format", "kind", "stamp", "value", "way")
 
-    def __init__(self, form: str, value: Any, kind: str = "") -> None:  # noqa: ANN401 -- any value may come in
+    def __init__(self, form: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
         self.format = form
+        """The name of its format, or `bytes` or `empty`."""
+        self.codec = codec
+        """What has decoded it, and can replace a field in the body."""
         self.value = value
         self.kind = kind
         """The word that says what the message is for, or an empty string."""
@@ -53,6 +61,11 @@ class Payload:
         self.way = ""
         """The socket and port over which it was first sent. A field's number means the same only on the same way."""
         self._numbers: dict[str, int] | None = None
+
+    @property
+    def member(self) -> str:
+        """The key of the `oneof` member that is set, or an empty string. A number is a guess."""
+        return self.codec.member(self.value) if self.codec else ""
 
     def number(self, key: str) -> int | None:
         """Return `numbers.get(key)`, without listing all fields if it is in one of the usual places."""
@@ -81,24 +94,38 @@ def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str =
     """Decode a body. `only` is the format that the user has named, if any; `pattern` is that of the message."""
     if not body:
         return Payload("empty", "")
-    first = body[0]
     if len(body) > DECODED_BYTES_MAX or only == "bytes":
         return Payload("bytes", body)
-    if only in ("msgpack", "json") or (not only and (first in _MAY_BEGIN or (first <= 32 and _JSON.match(body)))):
-        try:
-            value, form = decode(body)
-            return Payload(form, value, _kind(value))
-        except UndecodableError:
-            pass
-    # Short texts are often valid Protobuf too, but no text begins with a control character.
-    is_protobuf = only == "protobuf" or (not only and (first < 32 or as_printable(body) is None))
-    if is_protobuf and (fields := protobuf.decode(body, pattern)):
-        return Payload("protobuf", fields, _kind(fields))
-    text = as_printable(body)
-    if text is None:
-        return Payload("bytes", body)
-    word = _WORD.match(text)
-    return Payload("text", text, word[0] if word else "")
+    later: list[Format] = []
+    if only:
+        later.append(protobuf.for_pattern(pattern) if only == "protobuf" else FORMATS[only])
+    else:
+        for one in _WITHOUT_SCHEMA:
+            if confidence := one.confidence(body):
+                if confidence < LIKELY:
+                    later.append(one)
+                elif payload := _decoded(one, body):
+                    return payload
+        if protobuf.confidence(body):
+            later.append(protobuf.for_pattern(pattern))
+    for one in (*later, _TEXT):
+        if payload := _decoded(one, body):
+            return payload
+    return Payload("bytes", body)
+
+
+def _decoded(codec: Format, body: bytes) -> Payload | None:
+    try:
+        value = codec.decode(body)
+    except UndecodableError:
+        return None
+    kind = _kind(value)
+    if not kind and codec is _TEXT:
+        first = value if type(value) is str else value[0] if type(value) is list else ""
+        kind = word[0] if (word := _WORD.match(str(first))) else ""
+    elif not kind and type(codec) is Protobuf and codec.has_schema and not (member := codec.member(value)).isdigit():
+        kind = member
+    return Payload(codec.name, value, kind, codec)
 
 
 def split_topic(frame: bytes) -> tuple[bytes, bytes]:

@@ -8,10 +8,13 @@ all its fields fit. If several types fit, a field gets a name only if all of the
 from __future__ import annotations
 
 import re
-from struct import unpack
+from struct import error as StructError  # noqa: N812 -- it is a class
+from struct import pack, unpack
 from typing import Any
 
+from coreto.capture.formats.base import NO, POSSIBLE, Format, Path, UndecodableError
 from coreto.capture.formats.schema import Field, Schema
+from coreto.capture.formats.text import as_printable
 
 DEPTH_MAX = 8
 """Messages that are nested deeper stay bytes."""
@@ -33,40 +36,86 @@ _OPPOSITE = {
     "reply": re.compile(r"(Req|Request|Requisicao)(?![a-z])"),
 }
 """Words in the name of a type that is not meant for a request, or not for a reply."""
-_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 
 _Raw = tuple[int, int, Any]
 """The number of a field, its wire type, and its integer or bytes."""
 
 
-def as_printable(raw: bytes) -> str | None:
-    """Return the text in `raw`, or None if it is not UTF-8 or has control characters other than line ends and tabs."""
-    try:
-        text = raw.decode()
-    except UnicodeDecodeError:
-        return None
-    return text if text.isprintable() or not _CONTROL.search(text) else None
+class Protobuf(Format):
+    """Decodes messages with the names of one schema. `replace` also adds a field that was left out for being zero."""
 
+    name, title = "protobuf", "Protobuf"
 
-class Protobuf:
-    """Decodes messages with the names of one schema."""
-
-    def __init__(self, schema: Schema | None = None) -> None:
+    def __init__(self, schema: Schema | None = None, pattern: str = "") -> None:
         self._schema = schema or Schema()
+        self._opposite = _OPPOSITE.get(pattern)
         self._parts = self._schema.parts()
         self._types: dict[tuple[tuple[int, int], ...], list[str]] = {}
+        self._members: dict[tuple[str, ...], str] = {}
+        self._siblings = {} if pattern else {one: Protobuf(schema, one) for one in _OPPOSITE}
 
-    def decode(self, raw: bytes, pattern: str = "") -> dict[str, Any] | None:
-        """Return the fields, or None if `raw` is not Protobuf. `pattern`: request, reply, or anything else."""
-        fields = _split(raw)
-        if fields is None:
-            return None
-        if not self._schema.messages:
-            return _guessed(fields, 0)
-        types = self._fitting(fields)
-        if len(types) > 1 and pattern in _OPPOSITE:
-            types = [name for name in types if not _OPPOSITE[pattern].search(name.rpartition(".")[2])] or types
-        return self._named(fields, types, 0)
+    @property
+    def has_schema(self) -> bool:
+        return bool(self._schema.messages)
+
+    def for_pattern(self, pattern: str) -> Protobuf:
+        """Return the format that prefers the types whose names suit a request, or a reply."""
+        return self._siblings.get(pattern, self)
+
+    def confidence(self, body: bytes) -> int:
+        return POSSIBLE if body[0] > 7 and body[0] & 7 in (_VARINT, _FIXED64, _BYTES, _FIXED32) else NO
+
+    def decode(self, body: bytes) -> dict[str, Any]:
+        fields = _fields(body)
+        return self._named(fields, self._fitting(fields), 0) if self._schema.messages else _guessed(fields, 0)
+
+    def types(self, body: bytes) -> list[str]:
+        """Return the full names of the schema's types that the body may have."""
+        return self._fitting(_fields(body))
+
+    def member(self, value: dict[str, Any]) -> str:
+        """Without names it is a guess: the last field that holds one message, or nothing."""
+        keys = tuple(value)
+        if all(map(str.isdigit, keys)):
+            return max((key for key in keys if type(value[key]) is dict or value[key] == ""), key=int, default="")
+        member = self._members.get(keys)
+        if member is None:
+            names = {key for key in keys if not key.isdigit()}
+            types = [{one.name: one for one in fields.values()} for fields in self._schema.messages.values()]
+            types = [fields for fields in types if names <= fields.keys()]
+            members = (key for key in keys if key in names and types and all(one[key].is_member for one in types))
+            member = next(members, "")
+            if len(self._members) < SHAPES_MAX:
+                self._members[keys] = member
+        return member
+
+    def _replace(self, body: bytes, path: Path, value: object) -> bytes:
+        return self._replace_in(body, self.types(body), [str(step) for step in path], value)
+
+    def _replace_in(self, raw: bytes, types: list[str], path: list[str], value: object) -> bytes:
+        fields, (step, *rest) = _fields(raw), path
+        known = [
+            (number, field, scope)
+            for scope in types
+            for number, field in self._schema.messages[scope].items()
+            if field.name == step
+        ]
+        number, field, scope = known[0] if known else (int(step), Field("", "", False), "")
+        places = [place for place, one in enumerate(fields) if one[0] == number]
+        if not places and not rest and not field.repeated:
+            places = [len(fields)]
+            wire = _BYTES if isinstance(value, str | bytes) else _FIXED64 if isinstance(value, float) else _VARINT
+            fields.append((number, _WIRES.get(field.type, wire), b""))
+        place = places[int(rest.pop(0))] if field.repeated or (len(places) > 1 and not known) else places[-1]
+        _number, wire, old = fields[place]
+        found = self._schema.find(field.type, scope) if known else ""
+        if rest:
+            new: int | bytes = self._replace_in(old, [found] if found in self._schema.messages else [], rest, value)
+        else:
+            numbers = {name: number for number, name in self._schema.enums.get(found, {}).items()}
+            new = _written(numbers.get(value, value) if isinstance(value, str) else value, field.type, wire, old)
+        fields[place] = number, wire, new
+        return _joined(fields)
 
     def _fitting(self, fields: list[_Raw]) -> list[str]:
         shape = tuple(dict.fromkeys((number, wire) for number, wire, _value in fields))
@@ -77,7 +126,10 @@ class Protobuf:
                 self._types[shape] = types
         if len(types) > 1:
             types = [name for name in types if self._fits(name, fields, 0)]
-        return [name for name in types if name not in self._parts] or types
+        types = [name for name in types if name not in self._parts] or types
+        if len(types) > 1 and self._opposite:
+            types = [name for name in types if not self._opposite.search(name.rpartition(".")[2])] or types
+        return types
 
     def _has(self, scope: str, number: int, wire: int) -> bool:
         field = self._schema.messages[scope].get(number)
@@ -133,6 +185,43 @@ class Protobuf:
             return numbers and [names.get(_signed(number)) or _integer(field.type, number) for number in numbers]
         inner = _split(value) if found and wire == _BYTES and depth < DEPTH_MAX else None
         return None if inner is None else [self._named(inner, [found], depth + 1)]
+
+
+def _fields(raw: bytes) -> list[_Raw]:
+    fields = _split(raw)
+    if fields is None:
+        raise UndecodableError(Protobuf.title)
+    return fields
+
+
+def _written(value: Any, kind: str, wire: int, old: Any) -> int | bytes:  # noqa: ANN401 -- checked by the encoders
+    """Return a value as a field of type `kind` holds it. Without a type, the old content shows how it was written."""
+    if wire == _BYTES:
+        return value.encode() if isinstance(value, str) else b"" + value
+    if wire == _VARINT:
+        number = int(value)
+        if not -_SIGN <= number < 2 * _SIGN:
+            raise OverflowError(number)
+        return (number << 1 ^ number >> 63 if kind.startswith("sint") else number) % (2 * _SIGN)
+    is_real = isinstance(_guess(wire, old, 0) if old else value, float)
+    code = _FIXED.get(kind) or ("<q", "<d", "<i", "<f")[is_real + 2 * (wire == _FIXED32)]
+    try:
+        return pack(code, float(value) if code[1] in "df" else int(value))
+    except StructError as error:
+        raise ValueError(error) from None
+
+
+def _joined(fields: list[_Raw]) -> bytes:
+    parts = []
+    for number, wire, value in fields:
+        length = _write_varint(len(value)) if wire == _BYTES else b""
+        parts += [_write_varint(number << 3 | wire), length, _write_varint(value) if wire == _VARINT else value]
+    return b"".join(parts)
+
+
+def _write_varint(number: int) -> bytes:
+    digits = [number >> shift & 0x7F for shift in range(0, max(number.bit_length(), 1), 7)]
+    return bytes([*(digit | 0x80 for digit in digits[:-1]), digits[-1]])
 
 
 def _split(raw: bytes) -> list[_Raw] | None:

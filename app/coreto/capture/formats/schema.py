@@ -30,6 +30,8 @@ class Field(NamedTuple):
     name: str
     type: str
     repeated: bool
+    is_member: bool = False
+    """Whether it belongs to a `oneof`."""
 
 
 class Schema:
@@ -97,7 +99,12 @@ class _Parser:
         if kind == "message":
             self.block(name, self._schema.messages.setdefault(name, {}), depth)
         elif kind == "oneof":
-            self.block(scope, fields, depth)
+            members: dict[int, Field] = {}
+            try:
+                self.block(scope, members, depth)
+            finally:
+                if fields is not None:
+                    fields |= {number: field._replace(is_member=True) for number, field in members.items()}
         elif kind == "enum":
             self._enum(self._schema.enums.setdefault(name, {}))
         else:

@@ -1,0 +1,68 @@
+"""What every format offers."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from typing import Any
+
+from coreto.wire.codec import UndecodableError
+
+__all__ = ["LIKELY", "NO", "POSSIBLE", "Format", "Path", "UndecodableError", "UnreplaceableError", "is_named", "like"]
+
+NO, POSSIBLE, LIKELY = 0, 1, 2
+"""Levels of confidence. Bytes of another format often begin like a `POSSIBLE` one, and rarely like a `LIKELY` one."""
+
+Path = Sequence[str | int]
+"""The keys and list positions that lead to a field of the decoded value. `3` and `"3"` are the same step."""
+
+
+class UnreplaceableError(ValueError):
+    """Raised if a body has no field at a path, or if the field cannot hold the new value."""
+
+
+class Format(ABC):
+    """A way of writing values as bytes. A decoded point in time is a float, in Unix seconds."""
+
+    name: str
+    """As in journals, summaries and `[tap]`."""
+    title: str
+    """As people write it."""
+    is_binary = True
+
+    @abstractmethod
+    def confidence(self, body: bytes) -> int:
+        """Judge a body that is not empty without decoding it. Only `decode` can confirm the format."""
+
+    @abstractmethod
+    def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
+        """Return the value of the whole body. Raise `UndecodableError` if it is not in this format."""
+
+    def replace(self, body: bytes, path: Path, value: object) -> bytes:
+        """Return the body with another value in one field, which keeps its type on the wire. Raise
+        `UnreplaceableError` if that cannot be done."""
+        try:
+            return self._replace(body, path, value)
+        except (ValueError, TypeError, LookupError, ArithmeticError, RecursionError) as error:
+            raise UnreplaceableError(f"{'.'.join(map(str, path))}: {error}") from None
+
+    def member(self, value: Any) -> str:  # noqa: ANN401 -- only Protobuf has unions
+        """Return the key of the `oneof` member that is set in a decoded value, or an empty string."""
+        return ""
+
+    @abstractmethod
+    def _replace(self, body: bytes, path: Path, value: object) -> bytes: ...
+
+
+def is_named(key: object, step: str | int) -> bool:
+    """Whether a step of a path names this key of a map."""
+    return str(step) == str(key) or (isinstance(key, bytes) and str(step) == key.decode("utf-8", "replace"))
+
+
+def like(old: object, new: object) -> object:
+    """Return `new` with the type of `old`, where a typed decoder would refuse the other type."""
+    if isinstance(old, bytes) and isinstance(new, str):
+        return new.encode()
+    if type(old) in (int, float) and type(new) in (int, float):
+        return type(old)(new)  # type: ignore[call-arg]  # int or float
+    return new
