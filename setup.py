@@ -1,5 +1,7 @@
-"""Compiles the message catalogues and packs docs/ while building; everything else is in setup.cfg."""
+"""Compiles the message catalogues, packs docs/ and notes the commit while building; the rest is in setup.cfg."""
 
+import os
+import subprocess
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
@@ -22,6 +24,18 @@ class BuildWithTexts(build_py):
         super().run()
         if not self.editable_mode:
             pack_docs(Path(self.build_lib) / "coreto/docs.zip")
+            (Path(self.build_lib) / "coreto/commit.txt").write_text(commit(), "utf-8")
+
+
+def commit() -> str:
+    """Return the commit for `coreto --version`. An sdist has no repository, so scripts/release names it."""
+    if "SOURCE_COMMIT" in os.environ or not (ROOT / ".git").exists():
+        return os.environ.get("SOURCE_COMMIT", "")
+    asked = ["git", "-C", str(ROOT), "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
+    try:
+        return subprocess.run(asked, capture_output=True, text=True, check=False).stdout.strip()
+    except OSError:
+        return ""
 
 
 def pack_docs(target: Path) -> None:

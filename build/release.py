@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import configparser
 import os
 import re
 import subprocess
@@ -46,12 +45,7 @@ def parse() -> argparse.Namespace:
 
 def check(root: Path) -> Iterator[str]:
     """Yield a sentence for everything that keeps the checkout in `root` from being a release."""
-    settings = configparser.ConfigParser(interpolation=None)
-    settings.read(root / "setup.cfg", "utf-8")
-    version = settings["metadata"]["version"]
-    inside = found(r'^__version__ = "(.*)"$', root / "app" / "coreto" / "__init__.py")
-    if inside != version:
-        yield f"setup.cfg says version {version}, app/coreto/__init__.py says {inside}: make them the same."
+    version = found(r'^__version__ = "(.*)"$', root / "app" / "coreto" / "__init__.py")
     heading = found(r"^## (\S+)", root / "CHANGELOG.md")
     if heading == UNRELEASED:
         yield f"CHANGELOG.md begins with {UNRELEASED}: put {version} and the date there."
@@ -89,6 +83,9 @@ def distributions(inside: Path, dist: Path) -> None:
     moment = git(make.ROOT, "log", "-1", "--format=%ct").strip()
     if moment:
         os.environ["SOURCE_DATE_EPOCH"] = moment
+        os.environ["SOURCE_COMMIT"] = git(
+            make.ROOT, "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"
+        ).strip()
     for old in (*dist.glob("coreto-*.whl"), *dist.glob("coreto-*.tar.gz")):
         old.unlink()
     make.run(inside, "-m", "build", "--outdir", dist, make.ROOT)

@@ -16,7 +16,7 @@ class Checkout:
     def __init__(self, root):
         self.root = root
         self.git("init", "--quiet")
-        self.write(version="1.2.0", inside="1.2.0", heading="1.2.0 (2026-01-31)")
+        self.write(version="1.2.0", heading="1.2.0 (2026-01-31)")
         self.git("tag", "v1.2.0")
 
     def git(self, *arguments):
@@ -24,10 +24,9 @@ class Checkout:
         subprocess.run(["git", *arguments], cwd=self.root, check=True, env=settings)
 
     def write(self, **words):
-        """Write the three versions, and commit them."""
+        """Write the version and the changelog, and commit them."""
         files = {
-            "setup.cfg": f"[metadata]\nname = coreto\nversion = {words['version']}\n",
-            "app/coreto/__init__.py": f'__version__ = "{words["inside"]}"\n',
+            "app/coreto/__init__.py": f'__version__ = "{words["version"]}"\n',
             "CHANGELOG.md": f"# Changes\n\n## {words['heading']}\n\n- It sings.\n",
         }
         for name, text in files.items():
@@ -53,9 +52,8 @@ def test_tagged_commit_with_the_same_version_in_every_file_is_a_release(checkout
 @pytest.mark.parametrize(
     ("words", "says"),
     [
-        ({"version": "1.3.0", "inside": "1.2.0", "heading": "1.3.0"}, "__init__.py says 1.2.0"),
-        ({"version": "1.3.0", "inside": "1.3.0", "heading": "1.2.0"}, "CHANGELOG.md begins with 1.2.0"),
-        ({"version": "1.3.0", "inside": "1.3.0", "heading": "Unreleased"}, "put 1.3.0 and the date there"),
+        ({"version": "1.3.0", "heading": "1.2.0"}, "CHANGELOG.md begins with 1.2.0"),
+        ({"version": "1.3.0", "heading": "Unreleased"}, "put 1.3.0 and the date there"),
     ],
 )
 def test_file_is_reported_if_its_version_differs_from_the_tag(checkout, words, says):
@@ -66,7 +64,7 @@ def test_file_is_reported_if_its_version_differs_from_the_tag(checkout, words, s
 
 
 def test_commit_without_a_version_tag_is_not_a_release(checkout):
-    checkout.write(version="1.3.0", inside="1.3.0", heading="1.3.0")
+    checkout.write(version="1.3.0", heading="1.3.0")
     (problem,) = checkout.problems()
     assert "has no tag v1.3.0" in problem
 

@@ -1,6 +1,5 @@
 """The program: start, stop, and usage errors."""
 
-import importlib.metadata
 import re
 import signal
 import socket
@@ -12,6 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from coreto import __version__
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS, run, start
@@ -56,7 +56,10 @@ def test_help_is_printed(arguments):
 def test_version_is_printed():
     finished = run("--version")
     assert finished.returncode == 0
-    assert importlib.metadata.version("coreto") in finished.stdout
+    release, commit, formats = finished.stdout.splitlines()
+    assert release == f"coreto {__version__}"
+    assert re.fullmatch(r"commit: ([0-9a-f]{8,}(-dirty)?|\?)", commit)
+    assert re.search(r"log \d+, server.db \d+, .*journal \d+", formats)
 
 
 @pytest.mark.parametrize(

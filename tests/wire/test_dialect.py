@@ -176,7 +176,6 @@ def test_dialect_is_none_if_all_formats_are_the_default():
         ("[requests]\nkeys = { user = 'apelido' }\n", 'swapped: write apelido = "user"'),
         ("[replies]\nstatus = { ok = 'OK' }\n", 'swapped: write OK = "ok"'),
         ("[publications]\nkeys = { mesage = 'texto' }\n", "2: .*no 'mesage' here"),
-        ("# nothing yet\n", "empty"),
         (None, "histories"),
     ],
 )

@@ -121,6 +121,8 @@ LOG = value(
     default=(),
 )  # fmt: skip
 JOURNAL = value("--journal", "FILE", None, N_("record every event in this file, as a JSON line"))
+OLDER_FORMS = switch("--older-forms", N_("use the earlier forms of journals, tables and settings, for older scripts"))
+"""The forms of release 048bf916, where they contradict those of a later release."""
 ADVERTISE = value(
     "--advertise", "HOST", kinds.host,
     N_("name or address at which other machines reach this one, if it is not the address in --listen"),
@@ -166,7 +168,7 @@ when standard input closes."""
 STEERED = (REPORTS, switch("--detailed"))
 """For a process that `up --processes` started. The process reports on standard output, and exits when standard input
 closes."""
-ROLE = (LISTEN, BASE_PORT, ADVERTISE, *STEERED, JOURNAL)
+ROLE = (LISTEN, BASE_PORT, ADVERTISE, *STEERED, JOURNAL, OLDER_FORMS)
 
 # Groups of commands.
 
@@ -214,7 +216,7 @@ ROLE_COMMANDS = (
         value("--log", "PLACE", kinds.nats_addresses,
               N_("read the log from NATS JetStream: nats://HOST:PORT,…, or a file with these addresses"), default=()),
         value("--peer", None, kinds.peer, argparse.SUPPRESS, action="append", default=[]),
-        *STEERED, JOURNAL,
+        *STEERED, JOURNAL, OLDER_FORMS,
     )),
     Command("view", N_("also publish each message in a simpler format, for basic clients"), "roles:run_view", (
         value("--publications", None, None,
@@ -225,7 +227,7 @@ ROLE_COMMANDS = (
         *DIALECT,
         bind("--bind",
              N_("address for subscribers (default port: 5568 for text, 5569 for JSON, 5570 for MessagePack)")),
-        LISTEN, ADVERTISE, HOST, BASE_PORT, PROXY_SUB, *STEERED, JOURNAL,
+        LISTEN, ADVERTISE, HOST, BASE_PORT, PROXY_SUB, *STEERED, JOURNAL, OLDER_FORMS,
     )),
 )  # fmt: skip
 
@@ -409,6 +411,7 @@ _CHOICE = (
              "`clocks`, `members`, `heartbeats`")),
     value("--entry", "N", kinds.messages, N_("only events about this log entry")),
     value("--channel", "NAME", kinds.topic, N_("only events about messages in this channel")),
+    OLDER_FORMS,
 )  # fmt: skip
 _PICTURE = (
     value(
@@ -459,7 +462,8 @@ LAB_COMMANDS = (
     Command("learn", N_("follow the path: tour, lessons, experiments, the protocol"), "learn:run_learn", (
         value("step", "STEP", None, N_("number or name of a step (default: list them all)"), nargs="?"), JSON,
     )),
-    Command("scenario", N_("run scenarios: a real cluster with faults, and a verdict at the end"), "", (JSON,), (
+    Command("scenario", N_("run scenarios: a real cluster with faults, and a verdict at the end"), "",
+            (JSON, OLDER_FORMS), (
         Command("list", N_("list the scenarios that come with the program"), "scenario:run_list"),
         Command("run", N_("run a scenario; exit status: 0 valid, 1 invalid, 3 unknown"), "scenario:run_run", (
             value("scenario", "NAME|FILE", None, N_("name from `coreto scenario list`, or a file (format: "
@@ -489,7 +493,7 @@ LAB_COMMANDS = (
         value("lesson", "NAME|FILE", None,
               N_("name of the lesson, or a script of your own (default: list the lessons)"), nargs="?"),
         switch("--to-the-end", N_("play every step without asking; exit status 1 if a check or an invariant fails")),
-        JOURNAL,
+        JOURNAL, OLDER_FORMS,
         switch("--all", N_("also list the protocol scripts that are not lessons (in English only)")),
         switch("--json", N_("print the list as JSON")),
         REPORTS,
@@ -529,7 +533,7 @@ _SYSTEMS = (
           default=900.0),
 )  # fmt: skip
 CLASS = value("folder", "FOLDER", kinds.folder, N_("the folder with a subfolder for each group"))
-CHECK = Command("check", N_("check a program that you wrote, a whole system, or a class"), "", (JSON,), (
+CHECK = Command("check", N_("check a program that you wrote, a whole system, or a class"), "", (JSON, OLDER_FORMS), (
     Command("client", N_("start a client, type commands into it, and check it"), "check:run_one", (
         switch("--by-hand", N_("you use the client yourself, and the checker shows the next step")),
         DIALECT[0], *_CHECKED,
@@ -587,7 +591,7 @@ COMMANDS = (
         switch("--ready-json", N_("print one JSON line when the cluster is ready")),
         switch("--events-json",
                N_("print events as JSON lines for a service log, without the messages between programs")),
-        *PERSON, SCRIPT, PLAIN, JSON_LINES, JOURNAL,
+        *PERSON, SCRIPT, PLAIN, JSON_LINES, JOURNAL, OLDER_FORMS,
     )),
     *ROLE_COMMANDS, *TALK_COMMANDS, ADMIN, *MEMBER_COMMANDS, *DATA_COMMANDS, *RUNNING_COMMANDS, BENCH,
     *JOURNAL_COMMANDS, *LAB_COMMANDS, CHECK,
@@ -605,7 +609,7 @@ COMMANDS = (
         switch("--check-determinism", N_("test each seed twice and compare the results")),
         value("--replay", "FILE", Path,
               N_("replay the failed run saved in this file, instead of testing other seeds")),
-        JOURNAL,
+        JOURNAL, OLDER_FORMS,
         switch("--json", N_("print a JSON line for each seed that fails, and a summary line at the end")),
     )),
     Command("doctor", N_("check whether this machine can run Coreto, and show what to fix"), "doctor:run_doctor", (

@@ -185,7 +185,7 @@ def dialect(text: str) -> str:
     from coreto.wire.dialect import DialectError
 
     try:
-        find_dialect(text)
+        find_dialect(text, strict=False)
     except DialectError as error:
         raise ArgumentTypeError(str(error)) from None
     return text

@@ -13,7 +13,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cache, partial
 from typing import Any
 
-from coreto import __version__
 from coreto.cli import kinds
 from coreto.cli.commands import COMMANDS, LANG, Command, Flag
 from coreto.cli.overview import overview
@@ -59,6 +58,16 @@ class _FirstParser(_Parser):
         return overview()
 
 
+class _Version(argparse.Action):
+    """Prints the version. The numbers of the formats are in large modules, which are imported only then."""
+
+    def __call__(self, parser: argparse.ArgumentParser, *_parsed: object, **_named: object) -> None:
+        from coreto.cli.version import version_lines
+
+        print(*version_lines(), sep="\n")
+        parser.exit()
+
+
 def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.ArgumentParser]]:
     """Return the parser of the whole command line, and the parser of each command.
 
@@ -66,7 +75,7 @@ def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.A
     """
     translate_argparse()
     parser = _FirstParser(prog="coreto")
-    parser.add_argument("--version", action="version", version=f"coreto {__version__}")
+    parser.add_argument("--version", action=_Version, nargs=0, default=argparse.SUPPRESS)
     commands = parser.add_subparsers(dest="command", metavar=_("COMMAND"), parser_class=_Parser)
     for command in COMMANDS:
         if only in {"", command.name}:
@@ -120,6 +129,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
             first = arguments[0]
             apply_settings(commands[first], _complete_commands(), arguments, os.environ)
         options = parser.parse_args(arguments)
+        _check_dialects(commands[first], options)
     except _UsageError as error:
         command = commands.get(first)
         _report(error, as_json="--json" in arguments or (command is not None and command.get_default("json") is True))
@@ -127,6 +137,21 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     # Only the requested command is imported, so that the program starts quickly.
     options.run = pkgutil.resolve_name(options.run)
     return options
+
+
+def _check_dialects(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
+    """Refuse entries that translate nothing, unless `--older-forms` allows them. A child process trusts its parent."""
+    if not getattr(options, "dialect", None) or getattr(options, "steered", False) or getattr(options, "prepared", ""):
+        return
+    from coreto.launcher.dialects import find_dialect
+    from coreto.wire.dialect import DialectError
+
+    for wanted in options.dialect:
+        try:
+            if not find_dialect(wanted, strict=not options.older_forms):
+                print(_("The dialect {file} is empty, so it translates nothing.", file=wanted), file=sys.stderr)
+        except DialectError as error:
+            parser.error(f"--dialect: {error}")
 
 
 def _asks_only_for_help(arguments: list[str]) -> bool:

@@ -69,7 +69,7 @@ def run_play(options: argparse.Namespace) -> int:
         show(table, data_of(table), as_json=options.json)
         return DONE
     player = _Player(_choose(options.lesson, lessons), language)
-    with journal_to(options.journal, "play") as record:
+    with journal_to(options.journal, "play", older_forms=options.older_forms) as record:
         with contextlib.suppress(KeyboardInterrupt):
             player.play(to_the_end=options.to_the_end)
         for event in player.journal():

@@ -63,7 +63,7 @@ def run_role(
     The program also watches the free space of `folder`. If `moves` is true and this computer's address in `binds`
     changes, the role binds to the new address.
     """
-    with journal_to(options.journal, options.command) as sink:
+    with journal_to(options.journal, options.command, older_forms=options.older_forms) as sink:
         detailed = options.detailed or options.journal is not None
         around = Surroundings(options.command, folder, *_address_to_watch(options, binds, moves=moves))
         made: _Running = _Steered(make, key) if options.steered else _OnScreen(make, describe, around, key)

@@ -90,7 +90,7 @@ def run_run(options: argparse.Namespace) -> int:
     file = _picture_file(options)
     with tempfile.TemporaryDirectory(prefix="coreto-picture-") as folder:
         journal = options.journal or (str(Path(folder) / "journal.jsonl") if file else None)
-        with journal_to(journal, "scenario") as sink:
+        with journal_to(journal, "scenario", older_forms=options.older_forms) as sink:
             report = _run(scenario, options, sink)
         if file is not None and journal is not None:
             _draw(file, journal, scenario, report, choose_language(options.lang, os.environ))

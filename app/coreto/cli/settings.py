@@ -10,7 +10,7 @@ from __future__ import annotations
 import argparse
 import os
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -32,7 +32,8 @@ PATHS = frozenset({"FOLDER", "FILE", "NAME|FILE", "PLACE", "TARGET", "SOURCE"})
 FORMER_NAMES = {"view": {"shape": "publications"}}
 """Earlier names of settings, for each command."""
 ONLY_IN_ITS_TABLE = {"diagram": {"channel"}, "export": {"channel"}}
-"""Filters with the name of a chat setting: `channel = "geral"` opens a channel, and must not shorten an export."""
+"""Filters with the name of a chat setting: `channel = "geral"` opens a channel, and must not shorten an export.
+With `--older-forms` it does."""
 USUALLY_FOR = {"bench": {"rate": "bot", "messages": "bot"}, "watch": {"count": "bot"}, "server": {"broker": "chat"}}
 """Settings that mean something else for another command. Outside a table they count for both, with a warning."""
 ONLY_TYPED = frozenset({"erased_user", "erased_entry"})
@@ -61,7 +62,10 @@ def apply_settings(
     actions = [action for action in parser._actions if _setting_name(action)]
     settled = {action for action in actions if _is_given(action, arguments)}
     settled |= _rivals(parser, settled)
-    for layer in (_from_environment(parser, actions, environ), _from_file(parser, actions, commands, environ)):
+    file = _checked_file(parser, commands, environ)
+    is_older = _wants_older_forms(parser, actions, arguments, environ, file)
+    apart = set() if is_older else ONLY_IN_ITS_TABLE.get(_command(parser), set())
+    for layer in (_from_environment(parser, actions, environ, apart), _from_file(parser, actions, file, apart)):
         told = {action: read() for action, (_label, read) in layer.items() if action not in settled}
         effective = {action for action, value in told.items() if value is not False}
         _refuse_rivals(parser, {action: layer[action][0] for action in effective})
@@ -69,6 +73,21 @@ def apply_settings(
             action.default = value
             action.required = False
         settled |= set(layer) | _rivals(parser, effective)
+
+
+def _wants_older_forms(
+    parser: argparse.ArgumentParser,
+    actions: Actions,
+    arguments: Sequence[str],
+    environ: Mapping[str, str],
+    file: TomlFile | None,
+) -> bool:
+    """Read `--older-forms` before the other settings, because it decides which of them count."""
+    flags = [action for action in actions if action.dest == "older_forms"]
+    if any(_is_given(flag, arguments) for flag in flags):
+        return True
+    sources = _from_file(parser, flags, file, ()) | _from_environment(parser, flags, environ, ())
+    return any(read() for _label, read in sources.values())
 
 
 def as_meant(action: argparse.Action, text: str) -> str:
@@ -115,14 +134,15 @@ def _refuse_rivals(parser: argparse.ArgumentParser, labels: Mapping[argparse.Act
 
 
 def _from_environment(
-    parser: argparse.ArgumentParser, actions: Actions, environ: Mapping[str, str]
+    parser: argparse.ArgumentParser, actions: Actions, environ: Mapping[str, str], apart: Collection[str]
 ) -> dict[argparse.Action, Source]:
+    """`apart`: the settings that count only in the table of the command."""
     found: dict[argparse.Action, Source] = {}
     for action in actions:
         name = _setting_name(action)
         former = [old for old, new in FORMER_NAMES.get(_command(parser), {}).items() if new == name]
         for variable in (PREFIX + word.upper() for word in (*former, action.dest)):
-            if variable in environ and name not in ONLY_IN_ITS_TABLE.get(_command(parser), ()):
+            if variable in environ and name not in apart:
                 found[action] = variable, _variable_reader(parser, action, variable, as_typed(environ[variable]))
     return found
 
@@ -170,26 +190,31 @@ def _is_encodable(path: str) -> bool:
 # The file.
 
 
-def _from_file(
-    parser: argparse.ArgumentParser,
-    actions: Actions,
-    commands: Iterable[argparse.ArgumentParser],
-    environ: Mapping[str, str],
-) -> dict[argparse.Action, Source]:
+def _checked_file(
+    parser: argparse.ArgumentParser, commands: Iterable[argparse.ArgumentParser], environ: Mapping[str, str]
+) -> TomlFile | None:
     try:
         file = read_settings_file(environ)
         if file is None or not file.values:
             _warn_of_misnamed_file(environ)
-            return {}
+            return None
         file.refuse(_mistakes(file.values, {_command(one): _names(one) for one in commands}))
     except ExplainedError as error:
         parser.error(str(error).partition("\n")[0])
+    return file
+
+
+def _from_file(
+    parser: argparse.ArgumentParser, actions: Actions, file: TomlFile | None, apart: Collection[str]
+) -> dict[argparse.Action, Source]:
+    if file is None:
+        return {}
     command = _command(parser)
     by_name = {_setting_name(action): action for action in actions}
     found: dict[argparse.Action, Source] = {}
     for key, value in _entries(file.values, command):
         name = _name_of(key[-1], command)
-        if name in by_name and (len(key) > 1 or name not in ONLY_IN_ITS_TABLE.get(command, ())):
+        if name in by_name and (len(key) > 1 or name not in apart):
             label = f"{file.name}:{file.line_of(key)}: {'.'.join(key)}"
             read = _file_reader(parser, by_name[name], label, value)
             other = USUALLY_FOR.get(command, {}).get(name) if len(key) == 1 else None

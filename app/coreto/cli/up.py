@@ -72,7 +72,7 @@ def run_up(options: argparse.Namespace) -> int:
         )
         raise CommandError(message, USAGE)
     limit_arenas()
-    with journal_to(options.journal, "up") as sink:
+    with journal_to(options.journal, "up", older_forms=options.older_forms) as sink:
         while (status := _run(options, script, sink)) == GO_ON:
             # The cluster that this prompt had joined has stopped, and the user restarts it here.
             install()  # the program is not ending after all, so a signal must stop it again
@@ -89,7 +89,8 @@ def _run(options: argparse.Namespace, script: TextIO | None, sink: Sink) -> int:
     starting = CountingLine(sys.stderr)
     is_moved = _avoid_busy_ports(options)
     # With inproc, no other process can reach the roles.
-    page = None if options.no_page or options.transport == "inproc" else _new_page(options)
+    has_page = options.transport != "inproc" and not options.no_page and not (options.older_forms and options.no_repl)
+    page = _new_page(options) if has_page else None
     sinks = [sink, event_log(options), *([page.record] if page else [])]
     cluster = _cluster(options, fan_out(*sinks), starting)
     try:
@@ -189,7 +190,7 @@ def _serve(
     if options.ready_json:
         print(json.dumps(cluster.info()), flush=True)
     elif address and options.no_repl and script is None:
-        say(_("See it in your browser: {address}", address=address))
+        say(_page_line(address, options))
     bots = _start_bots(cluster, options.bots)
     try:
         if options.no_repl and script is None:
@@ -204,7 +205,7 @@ def _serve(
         )
         welcome = [] if options.ready_json else [*news, *_welcome(cluster.info(), options)]
         if address:
-            welcome.insert(-1, _("See it in your browser: {address}", address=address))
+            welcome.insert(-1, _page_line(address, options))
         if_empty = _(
             "There is no input, so the cluster is shutting down. Start it in a terminal, or keep it running "
             "with --no-repl."
@@ -219,6 +220,14 @@ def _serve(
         for thread in threading.enumerate():
             if thread.name.startswith("coreto-bot"):
                 thread.join()
+
+
+def _page_line(address: str, options: argparse.Namespace) -> str:
+    """The address ends with the teacher's key. Many people may read the log of a service, so it stays out of that."""
+    if options.no_repl and not (sys.stdout.isatty() and sys.stderr.isatty()):
+        return _("The page is at {address}. To get the address with its key: coreto exec page",
+                 address=address.partition("#")[0])  # fmt: skip
+    return _("See it in your browser: {address}", address=address)
 
 
 def _open_page(page: LivePage, cluster: BaseCluster, options: argparse.Namespace) -> str:

@@ -69,9 +69,17 @@ class JournalFile:
     """Writes events; may be used from any thread. Events about messages and applied log entries are written in blocks,
     and all others immediately."""
 
-    def __init__(self, path: Path, header: Header, trouble: Callable[[str], None], most: int = FILE_BYTES_MAX) -> None:
+    def __init__(
+        self,
+        path: Path,
+        header: Header,
+        trouble: Callable[[str], None],
+        most: int = FILE_BYTES_MAX,
+        *,
+        packs: bool = True,
+    ) -> None:
         """Create the file (see `new_file`); raise `OSError` if that fails. Later write errors are reported to
-        `trouble`."""
+        `trouble`. If `packs` is false, routine messages have a line each."""
         self._path = path
         self._trouble = trouble
         self._left = most
@@ -80,6 +88,7 @@ class JournalFile:
         self._file = open_new(path, self._encoder.encode(header), trouble, private=True)
         self._over = False
         self._packer = Packer()
+        self._packs = packs
         self._write(header)
 
     def record(self, event: Event) -> None:
@@ -99,7 +108,7 @@ class JournalFile:
 
     def _try(self, event: Event) -> None:
         try:
-            for line in self._packer.lines(event):
+            for line in self._packer.lines(event) if self._packs else (event,):
                 self._write(line)
             if self._left <= 0:
                 self._over = True

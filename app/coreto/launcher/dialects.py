@@ -38,8 +38,9 @@ def dialect_text(name: str) -> str:
     return (_OURS / (name + SUFFIX)).read_text("utf-8")
 
 
-def find_dialect(wanted: str) -> dict[str, Any]:
-    """Read a dialect, by name or from a file. Raise `DialectError` if the dialect cannot be used."""
+def find_dialect(wanted: str, *, strict: bool = True) -> dict[str, Any]:
+    """Read a dialect, by name or from a file. Raise `DialectError` if the dialect cannot be used or, with `strict`, if
+    one of its entries would never translate anything."""
     # Most clusters have no dialect, and start faster without the reader.
     from coreto.texts.toml_file import MissingFileError, TomlError, TomlFile, read_toml_file
 
@@ -48,7 +49,7 @@ def find_dialect(wanted: str) -> dict[str, Any]:
     try:
         file = read_toml_file(Path(wanted), BYTES_MAX, name=wanted)
         dialect = file.convert(Dialect)
-        file.refuse(_meaningless(dialect) if file.values else [((), _("the file is empty"))])
+        file.refuse(_meaningless(dialect) if strict else ())
     except MissingFileError:
         names = ", ".join(dialect_names())
         raise DialectError(
@@ -86,7 +87,7 @@ def _meaningless(dialect: Dialect) -> Iterator[Difference]:
 def join_dialects(wanted: Iterable[str], publications: str | None) -> Dialect | None:
     """Combine several dialects and the format of publications into one dialect. Return None if it would not change any
     message."""
-    values = [find_dialect(one) for one in wanted]
+    values = [find_dialect(one, strict=False) for one in wanted]
     if publications is not None:
         values.append({"publications": {"format": publications}})
     made = read_dialect(values)

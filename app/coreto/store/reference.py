@@ -7,6 +7,7 @@ from pathlib import Path
 
 from coreto.machines.effects import Persist
 from coreto.store.database import explain, open_database, transaction
+from coreto.store.migrations import Migration
 from coreto.texts import Sentence
 
 FILE_NAME = "reference.db"
@@ -15,6 +16,7 @@ _SCHEMA = (
     "CREATE TABLE servers (name TEXT PRIMARY KEY, rank INTEGER, address TEXT) WITHOUT ROWID",
     "CREATE TABLE genesis (replica TEXT PRIMARY KEY, name TEXT) WITHOUT ROWID",
 )
+MIGRATIONS: tuple[Migration, ...] = ()
 _STATEMENTS = {
     "servers": "INSERT OR REPLACE INTO servers VALUES (?, ?, ?)",
     "genesis": "INSERT OR REPLACE INTO genesis VALUES (?, ?)",
@@ -30,7 +32,7 @@ class ReferenceStore:
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / FILE_NAME
-        self._connection = open_database(self._path, _SCHEMA, remedy=_REMEDY)
+        self._connection = open_database(self._path, _SCHEMA, MIGRATIONS, _REMEDY)
 
     def ranks(self) -> dict[str, tuple[int, str]]:
         rows = self._connection.execute("SELECT name, rank, address FROM servers")

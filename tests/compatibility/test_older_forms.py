@@ -1,0 +1,71 @@
+"""Programs that were written for 048bf916 keep working; where a later release contradicts it, with `--older-forms`."""
+
+import json
+import os
+
+import pytest
+
+from coreto.cli.dialects import chosen_dialect
+from coreto.cli.parser import parse
+from coreto.journal.file import read_journal
+from tests.compatibility.test_first_version import ran
+from tests.support.ports import free_base_port
+from tests.support.program import start
+
+
+@pytest.fixture
+def folder(monkeypatch, tmp_path):
+    for name in [name for name in os.environ if name.startswith("CORETO_")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("CORETO_LANG", "en")
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+@pytest.mark.parametrize("command", [["export", "lines"], ["diagram"]])
+@pytest.mark.parametrize("way", ["flag", "variable", "file"])
+def test_channel_in_the_settings_filters_a_journal(folder, monkeypatch, command, way):
+    (folder / "coreto.toml").write_text(f'channel = "geral"\nolder-forms = {str(way == "file").lower()}\n')
+    if way == "variable":
+        monkeypatch.setenv("CORETO_OLDER_FORMS", "1")
+    assert parse([*command, "run.jsonl", *["--older-forms"] * (way == "flag")]).channel == "geral"
+
+
+def test_empty_dialect_is_accepted_with_a_warning(folder, capsys):
+    (folder / "mine.toml").write_text("# nothing yet\n")
+    assert chosen_dialect(parse(["up", "--dialect", "mine.toml"])) is None
+    assert capsys.readouterr().err == "The dialect mine.toml is empty, so it translates nothing.\n"
+
+
+def test_dialect_with_an_entry_that_translates_nothing_needs_the_flag(folder, capsys):
+    (folder / "mine.toml").write_text("[requests.keys]\napelido = 'user'\nidade = 'age'\n")
+    with pytest.raises(SystemExit):
+        parse(["up", "--dialect", "mine.toml"])
+    assert "mine.toml:3" in capsys.readouterr().err
+    assert chosen_dialect(parse(["up", "--dialect", "mine.toml", "--older-forms"])).requests.keys["apelido"] == "user"
+
+
+@pytest.mark.parametrize("flags", [(), ("--older-forms",)])
+def test_journal_has_a_line_for_every_event_only_with_the_flag(tmp_path, flags):
+    path = tmp_path / "run.jsonl"
+    ran("play", "S33-everybody-dead", "--to-the-end", "--journal", path, *flags)
+    lines = [json.loads(line) for line in path.read_text("utf-8").splitlines()[1:]]
+    assert (len(lines) == len(read_journal(path)[1])) == bool(flags)
+
+
+def test_service_has_no_page_with_the_flag(new_cluster):
+    cluster = new_cluster("--ephemeral", "--servers", "1", "--older-forms")
+    cluster.begin()
+    cluster.wait_ready()
+    assert "#k=" not in json.dumps(cluster.ready)
+
+
+def test_log_of_a_service_names_the_page_without_the_key_of_the_teacher():
+    with start("up", "--no-repl", "--ephemeral", "--servers", "1", "--base-port", str(free_base_port())) as service:
+        try:
+            line = next(line for line in service.stderr if "http://" in line)
+        finally:
+            service.terminate()
+            rest = service.communicate()
+    assert "coreto exec page" in line
+    assert "k=" not in line + "".join(rest)
