@@ -9,6 +9,7 @@ import msgspec
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.stored import state_events, time_span
+from coreto.journal.tapped import is_tapped
 from coreto.page.frames import tell
 from coreto.texts import LANGUAGES, _, speaking
 
@@ -46,7 +47,9 @@ def describe(events: Sequence[Event], title: str, frames: int) -> Recording:
     if violation is not None and violation not in marks:
         marks[-1] = violation
     opening = violation or next((event for event in marks if _is_fault(event)), None)
-    chapters = [Chapter(event.time, _words(event), _tab_for(event)) for event in marks]
+    chapters = [
+        Chapter(event.time, _words(event), "overview" if is_tapped(events) else _tab_for(event)) for event in marks
+    ]
     if opening is None and events:
         chapters.append(Chapter(time_span(events)[1], _the_end(), "overview"))
     place = marks.index(opening) if opening is not None else len(chapters) - 1

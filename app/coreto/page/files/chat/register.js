@@ -26,7 +26,7 @@ function View() {
   return html`<${Chat} talk=${talk} />`;
 }
 
-addTab({ name: "chat", order: 70, key: "h", label: () => chatTexts().tab, isOffered: () => !page.state.isTapped && page.isLive && !page.isScript, View, badge: () => talk.conversations.unread(page.tab === "chat" ? talk.place : "") });
+addTab({ name: "chat", order: 70, key: "h", label: () => chatTexts().tab, isOffered: () => page.isLive && !page.isScript, View, badge: () => talk.conversations.unread(page.tab === "chat" ? talk.place : "") });
 
 addListener((line) => {
   if (!page.isLive) return;
@@ -47,7 +47,7 @@ app.chat = {
 };
 
 let isInviting = false;
-const mayInvite = () => page.isLive && page.right === "teach" && !page.state.isTapped;
+const mayInvite = () => page.isLive && page.right === "teach" && page.state.source.hasChat;
 
 function toggleInvitation() {
   isInviting = !isInviting;

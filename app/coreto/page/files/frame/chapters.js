@@ -12,8 +12,8 @@ export function openChapter(place) {
   const chapter = page.recording?.chapters[place];
   if (!chapter) return;
   hold(chapter.time);
-  const { isTapped, epoch } = app.player.history.newest;
-  if (page.tab !== "network") showTab(isTapped ? "overview" : epoch ? chapter.tab : "lanes"); // a check has only messages
+  const { source, epoch } = app.player.history.newest;
+  if (page.tab !== "network") showTab(epoch || !source.hasParts ? chapter.tab : "lanes"); // a check has only messages
 }
 
 function Chapters() {

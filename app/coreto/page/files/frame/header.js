@@ -33,7 +33,7 @@ function Pill() {
   if (page.contact === "no") return html`<span class="pill bad health"><${Icon} name="bad" />${words.noContact}</span>`;
   const { level, count, all } = health(page.state);
   if (!all && !page.isLive) return null;
-  if (page.state.isTapped && level === "healthy") {
+  if (!page.state.source.hasParts && level === "healthy") {
     // That all containers run does not make a stranger's system healthy.
     const found = findings().length;
     return html`<span class="pill health ${found ? "warn" : ""}" role="status">${found > 0 && html`<${Icon} name="warn" />`}${tapTexts().findings(found)}</span>`;

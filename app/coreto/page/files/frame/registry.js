@@ -12,6 +12,7 @@
 /**
  * @typedef {object} Tab
  * @property {string} name
+ * @property {import("../model/sources.js").Source["name"]} [source] the cluster, unless it says otherwise
  * @property {number} order
  * @property {string} [key] the letter that opens it
  * @property {() => string} label

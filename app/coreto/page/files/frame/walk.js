@@ -7,7 +7,12 @@ import { tabs } from "./registry.js";
 
 /** @typedef {import("./registry.js").Step} Step */
 
-export const offeredTabs = () => tabs.filter((tab) => tab.isOffered?.() ?? true);
+export function offeredTabs() {
+  const { name, borrowedTabs } = app.player.history.newest.source;
+  return tabs.filter(
+    (tab) => ((tab.source ?? "cluster") === name || borrowedTabs.includes(tab.name)) && (tab.isOffered?.() ?? true),
+  );
+}
 
 /** The chosen tab, or the first one that this journal has data for. */
 export const currentTab = () => offeredTabs().find((tab) => tab.name === page.tab) ?? offeredTabs()[0];

@@ -157,7 +157,7 @@ addTab({
   order: 40,
   key: "c",
   label: () => clockTexts().tab,
-  isOffered: () => !page.state.isTapped && ((page.isLive && !page.isScript) || app.player.history.rounds.length > 0),
+  isOffered: () => (page.isLive && !page.isScript) || app.player.history.rounds.length > 0,
   View: ClocksLens,
   steps,
 });

@@ -14,7 +14,6 @@ import { around, majorityOf, quorum, servers, votersOf } from "../model/health.j
 import { decimal, language, withUnits } from "../texts/catalogue.js";
 import { electionTexts } from "../texts/election.js";
 import { frameTexts } from "../texts/frame.js";
-import { TappedElection, tappedSteps } from "./tapped-election.js";
 
 /** @typedef {import("../model/types.js").Role} Role */
 /** @typedef {import("../model/types.js").Told} Told */
@@ -132,7 +131,6 @@ function Events({ story }) {
 
 function ElectionLens() {
   const [showsEvents, setShowsEvents] = useState(false);
-  if (page.state.isTapped) return html`<${TappedElection} />`;
   const words = electionTexts();
   const story = storyAt(app.player.history, app.player.at);
   const told = currentEvent(story);
@@ -158,7 +156,6 @@ function ElectionLens() {
 }
 
 function steps() {
-  if (page.state.isTapped) return tappedSteps();
   const story = storyAt(app.player.history, app.player.at);
   return story ? stepsOf(story) : [];
 }
@@ -168,7 +165,7 @@ addTab({
   order: 30,
   key: "e",
   label: () => electionTexts().tab,
-  isOffered: () => page.isLive || page.isScript || app.player.history.newest.isTapped || servers(app.player.history.newest).some(({ part }) => part),
+  isOffered: () => page.isLive || page.isScript || servers(app.player.history.newest).some(({ part }) => part),
   View: ElectionLens,
   steps,
 });

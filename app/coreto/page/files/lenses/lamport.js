@@ -36,14 +36,14 @@ function choose(changes) {
 export const countPeopleByCourse = () => choose({ source: "people", rule: "course", selected: "" });
 
 /** A script, a tapped system and an older journal do not tell what people did. */
-const hasPeople = () => !page.isScript && !page.state.isTapped && (page.isLive || app.player.history.writes.all.some(({ entry }) => entry.user));
+const hasPeople = () => !page.isScript && page.state.source.hasChat && (page.isLive || app.player.history.writes.all.some(({ entry }) => entry.user));
 
 /** @returns {Source[]} */
 const sources = () => (hasPeople() ? ["people", "programs", "sandbox"] : ["programs", "sandbox"]);
 const source = () => sources().find((one) => one === chosen.source) ?? sources()[0];
 
 /** @returns {Rule[]} */
-const rules = () => (source() !== "programs" ? ["book", "course"] : page.state.isTapped ? ["wire", "book", "course"] : ["book", "course", "wire"]);
+const rules = () => (source() !== "programs" ? ["book", "course"] : !page.state.source.hasParts ? ["wire", "book", "course"] : ["book", "course", "wire"]);
 const rule = () => rules().find((one) => one === chosen.rule) ?? rules()[0];
 
 function happenings() {
@@ -53,7 +53,7 @@ function happenings() {
   const most = Math.min(LANES.max, Math.max(room, source() === "people" ? LANES.people : LANES.programs));
   if (source() === "programs") {
     // The broker and the proxy of a tapped system pass messages on unchanged, so they have no counter.
-    const isLane = (/** @type {string} */ name) => !page.state.isTapped || !["broker", "proxy"].includes(page.state.roles[name]?.kind);
+    const isLane = (/** @type {string} */ name) => page.state.source.hasFixedRoles || !["broker", "proxy"].includes(page.state.roles[name]?.kind);
     return ofPrograms(history.deliveries, { since, moment, most, isLane });
   }
   const writes = history.writes.until(moment);

@@ -133,7 +133,7 @@ addTab({
   order: 20,
   key: "d",
   label: () => "Log",
-  isOffered: () => !page.state.isTapped && (page.isLive || page.isScript || servers(app.player.history.newest).some(({ log }) => log)),
+  isOffered: () => page.isLive || page.isScript || servers(app.player.history.newest).some(({ log }) => log),
   View: LogLens,
   steps: journeySteps,
 });

@@ -11,7 +11,6 @@ import { NextButton, currentStep, nextStep } from "../frame/walk.js";
 import { around, majorityOf, servers, votersOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
 import { entryOf, standingOf } from "../model/log.js";
-import { StageView } from "../network/stage.js";
 import { logTexts } from "../texts/log.js";
 import { journeySteps, labelOf, latestMessage } from "./entries.js";
 
@@ -129,7 +128,6 @@ function Picture() {
 }
 
 function Overview() {
-  if (page.state.isTapped) return html`<${StageView} />`;
   const words = logTexts().overview;
   const count = servers(page.state).length;
   const services = Object.entries(words.services).filter(([name]) => page.state.roles[name]);
@@ -144,7 +142,7 @@ addTab({
   order: 10,
   key: "o",
   label: () => logTexts().overview.tab,
-  isOffered: () => !page.isScript && (page.isLive || app.player.history.newest.isTapped || app.player.history.newest.epoch > 0),
+  isOffered: () => !page.isScript && (page.isLive || app.player.history.newest.epoch > 0),
   View: Overview,
-  steps: () => (page.state.isTapped ? [] : journeySteps()),
+  steps: journeySteps,
 });

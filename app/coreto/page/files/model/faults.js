@@ -10,7 +10,7 @@ import { SERVER } from "./state.js";
 const followers = (state) => servers(state).filter((one) => one.name !== state.coordinator && one.life === "up").map((one) => one.name);
 
 /** @param {State} state @param {string} name */
-const others = (state, name) => (state.isTapped ? rolesOf(state) : servers(state)).map((one) => one.name).filter((other) => other !== name);
+const others = (state, name) => rolesOf(state).filter(({ kind }) => state.source.canCut(kind)).map((one) => one.name).filter((other) => other !== name);
 
 /** @param {State} state @param {string} name */
 const isolate = (state, name) => (others(state, name).length ? [`/partition ${name} | ${others(state, name).join(",")}`] : []);
@@ -38,7 +38,7 @@ export function faultKeys(state) {
     { key: "4", name: "lossy", lines: leader ? followers(state).map((name) => `/drop ${leader} ${name} 30%`) : [] },
     { key: "0", name: "heal", lines: cures(state) },
   ];
-  return state.isTapped ? keys.filter(({ name }) => name !== "lie" && name !== "lossy") : keys;
+  return keys.filter(({ name }) => state.source.faults.includes(name));
 }
 
 /**
@@ -48,16 +48,16 @@ export function faultKeys(state) {
  * @returns {{ key: string, name: "kill" | "restart" | "pause" | "resume" | "cut" | "clock" | "disk", lines: string[] }[]}
  */
 export function roleActions(state, { name, life, kind }) {
-  const isOwnServer = life === "up" && kind === SERVER && !state.isTapped;
+  const isRunningServer = life === "up" && kind === SERVER;
   /** @type {ReturnType<typeof roleActions>} */
   const actions = [
     { key: "k", name: "kill", lines: life === "down" ? [] : [`/kill ${name}`] },
     { key: "r", name: "restart", lines: life === "down" ? [`/restart ${name}`] : [] },
     { key: "p", name: "pause", lines: life === "up" ? [`/pause ${name}`] : [] },
     { key: "g", name: "resume", lines: life === "paused" ? [`/resume ${name}`] : [] },
-    { key: "c", name: "cut", lines: isOwnServer || (state.isTapped && life === "up") ? isolate(state, name) : [] },
-    { key: "t", name: "clock", lines: isOwnServer ? [`/skew ${name} +5s`] : [] },
-    { key: "d", name: "disk", lines: isOwnServer ? [`/slow-disk ${name} 200ms`] : [] },
+    { key: "c", name: "cut", lines: life === "up" && state.source.canCut(kind) ? isolate(state, name) : [] },
+    { key: "t", name: "clock", lines: isRunningServer ? [`/skew ${name} +5s`] : [] },
+    { key: "d", name: "disk", lines: isRunningServer ? [`/slow-disk ${name} 200ms`] : [] },
   ];
-  return actions.filter(({ lines }) => lines.length);
+  return actions.filter((action) => action.lines.length && state.source.faults.includes(action.name));
 }

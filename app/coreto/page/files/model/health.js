@@ -77,7 +77,7 @@ export function health(state) {
   const roles = Object.values(state.roles);
   const running = roles.filter((one) => one.life === "up").length;
   const isWhole = running === roles.length && !Object.keys(state.faults).length;
-  if (state.isTapped) return { level: isWhole ? "healthy" : "degraded", count: running, all: roles.length };
+  if (!state.source.hasParts) return { level: isWhole ? "healthy" : "degraded", count: running, all: roles.length };
   const { voters: all, together: count } = quorum(state);
   if (state.broken.length) return { level: "violated", count, all };
   if (state.explained?.verdict) return { level: "over", count, all };

@@ -75,7 +75,7 @@ function tappedPlan(state, room, height, widest = BOX_MAX) {
 }
 
 /** @param {State} state @param {number} width @param {number} height the room for the stage */
-export const planOf = (state, width, height) => (state.isTapped ? tappedPlan(state, width, height) : ownPlan(state, width, height));
+export const planOf = (state, width, height) => (state.source.hasFixedRoles ? ownPlan : tappedPlan)(state, width, height);
 
 /** The corners of the line between two roles; none if one is not on the stage. @param {Plan} plan @param {string[]} ends @returns {Point[]} */
 export function cornersOf(plan, ends) {
@@ -93,16 +93,16 @@ export function linesOf(state, hasPlumbing) {
   /** @type {Map<string, import("./types.js").Flow[]>} */
   const pairs = new Map();
   const isQuiet = (/** @type {import("./types.js").Flow} */ { source, target, kind }) =>
-    !hasPlumbing && [source, target].includes(CLIENTS) && sortOf(kind, state.isTapped) === "plumbing";
+    !hasPlumbing && [source, target].includes(CLIENTS) && sortOf(kind, state.source) === "plumbing";
   const idle = [[CLIENTS, "broker"], [CLIENTS, "proxy"], ...servers(state).filter(({ life }) => life === "up").map(({ name }) => ["proxy", name])];
-  for (const ends of state.isTapped ? state.talked.map((key) => key.split("\n")) : idle) pairs.set(ends.sort().join("\n"), []);
+  for (const ends of state.source.hasFixedRoles ? idle : state.talked.map((key) => key.split("\n"))) pairs.set(ends.sort().join("\n"), []);
   for (const flow of Object.values(state.ways).filter((one) => one.source !== one.target && !isQuiet(one))) {
     const key = [flow.source, flow.target].sort().join("\n");
     pairs.set(key, [...(pairs.get(key) ?? []), flow]);
   }
   return [...pairs].map(([key, flows]) => {
-    const shown = flows.filter(({ kind }) => hasPlumbing || sortOf(kind, state.isTapped) !== "plumbing").sort((one, other) => other.rate - one.rate);
-    return { ends: key.split("\n"), sort: shown.length ? sortOf(shown[0].kind, state.isTapped) : "plumbing", rate: total(shown).rate, lost: total(flows).lost };
+    const shown = flows.filter(({ kind }) => hasPlumbing || sortOf(kind, state.source) !== "plumbing").sort((one, other) => other.rate - one.rate);
+    return { ends: key.split("\n"), sort: shown.length ? sortOf(shown[0].kind, state.source) : "plumbing", rate: total(shown).rate, lost: total(flows).lost };
   });
 }
 
@@ -112,7 +112,7 @@ export function sidesOf(state, plan, from, to) {
     const { x = 0, y = 0 } = plan.boxes.get(name) ?? {};
     return (to[0] - from[0]) * (y - from[1]) - (to[1] - from[1]) * (x - from[0]) > 0;
   };
-  const names = (state.isTapped ? rolesOf(state) : servers(state)).map(({ name }) => name);
+  const names = rolesOf(state).filter(({ kind }) => state.source.canCut(kind)).map(({ name }) => name);
   const sides = [names.filter(isLeft), names.filter((name) => !isLeft(name))];
   return sides.every((side) => side.length) ? sides : null;
 }

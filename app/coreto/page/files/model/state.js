@@ -2,6 +2,7 @@
 // `fold` returns the state after one event, and `pass` the state after the messages of a frame.
 
 import { logAfter } from "./log-tail.js";
+import { CLUSTER, TAP } from "./sources.js";
 import { flowAfter } from "./traffic.js";
 
 /** @typedef {import("./types.js").State} State */
@@ -30,7 +31,7 @@ export const NOTHING = {
   ways: {},
   talked: [],
   hasStream: false,
-  isTapped: false,
+  source: CLUSTER,
   broken: [],
   explained: null,
 };
@@ -60,7 +61,7 @@ const change = (state, name, changes) => ({ ...state, roles: table(state.roles, 
 /** @param {State} state @param {Item} item @returns {State} */
 export function fold(state, item) {
   const { event } = item;
-  const isNew = !state.isTapped && event.lane && !state.roles[event.lane] && [SERVER, ...SERVICES].includes(event.role);
+  const isNew = state.source.hasFixedRoles && event.lane && !state.roles[event.lane] && [SERVER, ...SERVICES].includes(event.role);
   const known = isNew ? change(state, event.lane, { kind: event.role }) : state;
   return Object.hasOwn(HANDLERS, event.event) ? HANDLERS[event.event](known, event, item) : known;
 }
@@ -87,7 +88,7 @@ const HANDLERS = {
   timer_set: timerSet,
   explained: (state, { title, text = "", lines = [], verdict = "" }) => ({ ...state, explained: { title, text, lines, verdict } }),
   violated: (state, event, { words }) => (words ? { ...state, broken: [...state.broken, { event, words, cure: "" }].slice(-BROKEN_MAX) } : state),
-  host_seen: (state, { name, role, corrected }) => change({ ...state, isTapped: true }, name, { kind: role, isGuess: !corrected }),
+  host_seen: (state, { name, role, corrected }) => change({ ...state, source: TAP }, name, { kind: role, isGuess: !corrected }),
   coordinator_named: (state, event) => ({ ...spoke(state, event), coordinator: event.coordinator }),
 };
 
@@ -144,14 +145,14 @@ function timerSet(state, { name, timer = "", seconds = 0, time, rank = 0 }) {
 /** @param {State} state @param {import("./types.js").Frame} frame @returns {State} */
 export function pass(state, frame) {
   const roles = table(state.roles);
-  for (const name of state.isTapped ? [] : SERVICES) {
+  for (const name of state.source.hasFixedRoles ? SERVICES : []) {
     if (!roles[name] && frame.ways.some(([source, target]) => source === name || target === name)) roles[name] = newRole(name);
   }
   for (const [field, values] of Object.entries({ clock: frame.clocks, heard: frame.heard, ahead: frame.ahead })) {
     for (const [name, value] of Object.entries(values ?? {})) if (roles[name]) roles[name] = { ...roles[name], [field]: value };
   }
   const hasStream = state.hasStream || frame.ways.some(([, target]) => target === STREAM);
-  const pairs = state.isTapped ? frame.ways.filter(([source, target]) => source !== target).map(([source, target]) => [source, target].sort().join("\n")) : [];
+  const pairs = !state.source.hasFixedRoles ? frame.ways.filter(([source, target]) => source !== target).map(([source, target]) => [source, target].sort().join("\n")) : [];
   const talked = pairs.every((pair) => state.talked.includes(pair)) ? state.talked : [...new Set([...state.talked, ...pairs])];
   return { ...state, roles, hasStream, talked, ways: flowAfter(state.ways, frame) };
 }

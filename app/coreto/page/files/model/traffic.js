@@ -13,11 +13,11 @@ const SORTS = {
 /**
  * The sort of a message: chat, log, election, or plumbing (heartbeats and the like).
  * @param {string} kind
- * @param {boolean} isTapped another system's kinds are unknown, so only its heartbeats count as plumbing
+ * @param {import("./sources.js").Source} source
  */
-export function sortOf(kind, isTapped) {
+export function sortOf(kind, source) {
   const known = Object.entries(SORTS).find(([, kinds]) => kinds.includes(kind))?.[0];
-  return known ?? (isTapped && !/heartbeat/i.test(kind) ? "chat" : "plumbing");
+  return known ?? source.sortOfUnknown(kind);
 }
 
 /** The rates after a frame, by sender, receiver and kind. @param {Record<string, Flow>} before @param {import("./types.js").Frame} frame */

@@ -90,7 +90,7 @@
  * @property {Record<string, Flow>} ways
  * @property {string[]} talked in a tapped system, the pairs of containers that have exchanged a message
  * @property {boolean} hasStream whether the log is in a stream of NATS
- * @property {boolean} isTapped whether this is another system, seen from its traffic
+ * @property {import("./sources.js").Source} source
  * @property {Told[]} broken the latest violations of rules
  * @property {Explained | null} explained the latest explanation by the tour or a scenario
  */

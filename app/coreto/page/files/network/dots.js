@@ -21,7 +21,7 @@ let dots = [];
 let launched = 0;
 
 /** @param {Message} message */
-export const isShown = ({ kind }) => stageChoices.hasPlumbing || sortOf(kind, page.state.isTapped) !== "plumbing";
+export const isShown = ({ kind }) => stageChoices.hasPlumbing || sortOf(kind, page.state.source) !== "plumbing";
 
 const flying = () => dots.filter(({ begun }) => performance.now() - begun < FLIGHT_MS);
 
@@ -42,7 +42,7 @@ export const Dots = ({ plan, rem }) =>
     const style = corners.length > 2
       ? { offsetPath: `path("M${corners.map(([x, y]) => [x * rem, y * rem]).join("L")}")` }
       : to && { left: `${from[0]}rem`, top: `${from[1]}rem`, "--across": `${to[0] - from[0]}rem`, "--down": `${to[1] - from[1]}rem` };
-    return style && html`<i key=${key} class="dot ${sortOf(message.kind, page.state.isTapped)} ${corners.length > 2 ? "routed" : ""}" style=${style} onPointerDown=${() => change({ message })} />`;
+    return style && html`<i key=${key} class="dot ${sortOf(message.kind, page.state.source)} ${corners.length > 2 ? "routed" : ""}" style=${style} onPointerDown=${() => change({ message })} />`;
   })}</div>`;
 
 /** @param {string} name */
@@ -55,7 +55,7 @@ export const About = ({ title, lines, close }) =>
 /** @param {{ message: Message }} props */
 export function AboutMessage({ message: { source, target, kind, stamp, first, last } }) {
   const words = networkTexts();
-  const title = Object.hasOwn(words.kinds, kind) && !page.state.isTapped ? words.kinds[kind] : kind;
+  const title = Object.hasOwn(words.kinds, kind) && page.state.source.hasFixedRoles ? words.kinds[kind] : kind;
   const lines = [words.way(shownName(source), shownName(target)), last && words.entries(first, last), stamp && words.stamp(stamp)];
   return html`<${About} title=${title} lines=${lines} close=${() => change({ message: null })} />`;
 }

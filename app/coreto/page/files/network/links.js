@@ -29,7 +29,7 @@ function Cell({ source, target }) {
 export function Links() {
   const words = networkTexts();
   const roles = rolesOf(page.state).sort((one, other) => ORDER.indexOf(one.kind) - ORDER.indexOf(other.kind)).map(({ name }) => name);
-  const names = page.state.roles.broker && !page.state.isTapped ? [CLIENTS, ...roles] : roles;
+  const names = page.state.roles.broker && page.state.source.hasFixedRoles ? [CLIENTS, ...roles] : roles;
   return html`<div class="card links" tabindex="0" role="group" aria-label=${words.views.links}><table>
     <thead><tr><th scope="col" class="soft">${words.from} ↓ ${words.to} →</th>${names.map((name) => html`<th scope="col">${shownName(name)}</th>`)}</tr></thead>
     <tbody>${names.map((source) => html`<tr><th scope="row">${shownName(source)}</th>${names.map((target) => html`<${Cell} source=${source} target=${target} />`)}</tr>`)}</tbody>

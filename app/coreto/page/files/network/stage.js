@@ -7,9 +7,9 @@ import { app, change, page } from "../frame/app.js";
 import { breakIt, canBreak, toggleRole } from "../frame/breaking.js";
 import { panels } from "../frame/registry.js";
 import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
-import { namedCoordinators } from "../lenses/tapped-election.js";
 import { faultsInForce, groups } from "../model/health.js";
 import { CLIENTS, cornersOf, linesOf, planOf, sidesOf } from "../model/stage.js";
+import { namedCoordinators } from "../tap/shown.js";
 import { electionTexts } from "../texts/election.js";
 import { networkTexts } from "../texts/network.js";
 import { AboutMessage, Dots, isShown, shownName, stageChoices } from "./dots.js";
@@ -41,8 +41,8 @@ function Node({ name, box, named }) {
   }
   const isNamed = named.includes(name);
   const isTall = box.height > 2;
-  const hasPart = role.life !== "up" || (role.kind === "server" && !page.state.isTapped);
-  return html`<button class="node ${role.life} ${role.kind} ${isTall ? "" : "flat"} ${page.state.isTapped ? "container" : ""}" style=${styleOf(box)} title=${name}
+  const hasPart = role.life !== "up" || (role.kind === "server" && page.state.source.hasParts);
+  return html`<button class="node ${role.life} ${role.kind} ${isTall ? "" : "flat"} ${page.state.source.hasFixedRoles ? "" : "container"}" style=${styleOf(box)} title=${name}
     aria-pressed=${page.selected === name} data-role=${name} onClick=${() => toggleRole(name)}>
     ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${name}</b>
     ${hasPart && html`<span class=${isTall ? partLook(role) : "unseen"}>${partOf(role)}</span>`}
@@ -59,16 +59,16 @@ function Lines({ plan, cut }) {
   const cuts = faultsInForce(state).filter(({ fault }) => fault === "cut").map(({ source, target }) => [source, target].sort());
   const traffic = linesOf(state, stageChoices.hasPlumbing).filter(({ ends }) => !cuts.some((pair) => pair.join() === ends.join()));
   const lines = [...traffic.map((line) => ({ ...line, isCut: false })), ...cuts.map((ends) => ({ ends, sort: "", rate: 0, lost: 0, isCut: true }))];
-  const islands = state.isTapped ? [] : groups(state);
+  const islands = state.source.hasParts ? groups(state) : [];
   return html`<svg viewBox="0 0 ${plan.width} ${plan.height}" aria-hidden="true">
     ${islands.length > 1 && islands.map((names, place) => html`<path class="island ${hueClass(3 * place + 1)}" d="M${boxesOf(names).map(({ x, y }) => `${x} ${y}`).join("L")}h0.01" />`)}
     ${lines.map(({ ends, sort, rate, lost, isCut }) => {
       const corners = cornersOf(plan, ends);
       const [from, to] = corners.slice(Math.floor(corners.length / 2) - 1);
-      const isFew = plan.boxes.size <= 9;
-      const text = isCut ? (isFew && !state.isTapped ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew && !state.isTapped ? `${Math.round(rate)}/s` : "";
+      const isFew = plan.boxes.size <= 9 && state.source.hasFixedRoles;
+      const text = isCut ? (isFew ? words.cut : "") : lost >= 1 ? words.lost(Math.round(lost)) : rate >= 1 && isFew ? `${Math.round(rate)}/s` : "";
       const path = to && `M${corners.join("L")}`;
-      return path && html`<g class="line ${sort} ${isCut || lost ? "broken" : ""} ${state.isTapped && ends.includes(page.selected) ? "chosen" : ""}" key=${ends.join()} onClick=${() => selectLatest(ends)}>
+      return path && html`<g class="line ${sort} ${isCut || lost ? "broken" : ""} ${!state.source.hasFixedRoles && ends.includes(page.selected) ? "chosen" : ""}" key=${ends.join()} onClick=${() => selectLatest(ends)}>
         <path d=${path} stroke-width=${0.09 + 0.1 * Math.log10(1 + rate)} /><path class="reach" d=${path} />
         ${text && html`<text x=${(from[0] + to[0]) / 2} y=${(from[1] + to[1]) / 2 - 0.3}>${text}</text>`}</g>`;
     })}
@@ -80,7 +80,7 @@ function Floor() {
   const { ref, width, height, rem } = useSize();
   const [cut, setCut] = useState(/** @type {Point[] | null} */ (null));
   const plan = planOf(page.state, width / rem, height / rem);
-  const named = page.state.isTapped ? namedCoordinators() : [];
+  const named = page.state.source.hasParts ? [] : namedCoordinators();
   /** @param {PointerEvent} event @returns {Point} */
   const pointOf = ({ clientX, clientY, currentTarget }) => {
     const { left, top } = /** @type {Element} */ (currentTarget).getBoundingClientRect();
@@ -109,23 +109,23 @@ function Floor() {
   </div>`;
 }
 
-export const networkHeadline = () => (page.state.isTapped ? networkTexts().tap.headline(Object.keys(page.state.roles).length) : statusSentence());
+export const networkHeadline = () => (page.state.source.hasParts ? statusSentence() : networkTexts().tap.headline(Object.keys(page.state.roles).length));
 
 export function Stage() {
   const words = networkTexts();
-  const { isTapped } = page.state;
+  const { hasDecodedMessages, hasFixedRoles } = page.state.source;
   const togglePlumbing = () => {
     stageChoices.hasPlumbing = !stageChoices.hasPlumbing;
     app.draw();
   };
-  const hasPanel = isTapped && panels.some((panel) => panel.place === "side" && panel.isShown()); // it shows the message
+  const hasPanel = hasDecodedMessages && panels.some((panel) => panel.place === "side" && panel.isShown()); // it shows the message
   return html`<div class="card stage-card"><${Floor} />
     ${page.message && !hasPanel && html`<${AboutMessage} message=${page.message} />`}
     <div class="row stage-tools">
-      ${isTapped
+      ${!hasFixedRoles
         ? html`<b class="observed">${words.tap.observed}</b><span class="guess">${words.tap.inferred}</span>`
         : Object.entries(words.sorts).map(([sort, name]) => html`<span class="row"><i class="dot still ${sort}" />${name}</span>`)}
-      ${canBreak() && !isTapped && html`<span class="soft">${words.draw}</span>`}
+      ${canBreak() && hasFixedRoles && html`<span class="soft">${words.draw}</span>`}
       <label class="row end"><input type="checkbox" role="switch" checked=${stageChoices.hasPlumbing} onChange=${togglePlumbing} />${words.plumbing}</label>
       <button onClick=${() => selectLatest(page.selected ? [page.selected] : [])}>${words.latest}</button>
     </div></div>`;

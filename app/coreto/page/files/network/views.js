@@ -10,7 +10,7 @@ import { Stage, networkHeadline } from "./stage.js";
 
 function offeredViews() {
   const drawn = page.isScript ? [] : ["lanes", "plots"].filter(hasDrawing);
-  const hasRoles = page.isLive || page.isScript || app.player.history.newest.isTapped || app.player.history.newest.epoch > 0;
+  const hasRoles = page.isLive || page.isScript || !app.player.history.newest.source.hasFixedRoles || app.player.history.newest.epoch > 0;
   return ["stage", "lanes", "links", "plots"].filter((name) => drawn.includes(name) || ((hasRoles || !drawn.length) && ["stage", "links"].includes(name)));
 }
 

@@ -1,6 +1,7 @@
 // What the tap's panels share: the store, what has been inferred, and what the user has chosen.
 
 import { app, change, page } from "../frame/app.js";
+import { announcements } from "../model/election.js";
 import { language } from "../texts/catalogue.js";
 import { isMessage, Store } from "./store.js";
 
@@ -35,6 +36,15 @@ export function findings() {
   const byKey = new Map();
   for (const told of app.player.history.told) if (told.event.event === "found") byKey.set(told.event.key, told);
   return [...byKey.values()].filter(({ event }) => event.on !== false).sort((one, other) => other.event.at - one.event.at);
+}
+
+/** The latest announced coordinator, and those that the tap finds to compete with it. */
+export function namedCoordinators() {
+  const finding = app.player.toldUntil().findLast(({ event }) => event.finding === "two_coordinators")?.event;
+  /** @type {string[]} */
+  const rivals = finding && (finding.on ?? true) ? (finding.names ?? []) : [];
+  const named = announcements(page.state).map(({ coordinator }) => coordinator).filter((name) => rivals.includes(name));
+  return [...new Set([page.state.coordinator, ...named])].filter((name) => name && page.state.roles[name]?.life !== "down");
 }
 
 /** The clicked message; else the latest announcement, or the latest message. @returns {Decoded | undefined} */
