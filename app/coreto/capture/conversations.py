@@ -3,6 +3,10 @@
 Theory of operation. The two socket types say whether a message is a publication, a request or a reply (ZeroMQ RFC 28
 and RFC 29). A reply answers the oldest open request on its connection that has the same envelope. A host *passes a
 message on* if it sends the very bytes that it has just received on another connection, as brokers and proxies do.
+
+Between DEALER and ROUTER either end may speak first. What a broker passes on to a worker is a request, whatever the
+worker said before. A request may get several replies. Without an empty frame, messages are requests and replies only
+where they alternate (`Turns`).
 """
 
 from __future__ import annotations
@@ -14,7 +18,7 @@ from typing import Protocol
 from coreto.capture.formats.payloads import Payload, is_word, read_payload, split_topic, write_word
 from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.hosts import Hosts
-from coreto.capture.message import Host, Link, WireMessage
+from coreto.capture.message import Host, Link, Turns, WireMessage
 from coreto.capture.wire.network import Way, write_address
 from coreto.capture.wire.tcp import Stream, trouble_of
 
@@ -24,11 +28,18 @@ RECENT_MAX, RECENT_BYTES_MAX = 4096, 2 << 20
 """At least this many of the latest messages are recognised when they are passed on."""
 PASSED_SECONDS = 60.0
 HOPS_MAX = 4
+LEADING_MAX = 16
+"""Maximum frames before the body that are decoded."""
+FURTHER_SECONDS = 5.0
+"""A further reply to the same request follows the previous one within this time."""
+UNSURE_MAX = 64
+"""Maximum messages of one connection that wait to turn out requests."""
 EARLY_MAX, EARLY_BYTES_MAX = 1000, 4 << 20
 """Maximum messages that wait for the handshake of the other direction, if it was captured late or not at all."""
 
 _PUBLISHING, _SUBSCRIBING = ("PUB", "XPUB"), ("SUB", "XSUB")
 _ROUTED = ("REQ", "REP", "DEALER", "ROUTER")
+_STRICT = ("REQ", "REP")
 _NO_PAYLOAD = Payload("empty", "")
 _SUBSCRIPTIONS = {b"\x01": Payload("empty", "", "subscribe"), b"\x00": Payload("empty", "", "cancel")}
 
@@ -49,6 +60,7 @@ class Side:
     __slots__ = (
         "back",
         "is_lost",
+        "last_answer",
         "last_reply",
         "last_stamped",
         "listens",
@@ -58,6 +70,7 @@ class Side:
         "sender",
         "socket",
         "stream",
+        "unsure",
         "way",
     )  # fmt: skip
     back: Side
@@ -74,6 +87,10 @@ class Side:
         self.way = f"{self.socket}:{self.port}"
         self.open: dict[tuple[bytes, ...], deque[WireMessage]] = {}
         """The requests in this direction that have no reply yet, by envelope."""
+        self.unsure: deque[WireMessage] | None = None
+        """The messages without an empty frame that may turn out to be requests."""
+        self.last_answer: tuple[float, WireMessage] | None = None
+        """When the sender, a DEALER or a ROUTER, last replied, and to which request."""
         self.last_reply: Payload | None = None
         """The reply that the sender received last, if its socket is REQ."""
         self.last_stamped: Payload | None = None
@@ -181,7 +198,10 @@ class Conversations:
             message.pattern, message.body, message.topic = "subscription", b"", write_word(frames[0][1:])
             message.payload = _SUBSCRIPTIONS[frames[0][:1]]
         if message.origin is not None:
-            message.payload, message.origin.passed = message.origin.payload, True
+            origin = message.origin
+            message.payload, origin.passed = origin.payload, True
+            if origin.leading or len(frames) > len(message.envelope) + 1 + (message.pattern == "publication"):
+                self._decode_leading(message)
         elif message.pattern != "subscription":
             self._decode(message, side)
         self._observer.on_message(message, side)
@@ -191,6 +211,8 @@ class Conversations:
     def _decode(self, message: WireMessage, side: Side) -> None:
         payload = message.payload = read_payload(message.body, self._protobuf, self._only_format, message.pattern)
         payload.way = side.way
+        if len(message.frames) > len(message.envelope) + 1:
+            self._decode_leading(message)
         if not payload.kind and message.pattern == "request":
             frames = message.frames[len(message.envelope) :]
             # The first of several frames, or the first field of a message without names, usually says what it is for.
@@ -199,38 +221,100 @@ class Conversations:
             )
             payload.kind = str(first) if is_word(first) else ""
 
+    def _decode_leading(self, message: WireMessage) -> None:
+        frames = message.frames[1 if message.pattern == "publication" else len(message.envelope) : -1][:LEADING_MAX]
+        message.leading = tuple(read_payload(frame, self._protobuf, "", message.pattern) for frame in frames)
+
     def _publish(self, message: WireMessage, side: Side) -> None:
         frames = message.frames
         topic, message.body = (frames[0], frames[-1]) if len(frames) > 1 else split_topic(frames[0])
         message.pattern, message.topic = "publication", write_word(topic)
         whole = topic + message.body
-        if side.listens or side.socket == "XPUB":
+        if side.listens or side.socket == "XPUB" or side.sender.only_relays:
             message.origin = self._origin(message, whole)
-        if not side.listens or message.receiver_socket == "XSUB":
+        if not side.listens or message.receiver_socket == "XSUB" or side.receiver.only_relays:
             self._remember(message, whole)
 
     def _route(self, message: WireMessage, side: Side) -> None:
         frames, socket, peer_socket = message.frames, side.socket, message.receiver_socket
-        if b"" in frames[:-1]:
-            message.envelope = tuple(frames[: frames.index(b"") + 1])
         origin = self._origin(message, message.body)
-        # Also if the receiver is a worker whose REQ socket has asked for work: it gets a request in reply.
-        is_work = origin is not None and origin.pattern == "request" and not origin.answered and socket != "REP"
-        is_work = is_work and (socket != "ROUTER" or peer_socket == "REQ" or message.envelope not in side.back.open)
-        request = None if is_work else self._settle(side.back, message.envelope)
-        if is_work:
-            message.pattern, message.origin = "request", origin
-            while peer_socket == "REQ" and side.back.open:
-                self._settle(side.back, next(iter(side.back.open)))
-        elif request is not None or socket == "REP" or peer_socket == "REQ":
-            message.pattern, message.request = "reply", request
-            if origin is not None and origin.pattern == "reply" and request is not None and request.passed:
-                message.origin = origin
-        elif socket == "REQ" or peer_socket == "REP" or message.envelope:
-            message.pattern = "request"
+        if len(frames) > 1 and b"" in frames[:-1]:
+            message.envelope = tuple(frames[: frames.index(b"") + 1])
+        if origin is not None and socket != "REP" and _is_work(message, origin, side):
+            self._pass_request(message, origin, side)
+        elif socket in _STRICT or peer_socket in _STRICT:
+            message.request = self._settle(side.back, message.envelope) if side.back.open else None
+            is_reply = message.request is not None or socket == "REP" or peer_socket == "REQ"
+            message.pattern = "reply" if is_reply else "request"
+        else:
+            self._route_freely(message, side)
         if message.pattern == "request":
             self._await(message, side)
+        elif origin is not None and origin.pattern == "reply" and message.request and message.request.passed:
+            message.origin = origin
         self._remember(message, message.body)
+
+    def _pass_request(self, message: WireMessage, origin: WireMessage, side: Side) -> None:
+        message.pattern, message.origin, origin.pattern = "request", origin, "request"
+        if not message.envelope:
+            message.envelope = tuple(message.frames[: -len(origin.parts)])
+        if message.receiver_socket != "REP" and side.socket == "ROUTER":
+            side.receiver.works_for.add((side.sender, side.port))
+            while side.back.open:  # it has asked for work, and this is the answer
+                self._settle(side.back, next(iter(side.back.open)))
+
+    def _route_freely(self, message: WireMessage, side: Side) -> None:
+        """Find the place of a message between DEALER and ROUTER sockets."""
+        request = self._asked_with(message, side.back)
+        is_worker_line = (side.receiver, side.port) in side.sender.works_for
+        is_worker_line = is_worker_line or (side.sender, side.port) in side.receiver.works_for
+        if not (is_worker_line or message.envelope):
+            request = self._take_turn(message, side, request)
+        last = side.last_answer
+        if request is not None:
+            message.pattern, message.request, message.envelope = "reply", request, request.envelope
+            side.last_answer = message.time, request
+        elif is_worker_line or not message.envelope:
+            return
+        elif last is None or side.socket != "ROUTER" or last[1].envelope != message.envelope:
+            message.pattern = "request"
+        elif message.time - last[0] <= FURTHER_SECONDS:
+            message.pattern, message.request, side.last_answer = "reply", last[1], (message.time, last[1])
+
+    def _asked_with(self, message: WireMessage, asking: Side) -> WireMessage | None:
+        """Settle and return the open request that a message answers."""
+        frames = message.frames
+        for envelope in [message.envelope] if message.envelope else (tuple(frames[:-1][:n]) for n in (2, 1, 0)):
+            if (requests := asking.open.get(envelope)) is not None:
+                # A worker's heartbeat lacks the client's address, which a second empty frame sets apart.
+                is_addressed = requests[0].origin is not None and requests[0].frames[:-1].count(b"") > 1
+                return None if is_addressed and frames.count(b"") < 2 else self._settle(asking, envelope)
+        return None
+
+    def _take_turn(self, message: WireMessage, side: Side, request: WireMessage | None) -> WireMessage | None:
+        """Count a message without an empty frame; return the one that it answers. `request` is known to be open."""
+        router = side if side.socket == "ROUTER" else side.back
+        if router.socket != "ROUTER" or router.back.socket != "DEALER" or (request and side is not router):
+            return request
+        host = router.sender
+        turns = host.turns.get(side.port) or host.turns.setdefault(side.port, Turns())
+        if side is not router:
+            turns.asked += 1
+            if turns.alternate(host.connections) and not side.unsure:
+                message.pattern = "request"
+            else:
+                side.unsure = side.unsure or deque(maxlen=UNSURE_MAX)
+                side.unsure.append(message)
+            return None
+        turns.answered += bool(request or side.back.unsure)
+        if request or not side.back.unsure:
+            return request
+        asked = side.back.unsure.popleft()
+        if asked.pattern != "request" and not turns.alternate(host.connections):
+            side.back.unsure.clear()
+            return None
+        asked.pattern, asked.answered = "request", True
+        return asked
 
     def _await(self, request: WireMessage, side: Side) -> None:
         side.open.setdefault(request.envelope, deque()).append(request)
@@ -274,6 +358,18 @@ class Conversations:
         self._recent_bytes += len(content) + min(message.size, RECENT_BYTES_MAX)
         if len(self._recent) > RECENT_MAX or self._recent_bytes > RECENT_BYTES_MAX * 2:
             self._older, self._recent, self._recent_bytes = self._recent, {}, 0
+
+
+def _is_work(message: WireMessage, origin: WireMessage, side: Side) -> bool:
+    """Whether a message passes a request on. A server that echoes equal requests of two clients passes nothing on."""
+    if origin.answered or origin.pattern == "reply":
+        return False
+    if origin.pattern == "message":
+        is_asked = origin.sender_socket == "DEALER" and origin.receiver_socket == "ROUTER"
+        # Only a broker puts an address in front; a relay that tells everybody expects no answer.
+        return is_asked and (side.socket == "DEALER" or len(message.frames) > len(origin.frames))
+    own = side.back.open.get(message.envelope)
+    return side.socket != "ROUTER" or not own or own[0].body != message.body
 
 
 def _program(host: Host) -> Host | None:

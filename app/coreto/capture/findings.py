@@ -14,7 +14,7 @@ from coreto.capture.conversations import Side
 from coreto.capture.formats.payloads import leaves
 from coreto.capture.hosts import Hosts
 from coreto.capture.meaning.coordinator import Announcement
-from coreto.capture.message import Host, WireMessage
+from coreto.capture.message import VISITOR, Host, WireMessage
 from coreto.journal.tapped import Found
 
 FINDINGS_MAX = 200
@@ -60,6 +60,7 @@ class Findings:
 
     def __init__(self, on_change: Callable[[Found], None]) -> None:
         self.left_out = 0
+        self.is_live = False
         self._on_change = on_change
         self._all: dict[Key, _Finding] = {}
         self._changed: dict[Key, None] = {}
@@ -67,6 +68,8 @@ class Findings:
 
     def add(self, key: Key, time: float, message: str = "", lines: tuple[str, ...] = (), **fields: object) -> None:
         if key not in self._all:
+            if self.is_live and any(host.name == VISITOR for host in key[1]):
+                return
             if len(self._all) >= FINDINGS_MAX:
                 self.left_out += 1
                 return

@@ -27,6 +27,7 @@ OTHERS = "…"
 LOOPBACK = ("127.0.0.1", "::1")
 
 _ASKING, _ANSWERING = ("REQ", "DEALER"), ("REP", "ROUTER")
+_RELAYING = {"SUB": "in", "XSUB": "in", "PUB": "out", "XPUB": "out"}
 _OWN_NAME = re.compile(r"(?i)(server|servidor|user|usuario|bot|client|node|sender)?_?(name|nome|id)?|from|origem")
 _REFERENCE_WORDS = re.compile(r"(?i)rank|heart")
 _REPLICA = re.compile(r"[-_]\d+$")
@@ -46,6 +47,8 @@ class Hosts:
         self._names = dict(corrections.names)
         self._by_place: dict[str, Host] = {}
         self._by_name: dict[str, Host] = {}
+        self._lost: dict[str, tuple[float, float]] = {}
+        """The start and the end of each container that exited before its address was known."""
 
     def at(self, address: str, port: int = 0) -> Host:
         """Return the host that has an address now."""
@@ -88,14 +91,23 @@ class Hosts:
             self.at(address)
         self.is_stale = True
 
+    def lose(self, host: Host, start: float, end: float) -> None:
+        """Note the life of a container that has exited."""
+        if not host.address:
+            self._lost[host.name], self.is_stale = (start, end), True
+
     def link(self, host: Host, link: Link) -> None:
         if link not in host.links and len(host.links) < LINKS_MAX:
             host.links.add(link)
+            ways = {_RELAYING.get(one.socket) for one in host.links}
+            host.only_relays = ways == {"in", "out"}
             self.is_stale = True
 
     def count(self, message: WireMessage) -> None:
         sender, receiver = message.sender, message.receiver
         sender.sent += 1
+        if sender.sent == 1:
+            self.is_stale = True
         receiver.received += 1
         sender.last_time = message.time
         if message.origin is not None:
@@ -121,6 +133,7 @@ class Hosts:
 
     def infer(self) -> None:
         """Bring roles and aliases up to date."""
+        self._find_strays()
         self.is_stale = False
         roles = _Roles(self.all).guesses
         for host in self.all:
@@ -156,6 +169,21 @@ class Hosts:
     def unused_corrections(self) -> list[str]:
         known = {name for host in self.all for name in names_of(host)}
         return [name for name in self._corrections.roles if name not in known]
+
+    def _find_strays(self) -> None:
+        """Give a container without an address the one nameless host that first connected during its life."""
+        strays = [host for host in self.all if host.links and not host.is_named] if self._lost else []
+        fits = {
+            name: [host for host in strays if start <= host.first_time <= end]
+            for name, (start, end) in self._lost.items()
+        }
+        for name, found in fits.items():
+            if len(found) == 1 and sum(found[0] in others for others in fits.values()) == 1:
+                del self._lost[name]
+                if not self._by_name[name].links:
+                    self.all.remove(self._by_name[name])
+                    self._rename(found[0], name)
+                    found[0].is_named = True
 
     def _rename(self, host: Host, name: str) -> None:
         del self._by_name[host.name]
@@ -197,6 +225,7 @@ class _Roles:
             # Each step sees only the results of the steps before it, so the order of the hosts does not matter.
             found = {host: step(host) for host in hosts if host not in self.guesses}
             self.guesses |= {host: guess for host, guess in found.items() if guess is not None}
+        self.guesses |= {host: guess for host in hosts if (guess := self._like_replicas(host))}
         references = [host for host in hosts if self._role(host) == "reference"]
         if len(references) > 1:
             self.guesses |= {host: ("unknown", "unclear") for host in references if not _is_asked_for_ranks(host)}
@@ -221,7 +250,10 @@ class _Roles:
         )
         if is_broker and not (host.works and not only_listens):
             return ("unknown", "several") if _is_also_an_end(host) else ("broker", "passes_requests")
-        if (host.passes == "publication" or listening & {"XSUB", "XPUB"}) and not _has(host, *_ANSWERING, "REQ"):
+        # A program that publishes its own messages may use an XPUB too; an XSUB is of no use but in a proxy.
+        is_own = host.sent > host.passed * 2 and not host.only_relays
+        is_proxy = "XSUB" in listening or ("XPUB" in listening and not is_own) or (host.only_relays and only_listens)
+        if (host.passes == "publication" or is_proxy) and not _has(host, *_ANSWERING, "REQ"):
             return "proxy", "passes_publications"
         return None
 
@@ -256,6 +288,14 @@ class _Roles:
         if _has(host, "REP", "ROUTER", "PUB") and any(self._role(peer) == "reference" for peer in _asked(host)):
             return "server", "like_servers"
         return None
+
+    def _like_replicas(self, host: Host) -> Guess | None:
+        """A container that crashed before it showed its role runs the same program as the other replicas."""
+        service = _REPLICA.sub("", host.name)
+        if not host.is_named or service == host.name or self._role(host) != "unknown":
+            return None
+        roles = {self._role(other) for other in self._hosts if _REPLICA.sub("", other.name) == service} - {"unknown"}
+        return (roles.pop(), "like_replicas") if len(roles) == 1 else None
 
     def _asking(self, host: Host) -> Guess:
         is_doubtful = host.is_socket and _has(host, "DEALER")

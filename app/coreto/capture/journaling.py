@@ -53,6 +53,7 @@ class Journaling:
         """`found` is the key and the value of its Lamport field."""
         sender, receiver, cause = message.sender, message.receiver, message.origin or message.request
         key, stamp = found or ("", 0)
+        place = f"{len(message.leading)}." if message.leading else ""
         is_own = message.origin is None and sender.role not in ("broker", "proxy")
         both: dict[str, Any] = {
             "kind": message.kind or message.pattern, "message": message.id, "stamp": stamp,
@@ -62,7 +63,7 @@ class Journaling:
             Sent(
                 role=sender.role, peer=receiver.name, clock=stamp if is_own else 0, size=message.size,
                 cause=cause.id if cause else "", socket=message.sender_socket, format=message.format,
-                payload=write_payload(message.value), stamp_field=key and path_to(message.value, key),
+                payload=write_payload(message.shown), stamp_field=key and place + path_to(message.value, key),
                 request=message.request.id if message.request else "",
                 forwarded=message.origin is not None, **both, **self._place(sender.name, message.time),
             )

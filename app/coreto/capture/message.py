@@ -7,6 +7,9 @@ from typing import Any, NamedTuple
 
 from coreto.capture.formats.payloads import Payload
 
+VISITOR = "coreto"
+"""The host from which Coreto itself sends messages into a running project."""
+
 
 class Link(NamedTuple):
     """A socket of a host, and what it is connected to."""
@@ -17,6 +20,18 @@ class Link(NamedTuple):
     """The port of the end that listens."""
     peer: Host
     peer_socket: str
+
+
+@dataclass(slots=True)
+class Turns:
+    """DEALER and ROUTER owe each other nothing. They exchange requests and replies if nearly each message gets one."""
+
+    asked: int = 0
+    answered: int = 0
+
+    def alternate(self, waiting: int) -> bool:
+        """`waiting` messages may still get their answer."""
+        return self.answered > 0 and self.answered * 4 >= (self.asked - waiting) * 3
 
 
 @dataclass(eq=False, slots=True)
@@ -39,6 +54,12 @@ class Host:
     """What most of its messages are, if it only passes them on: request (and replies) or publication."""
     works: bool = False
     """Whether it gets requests that a broker passed on."""
+    works_for: set[tuple[Host, int]] = field(default_factory=set, repr=False)
+    """The brokers, with their ports, from which it gets requests on a socket that could also ask."""
+    turns: dict[int, Turns] = field(default_factory=dict, repr=False)
+    """For each port at which it has a ROUTER: how the messages without an empty frame have alternated."""
+    only_relays: bool = False
+    """Whether it has sockets that subscribe and sockets that publish, and no others."""
     answers: bool = False
     """Whether it has answered a request itself."""
     sent: int = 0
@@ -73,8 +94,10 @@ class WireMessage:
     frames: list[bytes]
     size: int
     pattern: str
-    """request, reply, publication, subscription, or message (any other)."""
+    """request, reply, publication, subscription, or message (any other). A message of a DEALER without an empty frame
+    may become a request later, when it is passed on or answered."""
     body: bytes
+    """The last frame, without a topic in front."""
     payload: Payload
     envelope: tuple[bytes, ...] = ()
     topic: str = ""
@@ -85,6 +108,18 @@ class WireMessage:
     answered: bool = False
     passed: bool = False
     """Whether the receiver has passed it on."""
+    leading: tuple[Payload, ...] = ()
+    """The decoded frames between the envelope or the topic and the body."""
+
+    @property
+    def parts(self) -> tuple[Payload, ...]:
+        """All decoded frames of the content: they are the last `len(parts)` of `frames`, unless there are too many."""
+        return (*self.leading, self.payload)
+
+    @property
+    def shown(self) -> Any:  # noqa: ANN401 -- any value may come in
+        """The value of the body, or the list of the values of several frames."""
+        return [part.value for part in self.parts] if self.leading else self.payload.value
 
     @property
     def id(self) -> str:

@@ -82,7 +82,8 @@ class Tap:
         self._watch = Watch(self._findings, self._hosts, self._has_unread)
         self._formats: Counter[str] = Counter()
         self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
-        self._down: set[Host] = set()
+        self._down: set[str] = set()
+        self._starts: dict[str, float] = {}
         self._lookups = Lookups(self._findings, self._hosts)
         self._with_unread: set[Host] | None = None
         self._looked = 0.0
@@ -109,10 +110,12 @@ class Tap:
             self._look(now)
 
     def started(self, name: str, time: float) -> None:
-        host, self._lookups.is_live = self._hosts.called(name), True
+        self._hosts.called(name)
+        self._lookups.is_live = self._findings.is_live = True
+        self._starts[name] = time
         self._update(time)
-        if host in self._down:
-            self._down.remove(host)
+        if name in self._down:
+            self._down.remove(name)
             self._note(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
 
     def logged(self, name: str, text: str, time: float) -> None:
@@ -125,7 +128,8 @@ class Tap:
     def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
         """Note the end of a container; `killed`: on purpose."""
         host = self._hosts.called(name)
-        self._down.add(host)
+        self._down.add(name)
+        self._hosts.lose(host, self._starts.get(name, time), time)
         self._watch.on_exit(host)
         reason = "killed" if killed else "crashed" if status else "exited"
         detail = f"exit status {status}" if reason == "crashed" else ""

@@ -20,6 +20,7 @@ ROLE_GUESSES = {
     "answers_clients": N_("it answers the requests of clients"),
     "answers_servers": N_("it answers only servers, and no client"),
     "like_servers": N_("it uses the proxy and the reference as the servers do"),
+    "like_replicas": N_("the other replicas of its service have this role"),
     "only_asks": N_("it sends requests, and answers none"),
     "only_subscribes": N_("it only subscribes"),
     "several": N_("its sockets belong to several roles"),
