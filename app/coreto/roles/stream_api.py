@@ -163,7 +163,7 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
             )
         except APIError as error:
             if error.err_code == ONLY_ONE_SERVER and copies > 1:
-                copies = 1
+                copies, size = 1, -1  # NATS 2.15 counts every copy against the account, so one may be larger
             elif error.err_code == SIZE_REQUIRED and size < 0:
                 size = SIZE_MAX
             elif error.err_code in NO_ROOM and size > SIZE_MIN:
