@@ -1,6 +1,7 @@
 """Fixtures of the tests that run the program."""
 
 import itertools
+import os
 import subprocess
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator
@@ -19,7 +20,7 @@ from tests.support.plain import Context, PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import END_SECONDS, within
 from tests.support.subscriber import Subscriber
-from tests.support.tools import MISSING, require
+from tests.support.tools import MISSING, missing, require
 
 hypothesis.settings.register_profile("any machine", deadline=None)
 hypothesis.settings.load_profile("any machine")
@@ -27,10 +28,18 @@ hypothesis.settings.load_profile("any machine")
 # and fail with "Bad address". See "Disabling use of vfork() or posix_spawn()" in the documentation of subprocess.
 subprocess._USE_VFORK = False
 
+NEWEST_NATS = Path(__file__).parents[1] / ".cache/nats-newest/usr/sbin"
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the option that updates the expected output of protocol scripts."""
     parser.addoption("--regenerate", action="store_true", help="rewrite app/coreto/simulator/scripts")
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Run each test that needs NATS twice."""
+    if any("nats-server" in mark.args for mark in metafunc.definition.iter_markers("needs")):
+        metafunc.parametrize("_nats_version", [None, NEWEST_NATS], ids=["nats", "newest nats"], indirect=True)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -71,6 +80,15 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
         for cluster in RUNNING:
             report.sections.append((f"stderr of the cluster at {cluster.base_port}", cluster.errors()))
     return report
+
+
+@pytest.fixture(autouse=True)
+def _nats_version(request: pytest.FixtureRequest) -> None:
+    """Put the folder of the chosen nats-server first on the path."""
+    if folder := getattr(request, "param", None):
+        if not folder.exists():
+            missing("the newest nats-server (scripts/install-nats)")
+        request.getfixturevalue("monkeypatch").setenv("PATH", str(folder), prepend=os.pathsep)
 
 
 @pytest.fixture(scope="session")
