@@ -37,14 +37,9 @@ def original(tmp_path_factory):
             client.write("channel", channel="geral")
             for text in MESSAGES:
                 client.write("publish", user="ana", channel="geral", message=text)
-        wait_until(lambda: missing_entries(folder / "data") == [0, 0, 0], "a copy on every server")
+        cluster.wait_applied()
         assert cluster.end() == 0
     return folder / "data"
-
-
-def missing_entries(data):
-    """Return how many log entries each server of a running cluster lacks."""
-    return [server["behind"] for server in json.loads(ok("status", "--json", "--data", data).stdout)["servers"]]
 
 
 @pytest.fixture

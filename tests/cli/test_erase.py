@@ -9,11 +9,9 @@ import pytest
 from coreto.client import Client
 from coreto.launcher.folder import DataFolder
 from coreto.store.server import ServerStore
-from tests.cli.test_data_commands import missing_entries
 from tests.compatibility.test_first_version import GERAL, unpacked
 from tests.support.cluster import Cluster
 from tests.support.program import run
-from tests.support.waiting import wait_until
 
 SECRET = "CPF 123.456.789-00"
 ERASED = "(erased)"
@@ -40,7 +38,7 @@ def original(tmp_path_factory):
             client.change_channel("bia", "geral", topic=SECRET)
             client.publish("ana", "geral", "tchau")
             messages = stored(client)
-        wait_until(lambda: missing_entries(folder / "data") == [0, 0, 0], "a copy on every server")
+        cluster.wait_applied()
         assert cluster.end() == 0
     return folder / "data", messages
 

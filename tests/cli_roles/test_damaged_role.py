@@ -6,11 +6,10 @@ import pytest
 
 from tests.support.plain import PlainClient
 from tests.support.roles import Village
-from tests.support.waiting import wait_until
+from tests.support.waiting import wait_applied, wait_until
 
 SECRET = "a message with a bit to flip"
 PATIENCE = 60.0
-SERVERS = 3
 
 
 def write_secret(village, context):
@@ -18,15 +17,7 @@ def write_secret(village, context):
         client.write("login", user="ana")
         client.write("channel", channel="geral")
         client.write("publish", user="ana", channel="geral", message=SECRET)
-        holders = set()
-
-        def all_hold_it():
-            answer = client.ask("history", channel="geral", level="local")
-            if any(row["message"] == SECRET for row in answer.get("messages", ())):
-                holders.add(answer["server"])
-            return len(holders) == SERVERS
-
-        wait_until(all_hold_it, "a copy on every server", PATIENCE)
+    wait_applied((address(village.roles[name]) for name in village.servers), PATIENCE)
 
 
 def damage(folder):

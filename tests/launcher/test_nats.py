@@ -22,7 +22,7 @@ from tests.support.plain import PlainClient
 from tests.support.ports import free_port
 from tests.support.running import plan, running
 from tests.support.tools import needs
-from tests.support.waiting import wait_until
+from tests.support.waiting import wait_applied, wait_until
 
 START_SECONDS = 60.0
 SEED, USER = (
@@ -134,18 +134,12 @@ def test_nineteen_new_servers_read_the_whole_log_from_the_stream(tmp_path):
             village.add_server(f"s{number}")
             village.start(f"s{number}")
         wait_until(lambda: all(map(village.listens, village.addresses)), "all servers listen", START_SECONDS)
-        wait_until(lambda: _applied(village) > len(said), "all servers have applied the log", START_SECONDS)
+        wait_applied(village.addresses.values(), START_SECONDS)
         for address in village.addresses.values():
             with PlainClient(context, address) as client:
                 found = client.write("history", channel="geral", after=0, limit=200)["messages"]
             assert [row["message"] for row in found] == said
     context.destroy(linger=0)
-
-
-def _applied(village):
-    """Return the last entry that every server has applied, 0 while one does not answer."""
-    statuses = village.statuses().values()
-    return min(status.get("applied", 0) for status in statuses) if len(statuses) == len(village.addresses) else 0
 
 
 def quiet(_share):

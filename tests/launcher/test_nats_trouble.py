@@ -26,7 +26,7 @@ from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.ports import accepts, free_base_port, free_port
 from tests.support.running import plan, running
 from tests.support.tools import needs
-from tests.support.waiting import wait_until
+from tests.support.waiting import wait_applied, wait_until
 
 with_nats = needs("nats-server")
 SECONDS = 60.0
@@ -53,14 +53,7 @@ class Chat:
         wait_until(lambda: words in " ".join(self.said), f"the user reads '{words}'", SECONDS)
 
     def wait_stored(self, *names):
-        """Wait until these servers have applied all that the coordinator has."""
-        servers = {row["name"]: row["address"] for row in self.cluster.info()["servers"]}
-
-        def applied(name):
-            with PlainClient(self.cluster.context, servers[name]) as client:
-                return client.ask("status")["applied"]
-
-        wait_until(lambda: len(set(map(applied, names))) == 1, "the servers are level", SECONDS)
+        wait_applied((row["address"] for row in self.cluster.info()["servers"] if row["name"] in names), SECONDS)
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, Self
 
 from tests.support.ports import free_base_port
 from tests.support.program import COMMAND, END_SECONDS, environment
+from tests.support.waiting import wait_applied
 
 READY_SECONDS = 60.0
 DUMP_SECONDS = 5.0
@@ -112,6 +113,10 @@ class Cluster:
         assert line, f"ended before it was ready, status {self._running().wait()}\n{self.errors()}"
         self.ready = json.loads(line)
         assert self.ready["ready"] is True
+
+    def wait_applied(self) -> None:
+        """Return when every server has applied the writes so far."""
+        wait_applied(server.address for server in self.servers)
 
     @property
     def is_running(self) -> bool:

@@ -1,7 +1,12 @@
 """Waits for a state, never for a fixed time."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack
+
+import zmq
+
+from tests.support.plain import NoAnswerError, PlainClient
 
 PAUSE_SECONDS = 0.005
 STATE_SECONDS = 30.0
@@ -14,3 +19,23 @@ def wait_until(condition: Callable[[], object], what: str, seconds: float = STAT
     while not condition():
         assert time.monotonic() < deadline, f"{what}: not within {seconds} s"
         time.sleep(PAUSE_SECONDS)
+
+
+def wait_applied(addresses: Iterable[str], seconds: float = STATE_SECONDS) -> None:
+    """Return when these servers, the coordinator among them, have applied every write that was acknowledged so far.
+
+    An acknowledgement needs only a majority. Call this before a test stops the cluster to look at one server's files,
+    kills a server, or reads from one that may lag.
+    """
+    with zmq.Context() as context, ExitStack() as stack:
+        servers = [stack.enter_context(PlainClient(context, address)) for address in addresses]
+
+        def are_level() -> bool:
+            try:
+                states = [server.ask("status") for server in servers]
+            except NoAnswerError:
+                return False
+            ends = [state["last"] for state in states if state.get("role") == "coordinator"]
+            return bool(ends) and all(state.get("applied", -1) >= max(ends) for state in states)
+
+        wait_until(are_level, "every server has applied the log", seconds)
