@@ -15,6 +15,7 @@ from coreto.check.rules.system.rule import Conclusion, SystemRule, unsure
 from coreto.check.system.coordination import System
 from coreto.check.system.record import Record, Recording
 from coreto.check.system.said import Said
+from coreto.check.system.stops import Stop, stops_in
 from coreto.compose.plan import VISITOR
 from coreto.journal.sink import Sink
 from coreto.texts import N_, _
@@ -68,6 +69,9 @@ class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
     messages: int = 0
     seconds: float = 0.0
     build_seconds: float = 0.0
+    stops: tuple[Stop, ...] = ()
+    pictures: dict[str, str] = {}
+    """The SVG of a verdict's moment, by its rule. The pages have them, and the JSON does not."""
 
     def count(self, result: str) -> int:
         return sum(verdict.result == result for verdict in self.verdicts)
@@ -99,6 +103,7 @@ def judge(record: Record, edition: Edition | None = None, sink: Sink | None = No
         remarks=tuple(_remarks(seen)),
         beyond=tuple(costs(seen)),
         messages=len(seen.messages),
+        stops=stops_in(seen),
     )
 
 
