@@ -11,6 +11,7 @@ import zmq
 
 from coreto.compose.builds import BuildError
 from coreto.compose.engine import ComposeError, Engine
+from coreto.compose.files import Files
 from coreto.compose.plan import RUN_LABEL, Limits
 from coreto.compose.run import Run
 from coreto.compose.workspace import Workspace
@@ -91,8 +92,8 @@ def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
             socket.send(msgpack.packb({"text": "from outside"}))
             assert socket.poll(SECONDS * 1000)
             server = msgpack.unpackb(socket.recv())["by"]
-        assert b"from outside\n" in run.read_files(server, "/data")["/data/texts"]
-        assert run.read_files(server, "/nothing") == {}
+        assert b"from outside\n" in run.read_files(server, "/data").contents["/data/texts"]
+        assert run.read_files(server, "/nothing") == Files({}, is_whole=True)
 
         times = seen.lines["beta"].count("beta leads")
         run.inject(Partition.read("alfa | beta"))

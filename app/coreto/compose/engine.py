@@ -85,6 +85,7 @@ class Engine:
         self,
         *arguments: str | Path,
         stdin: int = subprocess.DEVNULL,
+        stdout: int = subprocess.PIPE,
         stderr: int = subprocess.STDOUT,
         environment: Mapping[str, str] | None = None,
     ) -> subprocess.Popen[bytes]:
@@ -93,9 +94,7 @@ class Engine:
             environment = {name: value for name, value in os.environ.items() if not name.startswith("COMPOSE_")}
         command = [self._program, *map(str, arguments)]
         try:
-            return subprocess.Popen(
-                command, stdin=stdin, stdout=subprocess.PIPE, stderr=stderr, env=environment, **apart()
-            )
+            return subprocess.Popen(command, stdin=stdin, stdout=stdout, stderr=stderr, env=environment, **apart())
         except OSError as error:
             raise ComposeError(_("Docker reports: {reason}", reason=error.strerror)) from None
 

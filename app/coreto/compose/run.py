@@ -177,7 +177,7 @@ class Run:
         """Return the paths that a container has written outside its mounts."""
         return files.changed_files(self._engine, self._plan.docker_name(name))
 
-    def read_files(self, name: str, path: str) -> dict[str, bytes]:
+    def read_files(self, name: str, path: str) -> files.Files:
         """Return the files at or below a path of a container, running or not."""
         return files.read_files(self._engine, self._plan.docker_name(name), path)
 

@@ -8,6 +8,7 @@ So while any container is starting, the engine is asked for the addresses *after
 
 from __future__ import annotations
 
+import math
 import os
 import queue
 import subprocess
@@ -23,6 +24,7 @@ from typing import Any, Literal, Protocol
 from coreto.compose import helper
 from coreto.compose.builds import read_line
 from coreto.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
+from coreto.compose.logs import ERROR_LINES, Throttle, last_errors
 from coreto.compose.plan import Plan
 from coreto.texts import _
 
@@ -33,8 +35,6 @@ BUFFER_KIB = 64 * 1024
 """The kernel's buffer for each `tcpdump`: about a thousand packets."""
 SLICE_SECONDS = 0.25
 """Maximum time between two ticks."""
-LINES_PER_SECOND_MAX = 200
-"""More lines of one container are counted and left out, so that a loop that prints cannot drown the others."""
 LINES_KEPT = 200
 
 State = Literal["created", "running", "paused", "killed", "down"]
@@ -79,6 +79,7 @@ class Watch:
         self.logs: dict[str, deque[str]] = {}
         self.doomed: set[str] = set()
         """The containers that are being ended on purpose."""
+        self._throttles: dict[str, Throttle] = {}
         self._lives: dict[str, str] = {}
         self._ends: dict[str, str] = {}
         """When each container last started and ended, as the engine writes it."""
@@ -169,6 +170,8 @@ class Watch:
             for deliver in batch:
                 deliver()
             if self._news.empty():  # else a reply that waits in the queue would count as missing
+                for name in self._throttles:
+                    self._note_held_lines(name, time.time())
                 self._observer.tick(time.time())
             self._lock.notify_all()
 
@@ -183,6 +186,7 @@ class Watch:
         for address in self.addresses[name]:
             self._observer.name(address, name)
         self._observer.started(name, _unix_time(life))
+        self._throttles[name] = Throttle()
         process = self._engine.spawn("logs", "--follow", "--timestamps", *since, details["Id"])
         self._read(process, partial(self._follow, process, name))
 
@@ -190,12 +194,20 @@ class Watch:
         self.logs.setdefault(name, deque(maxlen=LINES_KEPT)).append(text)
         self._observer.logged(name, text, moment)
 
-    def _note_exit(self, name: str, state: dict[str, Any]) -> None:
+    def _note_held_lines(self, name: str, now: float) -> None:
+        for line in self._throttles[name].flush(now):
+            self._note_line(name, *line)
+
+    def _note_exit(self, name: str, state: dict[str, Any], errors: list[str]) -> None:
+        self._note_held_lines(name, math.inf)
         is_killed, moment = name in self.doomed, _unix_time(state["FinishedAt"])
         self.doomed.discard(name)
         self.states[name] = "killed" if is_killed else "down"
         self._ends[name] = state["FinishedAt"]
         self.addresses.pop(name, None)
+        if errors and errors[-1] not in list(self.logs.get(name, ()))[-ERROR_LINES:]:
+            for text in (_("[Coreto] Its last lines on the error stream were:"), *errors):
+                self._note_line(name, text, moment)
         if state.get("OOMKilled"):
             self._note_line(name, _("[Coreto] The container used more memory than it may."), moment)
         self._observer.exited(name, state["ExitCode"], moment, killed=is_killed)
@@ -236,28 +248,20 @@ class Watch:
 
     def _follow(self, process: subprocess.Popen[bytes], name: str) -> None:
         assert process.stdout is not None
-        second, count, moment = 0, 0, 0.0
+        throttle = self._throttles[name]
         while (line := read_line(process.stdout)) is not None:
             stamp, _space, text = line.partition(" ")
-            moment = _unix_time(stamp)
-            if int(moment) > second:
-                self._report_left_out(name, count, moment)
-                second, count = int(moment), 0
-            count += 1
-            if count <= LINES_PER_SECOND_MAX:
-                self._put(partial(self._note_line, name, text, moment))
-        self._report_left_out(name, count, moment)
+            for shown in throttle.take(text, _unix_time(stamp)):
+                self._put(partial(self._note_line, name, *shown))
         while not self._finished.is_set():  # the log can end a moment before the container does
             state = self._engine.inspect(self._plan.docker_name(name))[0]["State"]
             if not state["Running"]:
-                self._put(partial(self._note_exit, name, state))
+                has_crashed = state["ExitCode"] and name not in self.doomed
+                ended = _unix_time(state["FinishedAt"])
+                errors = last_errors(self._engine, self._plan.docker_name(name), ended) if has_crashed else []
+                self._put(partial(self._note_exit, name, state, errors))
                 return
             self._finished.wait(SLICE_SECONDS)
-
-    def _report_left_out(self, name: str, count: int, moment: float) -> None:
-        if count > LINES_PER_SECOND_MAX:
-            text = _("[Coreto] {count} more lines of this second were left out.", count=count - LINES_PER_SECOND_MAX)
-            self._put(partial(self._note_line, name, text, moment))
 
 
 def _unix_time(stamp: str) -> float:

@@ -196,10 +196,8 @@ class _Stage:
         is_whole = len(paths) <= PATHS_MAX and len(changed) < files.FILES_MAX
         for path in (*mounts, *sorted(paths)[:PATHS_MAX]):
             read = self._run.read_files(name, path)
-            is_whole = (
-                is_whole and len(read) < files.FILES_MAX / 2 and sum(map(len, read.values())) < files.BYTES_MAX / 2
-            )
-            found |= read
+            is_whole = is_whole and read.is_whole
+            found |= read.contents
         return found, is_whole
 
     def _connect(self, kind: int, host: str, port: int) -> zmq.Socket[bytes]:
