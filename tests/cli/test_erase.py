@@ -1,11 +1,13 @@
 """`coreto erase` leaves a text in no file, and everything else where it was."""
 
 import json
+import os
 import shutil
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
+from coreto.cli import main
 from coreto.client import Client
 from coreto.launcher.folder import DataFolder
 from coreto.store.server import ServerStore
@@ -168,3 +170,41 @@ def test_log_in_a_stream_is_refused_with_the_way_out(data):
     DataFolder(data).stream.mkdir()
     for folder in (data, alone):
         assert "move-log --to disk" in erase(folder, SECRET, "--yes", status=1).stderr
+
+
+class Killed(BaseException):
+    """Stands for `kill -9`."""
+
+
+@pytest.mark.parametrize("is_single", [False, True])
+def test_erase_that_is_killed_at_any_step_is_finished_by_the_same_command(original, tmp_path, monkeypatch, is_single):
+    def attempt(folder, steps):
+        """Return whether the command was killed before one more renaming or deletion."""
+
+        def counted(function):
+            def call(*arguments, **options):
+                nonlocal steps
+                steps -= 1
+                if steps < 0:
+                    raise Killed
+                return function(*arguments, **options)
+
+            return call
+
+        with monkeypatch.context() as patch, suppress(Killed):
+            patch.setattr(os, "replace", counted(os.replace))
+            patch.setattr(shutil, "rmtree", counted(shutil.rmtree))
+            main(["erase", SECRET, "--yes", "--data", str(folder)])
+        return steps < 0
+
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "home"))
+    source = original[0] / "servers/s1" if is_single else original[0]
+    for steps in range(30):
+        folder = shutil.copytree(source, tmp_path / str(steps))
+        shutil.copytree(original[0] / "servers/s2", folder / ("server.old-1" if is_single else "servers.old-1/s2"))
+        if not attempt(folder, steps):
+            break
+        main(["erase", SECRET, "--yes", "--data", str(folder)])
+        assert holding(folder) == [], steps
+        assert is_single or (folder / "retired").exists()
+    assert 4 < steps < 29

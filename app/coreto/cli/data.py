@@ -208,7 +208,7 @@ def done(options: argparse.Namespace, found: dict[str, object], sentences: Seque
 
 
 class Progress:
-    """Prints how far a long copy is, once in a while."""
+    """Prints how far a long piece of work is, once in a while."""
 
     def __init__(self) -> None:
         self._said = time.monotonic()
@@ -217,4 +217,4 @@ class Progress:
         now = time.monotonic()
         if now - self._said >= PROGRESS_SECONDS:
             self._said = now
-            say(_("Copied: {percent}%.", percent=int(share * 100)))
+            say(_("Done so far: {percent}%.", percent=int(share * 100)))

@@ -36,6 +36,11 @@ def run_erase(options: argparse.Namespace) -> int:
             say(problem)
         selects = _selection(options, best)
         count, lines = _preview(best, selects)
+        if offline.cluster.has_finished_erasing:
+            say(_("An interrupted `coreto erase` was finished: the old files in {folder} are deleted.", folder=data))
+            if not count:
+                names = [voter.name for voter in best.config.voters]
+                return done(options, _data(data, 0, best.birth.cluster, names, best.last.index, []), [])
         if not count:
             raise CommandError(_nothing_found(offline))
         histories = [
@@ -47,8 +52,7 @@ def run_erase(options: argparse.Namespace) -> int:
         confirm(options, _warning(offline, best, count, deleted), "erase")
         _delete_histories(histories)
         births, last = erase(offline, best, selects, Progress())
-    found: dict[str, object] = {"data": str(data.absolute()), "erased": count, "cluster": births[0].cluster}
-    found |= {"servers": [birth.name for birth in births], "last": last, "deleted": [str(path) for path in deleted]}
+    found = _data(data, count, births[0].cluster, [birth.name for birth in births], last, deleted)
     sentences = [
         _("Texts erased in {folder}: {count}.", folder=data, count=count),
         _(
@@ -57,6 +61,13 @@ def run_erase(options: argparse.Namespace) -> int:
         ),
     ]
     return done(options, found, sentences)
+
+
+def _data(
+    folder: Path, count: int, cluster: str, names: list[str], last: int, deleted: list[Path]
+) -> dict[str, object]:
+    found: dict[str, object] = {"data": str(folder.absolute()), "erased": count, "cluster": cluster}
+    return found | {"servers": names, "last": last, "deleted": [str(path) for path in deleted]}
 
 
 def _selection(options: argparse.Namespace, best: Survey) -> Selects:

@@ -25,6 +25,7 @@ from coreto.cli.places import (
     unknown_host,
     unreachable,
 )
+from coreto.cli.printing import say
 from coreto.cli.running import run_role
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.launcher import addresses as ports
@@ -32,6 +33,7 @@ from coreto.launcher.folder import FolderLock
 from coreto.launcher.key_file import keep_key, own_secret
 from coreto.launcher.nats import check_client
 from coreto.launcher.offline import REFERENCE_LOCK, SERVER_LOCK
+from coreto.launcher.upgrading import upgrade
 from coreto.machines.settings import Settings
 from coreto.net.doorkeeper import has_open_address
 from coreto.net.reach import LOOPBACK, host_of, is_loopback, own_host
@@ -184,6 +186,8 @@ def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | Non
                 folder=folder,
             )
         )
+    if birth is not None:
+        upgrade(folder, say)
     places = _server_addresses(options, birth.rank if birth else 0, key)
     rate = client_rate(options, [host_of(bind) for bind in places.bind])
     journal = "" if options.genesis else journal_there(options)

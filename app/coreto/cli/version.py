@@ -34,7 +34,7 @@ def formats() -> dict[str, int]:
     """Return the newest format of each kind that this program reads. Servers of one cluster need the same `log`."""
     return {
         "log": APPLY_VERSION,
-        server.FILE_NAME: newest_format(server.MIGRATIONS),
+        server.FILE_NAME: server.FORMAT,
         reference.FILE_NAME: newest_format(reference.MIGRATIONS),
         "backup": offline.FORMAT,
         "journal": journal.VERSION,

@@ -47,6 +47,7 @@ from coreto.launcher.requests import EVENTS_TOLD_MAX, Events, Info, InForce, Ref
 from coreto.launcher.spawn import STOP_SECONDS
 from coreto.launcher.stream_troubles import StreamTroubles
 from coreto.launcher.surroundings import Surroundings
+from coreto.launcher.upgrading import upgrade
 from coreto.machines.settings import DEFAULTS, Settings
 from coreto.net.files import files_max
 from coreto.net.memory import TRIM_SECONDS, give_memory_back
@@ -325,6 +326,7 @@ class BaseCluster(ABC):
                     folder=self.folder.path,
                 )
             )
+        upgrade(self.folder.path, self._plan.say)
         complete = self.folder.complete(births, self._plan.servers)
         if len(complete) > self._plan.servers:
             self._plan.say(

@@ -3,6 +3,9 @@
 Theory of operation. The best log is copied without the texts (`store.erasure`), and begins a *new* cluster, as in a
 recovery. Then all older files are deleted. A server that was away belongs to the old cluster, so no server of the new
 one ever listens to it. The data folder remembers the old cluster, and refuses such a server's files too.
+
+The command may be killed at any moment. So the new servers come with a note that the old files must go, and whoever
+takes the folder next obeys it. A server on its own has a single file, which is replaced last.
 """
 
 from __future__ import annotations
@@ -10,13 +13,12 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from coreto.launcher.folder import FolderError
+from coreto.launcher.folder import ERASED, FolderError, delete_copy, upgrade_copies
 from coreto.launcher.offline import OfflineFolder, change_failed, part_of, populate, refuse_minority, surveys
 from coreto.store.copies import Progress, Survey, has_wal
-from coreto.store.database import delete_database
 from coreto.store.erasure import Selects, write_without
-from coreto.store.files import move, sync_directory
-from coreto.store.server import FILE_NAME, Birth, opened
+from coreto.store.files import move, sync_directory, write_whole
+from coreto.store.server import FILE_NAME, Birth, inspected
 from coreto.texts import _
 
 _REWRITTEN = "rewritten"
@@ -32,16 +34,17 @@ def best_log(offline: OfflineFolder) -> tuple[Survey, list[str]]:
         raise _in_stream(offline.path)
     found, problems = surveys(offline)
     refuse_minority(offline.path, found, problems, single=offline.is_single)
-    with opened(found[0].folder) as store:
+    with inspected(found[0].folder) as store:
         if store.place() != (0, 0):
             raise _in_stream(offline.path)
     return found[0], list(problems.values())
 
 
 def earlier_copies(offline: OfflineFolder) -> list[Path]:
-    """Return the folders that `recover` and `move-log` have kept, and the rest of an interrupted command."""
-    patterns = ("server.old-*", "server.new") if offline.is_single else ("servers.old-*", "servers.new")
-    return sorted(path for pattern in patterns for path in offline.path.glob(pattern))
+    """Return the folders that `recover`, `move-log` and upgrades have kept, and the rest of an interrupted command."""
+    if not offline.is_single:
+        return offline.cluster.earlier_copies()
+    return sorted([*offline.path.glob("server.old-*"), *offline.path.glob("server.new"), *upgrade_copies(offline.path)])
 
 
 def erase(offline: OfflineFolder, best: Survey, selects: Selects, progress: Progress) -> tuple[list[Birth], int]:
@@ -56,13 +59,11 @@ def erase(offline: OfflineFolder, best: Survey, selects: Selects, progress: Prog
         made = populate(aside, aside / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single)
         shutil.rmtree(aside / _REWRITTEN)
         if offline.is_single:
-            _replace_single(offline.path, aside)
+            _replace_single(offline, aside)
         else:
+            write_whole(aside / ERASED, best.birth.cluster.encode())
             offline.cluster.replace_servers()
-            offline.cluster.retire(best.birth.cluster)
-        for folder in earlier_copies(offline):
-            _delete(folder)
-        sync_directory(offline.path)
+            offline.cluster.finish_erasing()
     except OSError as error:
         raise change_failed(offline.path, error) from None
     finally:
@@ -70,16 +71,16 @@ def erase(offline: OfflineFolder, best: Survey, selects: Selects, progress: Prog
     return made
 
 
-def _replace_single(folder: Path, aside: Path) -> None:
+def _replace_single(offline: OfflineFolder, aside: Path) -> None:
+    folder = offline.path
     if has_wal(folder / FILE_NAME):  # SQLite would apply it to the new file
         raise FolderError(_("The disk that holds {path} is full: free some space there, then try again.", path=folder))
+    for copy in earlier_copies(offline):
+        if copy != aside:
+            delete_copy(copy)
+    sync_directory(folder)
     move(aside / FILE_NAME, folder / FILE_NAME)
-
-
-def _delete(folder: Path) -> None:
-    for database in folder.glob(f"*/{FILE_NAME}"):  # the folder of a server may be a link to another disk
-        delete_database(database)
-    shutil.rmtree(folder)
+    sync_directory(folder)
 
 
 def _in_stream(folder: Path) -> FolderError:

@@ -8,6 +8,8 @@
     servers.new/     servers that are being created or deleted
     servers.next/    complete new servers, which will replace those in servers/
     servers.old-1/ … servers that were replaced (`coreto recover`)
+    servers/erased   the id of the cluster that `coreto erase` has replaced, until all its files are deleted
+    before-upgrade-7/  a backup in format 7, made before this program changed the format (see `upgrading`)
     retired          the ids of the clusters that `coreto erase` has replaced
     history          lines typed at the prompt
     people/          the latest user of the prompt, and the users that each user ignores
@@ -37,7 +39,7 @@ from coreto.machines.ports import DamageError
 from coreto.store.database import StoreError, delete_database
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
-from coreto.store.server import FILE_NAME, LONE_REMEDY, Birth, ServerStore, opened, read_birth
+from coreto.store.server import FILE_NAME, LONE_REMEDY, Birth, ServerStore, inspected, opened, read_birth
 from coreto.texts import ExplainedError, Sentence, _
 from coreto.wire.log import Config, Voter, chain_at, majority
 
@@ -45,6 +47,9 @@ SERVERS = "servers"
 PEOPLE = "people"
 STREAM = "stream"
 _NEW, _NEXT, _OLD = "servers.new", "servers.next", "servers.old-"
+BEFORE_UPGRADE = "before-upgrade-"
+"""The name of the backup that an upgrade keeps, without the number of its format."""
+ERASED = "erased"
 _LOCK, _RETIRED = "lock", "retired"
 _OURS = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, KEY_FILE})
 _STRAY = frozenset(
@@ -69,6 +74,8 @@ class DataFolder:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._lock = FolderLock(path / _LOCK)
+        self.has_finished_erasing = False
+        """Whether `take` has done what an interrupted `coreto erase` had left undone."""
 
     @property
     def control(self) -> Path:
@@ -119,6 +126,7 @@ class DataFolder:
                 self.control.unlink(missing_ok=True)  # a killed cluster leaves it behind
                 self._make_private()
                 self._finish_replacing()
+                self.has_finished_erasing = self.finish_erasing()
             return taken
         except OSError as error:
             raise FolderError(
@@ -161,10 +169,6 @@ class DataFolder:
             say(problem.advising(remedy))
         return sorted(found, key=lambda birth: birth.rank)
 
-    def retire(self, cluster: str) -> None:
-        """From now on, refuse the servers of this cluster. Raise `OSError` if that cannot be stored."""
-        write_whole(self.path / _RETIRED, self._retired() + f"{cluster}\n".encode())
-
     def refuse_retired(self, birth: Birth) -> None:
         """Raise `RetiredError` if a server may have texts that were erased."""
         if birth.cluster.encode() in self._retired().split():
@@ -192,7 +196,7 @@ class DataFolder:
         for folder in self.server_folders():
             with suppress(StoreError, DamageError):
                 if read_birth(folder) is not None:
-                    with opened(folder) as store:
+                    with inspected(folder) as store:
                         found[folder.name] = bookmark_of(store)
         return found
 
@@ -200,7 +204,7 @@ class DataFolder:
         """Whether any server has ever been started. If a file cannot be read, assume so."""
         try:
             for folder in self.server_folders():
-                with opened(folder) as store:
+                with inspected(folder) as store:
                     if store.has_run():
                         return True
         except (StoreError, DamageError):
@@ -245,7 +249,7 @@ class DataFolder:
         """Return the latest configuration that one of these servers has stored."""
         found = [(0, births[0].genesis)]
         for birth in births:
-            with suppress(StoreError), opened(self.server(birth.name)) as store:
+            with suppress(StoreError), inspected(self.server(birth.name)) as store:
                 found += store.log.configs()
         return max(found, key=lambda row: row[0])[1]
 
@@ -287,6 +291,24 @@ class DataFolder:
         sync_directory(self.path)
         self._finish_replacing()
 
+    def earlier_copies(self) -> list[Path]:
+        """Return the folders that `recover`, `move-log` and upgrades have kept, and unfinished new servers."""
+        return sorted([*self.path.glob(f"{_OLD}*"), *self.path.glob(_NEW), *upgrade_copies(self.path)])
+
+    def finish_erasing(self) -> bool:
+        """If the servers come from `coreto erase`, delete all older files, and refuse the old servers from now on.
+        Return whether that was still to do."""
+        note = self.path / SERVERS / ERASED
+        if not note.is_file():
+            return False
+        write_whole(self.path / _RETIRED, self._retired() + note.read_bytes() + b"\n")
+        for folder in self.earlier_copies():
+            delete_copy(folder)
+        sync_directory(self.path)
+        note.unlink()
+        sync_directory(note.parent)
+        return True
+
     def wipe_role(self, folder: Path) -> None:
         """Delete the data of one server or of the reference."""
         if folder.is_symlink() or os.path.ismount(folder):  # it is on another disk, and must stay there
@@ -321,6 +343,18 @@ class DataFolder:
             move(current, self.path / f"{_OLD}{number}")
         move(following, current)
         sync_directory(self.path)
+
+
+def upgrade_copies(folder: Path) -> list[Path]:
+    """Return the backups that upgrades have kept in a data folder, also unfinished ones."""
+    return sorted([*folder.glob(f"{BEFORE_UPGRADE}*"), *folder.glob(f".{BEFORE_UPGRADE}*")])
+
+
+def delete_copy(folder: Path) -> None:
+    """Delete a folder with earlier files of servers; raise `OSError` if that fails."""
+    for database in folder.glob(f"*/{FILE_NAME}"):  # the folder of a server may be a link to another disk
+        delete_database(database)
+    shutil.rmtree(folder)
 
 
 def cluster_around(folder: Path) -> tuple[Path, str] | None:
@@ -381,7 +415,7 @@ def _remedy(name: str, intact: int, damaged: int) -> Sentence:
 
 
 def _is_ours(name: str) -> bool:
-    return name in _OURS or name.startswith(_OLD)
+    return name in _OURS or name.startswith((_OLD, BEFORE_UPGRADE, f".{BEFORE_UPGRADE}"))
 
 
 TAKE_TRIES = 3

@@ -15,6 +15,7 @@ from coreto.launcher.addresses import Addresses, free_base_port
 from coreto.launcher.folder import STREAM, FolderError, bookmark_of
 from coreto.launcher.nats import LogStream
 from coreto.launcher.offline import OfflineFolder, nothing_usable, populate, refuse_minority, surveys
+from coreto.launcher.upgrading import upgrade
 from coreto.machines.effects import Persist
 from coreto.net.reach import LOOPBACK
 from coreto.store.copies import Progress
@@ -63,6 +64,7 @@ def move_to_disk(
     if not found:
         raise nothing_usable(offline.path, problems)
     best = found[0]
+    upgrade(offline.path, say)  # the rest of the stream is written to these files
     with _opened_stream(offline.cluster.stream, ()) as nats, opened(best.folder) as store:
         if not _read_on(store, nats.stream(best.birth.cluster)):
             say(

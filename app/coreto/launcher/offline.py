@@ -30,7 +30,16 @@ from typing import Self
 
 import msgspec
 
-from coreto.launcher.folder import SERVERS, DataFolder, FolderError, FolderLock, RetiredError, conceive
+from coreto.launcher.folder import (
+    SERVERS,
+    DataFolder,
+    FolderError,
+    FolderLock,
+    RetiredError,
+    conceive,
+    delete_copy,
+    upgrade_copies,
+)
 from coreto.launcher.nats import end_orphans
 from coreto.store.copies import Progress, Survey, copy_file, enter_new_cluster, epoch_above, has_wal, survey
 from coreto.store.database import DamagedFileError, StoreError, delete_database
@@ -221,21 +230,23 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
         offline.refuse_stream()
         found, problems = surveys(offline)
         refuse_minority(data, found, problems, single=offline.is_single)
-        made = datetime.now(UTC).isoformat(timespec="seconds")
-        servers = tuple(
-            Copied(each.folder.name, each.birth.name, each.last.epoch.counter, each.last.epoch.replica, each.last.index)
-            for each in found
-        )
-        manifest = Manifest(FORMAT, made, found[0].birth.cluster, offline.is_single, servers)
-        with _Made(target) as aside:
-            for number, each in enumerate(found):
-                copy_file(
-                    each.folder / FILE_NAME,
-                    aside / _SERVERS / each.folder.name / FILE_NAME,
-                    part_of(progress, number, len(found)),
-                )
-            write_whole(aside / MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
-    return manifest, list(problems.values())
+        return write_backup(found, target, progress, single=offline.is_single), list(problems.values())
+
+
+def write_backup(found: Sequence[Survey], target: Path, progress: Progress, *, single: bool) -> Manifest:
+    """Copy these servers, each in the format that it has, to the new folder `target`."""
+    made = datetime.now(UTC).isoformat(timespec="seconds")
+    servers = tuple(
+        Copied(each.folder.name, each.birth.name, each.last.epoch.counter, each.last.epoch.replica, each.last.index)
+        for each in found
+    )
+    manifest = Manifest(FORMAT, made, found[0].birth.cluster, single, servers)
+    with _Made(target) as aside:
+        for number, each in enumerate(found):
+            copy = aside / _SERVERS / each.folder.name / FILE_NAME
+            copy_file(each.folder / FILE_NAME, copy, part_of(progress, number, len(found)))
+        write_whole(aside / MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
+    return manifest
 
 
 def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Birth], int]:
@@ -451,6 +462,8 @@ def reset(offline: OfflineFolder, names: Sequence[str]) -> list[str]:
     folders = chosen_folders(offline, names)
     try:
         if offline.is_single:
+            for copy in upgrade_copies(offline.path):
+                delete_copy(copy)
             delete_database(offline.path / (REFERENCE_FILE if offline.is_reference else FILE_NAME))
         elif names:
             for folder in folders:

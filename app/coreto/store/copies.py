@@ -28,7 +28,7 @@ import msgspec
 
 from coreto.store.database import BUSY_SECONDS, DamagedFileError, DiskError, StoreError, unusable
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, sync_directory
-from coreto.store.server import FILE_NAME, Birth, opened
+from coreto.store.server import FILE_NAME, Birth, inspected, opened
 from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import _
 from coreto.wire.log import POSITION_ZERO, Config, Entry, Epoch, Position, make_batch
@@ -57,7 +57,7 @@ def survey(folder: Path) -> Survey | None:
     path = folder / FILE_NAME
     if not path.exists() or path.stat().st_size == 0:
         return None
-    with opened(folder) as store:
+    with inspected(folder) as store:
         birth = store.birth()
         if birth is None:
             return None

@@ -59,12 +59,20 @@ class DamagedFileError(StoreError):
 
 
 def open_database(
-    path: Path, schema: Sequence[str], migrations: Sequence[Migration] = (), remedy: Sentence = SERVER_REMEDY
+    path: Path,
+    schema: Sequence[str],
+    migrations: Sequence[Migration] = (),
+    remedy: Sentence = SERVER_REMEDY,
+    *,
+    upgrade: bool = True,
 ) -> sqlite3.Connection:
     """Open or create the database at `path`. Raise `StoreError` if it cannot be used.
 
     `schema` creates the tables of a new file. `migrations` update an older file. `remedy` tells the user what to do if
     the file is damaged.
+
+    Without `upgrade` the connection is only for reading. It shows an older file in the newest format, but inside a
+    transaction that is never committed, so the program that wrote the file can still open it.
     """
     if sqlite3.sqlite_version_info < SQLITE_MIN:
         raise StoreError(
@@ -82,7 +90,7 @@ def open_database(
     except (OSError, DiskError) as error:
         raise unusable(path, error, remedy) from None
     try:
-        _prepare(connection, path, schema, migrations)
+        _prepare(connection, path, schema, migrations, upgrade=upgrade)
         for file in path.parent.glob(f"{path.name}*"):  # SQLite gives new files beside it the same permissions
             make_private(file)
         sync_directory(path.parent)
@@ -175,7 +183,7 @@ def _refuse_damaged_wal(path: Path, remedy: Sentence) -> None:
 
 
 def _prepare(
-    connection: sqlite3.Connection, path: Path, schema: Sequence[str], migrations: Sequence[Migration]
+    connection: sqlite3.Connection, path: Path, schema: Sequence[str], migrations: Sequence[Migration], *, upgrade: bool
 ) -> None:
     # Two programs on one file would run the same replica twice. The system releases the lock when the process exits.
     # SQLite needs no shared memory if this is set before the first read, so it can read the file on a full disk.
@@ -202,9 +210,13 @@ def _prepare(
     connection.execute("PRAGMA fullfsync = ON")
     if not objects:
         _create(connection, schema, newest_format(migrations))
-    elif version < newest_format(migrations):
+    elif version < newest_format(migrations) and upgrade:
         with transaction(connection):
             migrate(connection, version, migrations)
+    elif version < newest_format(migrations):
+        connection.execute("BEGIN")
+        migrate(connection, version, migrations)
+        connection.execute(f"PRAGMA user_version = {version}")
 
 
 def _create(connection: sqlite3.Connection, schema: Sequence[str], version: int) -> None:

@@ -22,7 +22,7 @@ from coreto.machines.chat.chat import Chat
 from coreto.machines.chat.tables import Tables
 from coreto.machines.effects import Persist
 from coreto.store.copies import Progress
-from coreto.store.server import ServerStore, opened
+from coreto.store.server import ServerStore, inspected, opened
 from coreto.wire.log import ERASED, Batch, ChannelCommand, Command, Entry
 from coreto.wire.names import comparable
 
@@ -53,7 +53,7 @@ def containing(words: str) -> Selects:
 
 def copies_of(folder: Path, index: int) -> Selects:
     """Select the text at a log index, and the retries of its request: the log has those too."""
-    with opened(folder) as store:
+    with inspected(folder) as store:
         batch = store.log.batch_at(index)
     entry = batch.entries()[index - batch.first] if batch else None
     if entry is None or not has_text(entry) or not isinstance(entry.body, Command):
@@ -67,7 +67,7 @@ def copies_of(folder: Path, index: int) -> Selects:
 
 def selected(folder: Path, selects: Selects) -> Iterator[tuple[int, Command]]:
     """Yield the selected commands in the log of the server in `folder`, with their indexes."""
-    with opened(folder) as store:
+    with inspected(folder) as store:
         for batch in _batches(store):
             for index, entry in enumerate(batch.entries(), batch.first):
                 if isinstance(entry.body, Command) and has_text(entry) and selects(entry.body):
@@ -77,7 +77,7 @@ def selected(folder: Path, selects: Selects) -> Iterator[tuple[int, Command]]:
 def write_without(source: Path, target: Path, selects: Selects, progress: Progress) -> None:
     """Create a server's file in the folder `target`, with the log from the folder `source` but without the selected
     texts. The file is only fit to begin a new cluster. Raise `StoreError` if a file cannot be used."""
-    with opened(source) as old, opened(target) as new:
+    with inspected(source) as old, opened(target) as new:
         birth, last = old.birth(), old.log.last_batch()
         assert birth is not None
         assert last is not None

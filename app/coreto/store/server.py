@@ -27,7 +27,7 @@ from coreto.store.database import (
 )
 from coreto.store.log import LOG_END, LOG_SCHEMA, StoredLog
 from coreto.store.meta import META_SCHEMA, StoredMeta, add_checksums
-from coreto.store.migrations import Migration
+from coreto.store.migrations import Migration, newest_format
 from coreto.store.tables import StoredTables, table_schema
 from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import Sentence
@@ -109,21 +109,38 @@ MIGRATIONS = (
             "CREATE TABLE postings (first, page, entries, PRIMARY KEY (first, page))",
         ),
     ),
+    # The index is built again from the log. Early files of format 7 have other columns in `search`, and no `postings`.
+    Migration(
+        8,
+        "the index of words has checksums",
+        (
+            "DROP TABLE search",
+            "DROP TABLE IF EXISTS postings",
+            "CREATE TABLE search (first, last, words, heads, checksum, PRIMARY KEY (first))",
+            "CREATE TABLE postings (first, page, entries, checksum, PRIMARY KEY (first, page))",
+        ),
+    ),
 )
+FORMAT = newest_format(MIGRATIONS)
 
 
 class ServerStore:
     """The stored data of one server."""
 
-    def __init__(self, folder: Path) -> None:
-        """Open or create the file of a server; raise `StoreError` if it cannot be used."""
+    def __init__(self, folder: Path, *, upgrade: bool = True) -> None:
+        """Open or create the file of a server; raise `StoreError` if it cannot be used. Without `upgrade`, an older
+        file keeps its format and can only be read."""
         self.path = folder / FILE_NAME
-        self._connection = open_database(self.path, SCHEMA, MIGRATIONS)
+        self._connection = open_database(self.path, SCHEMA, MIGRATIONS, upgrade=upgrade)
         self._paths = str(self.path), f"{self.path}{WAL_SUFFIX}"
         self._files = _identities(self._paths)
         self._meta = StoredMeta(self._connection)
         self.log = StoredLog(self._connection)
         self.tables = StoredTables(self._connection)
+
+    def format(self) -> int:
+        """Return the number of the format that the file has on the disk."""
+        return int(self._connection.execute("PRAGMA user_version").fetchone()[0])
 
     def birth(self) -> Birth | None:
         """Return the server's identity, or None if it has none yet. Raise `DiskError` if the stored identity is
@@ -290,12 +307,12 @@ class ServerStore:
 
 
 @contextlib.contextmanager
-def opened(folder: Path) -> Iterator[ServerStore]:
+def opened(folder: Path, *, upgrade: bool = True) -> Iterator[ServerStore]:
     """Open or create the file of a server that is not running, and close it after the block.
 
     Raise `StoreError` if the file cannot be used, also for a `DiskError` or `DamageError` in the block.
     """
-    store = ServerStore(folder)
+    store = ServerStore(folder, upgrade=upgrade)
     try:
         yield store
     except (DiskError, DamageError) as error:
@@ -304,13 +321,18 @@ def opened(folder: Path) -> Iterator[ServerStore]:
         store.close()
 
 
+def inspected(folder: Path) -> contextlib.AbstractContextManager[ServerStore]:
+    """Like `opened`, but only for reading: an older file keeps its format."""
+    return opened(folder, upgrade=False)
+
+
 def read_birth(folder: Path) -> Birth | None:
     """Read the identity of the server in `folder`; return None if there is none. Raise `StoreError` if its file cannot
     be used."""
     path = folder / FILE_NAME
     if not path.exists() or path.stat().st_size == 0:
         return None
-    with opened(folder) as store:
+    with inspected(folder) as store:
         return store.birth()
 
 

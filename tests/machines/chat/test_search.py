@@ -176,7 +176,7 @@ def test_search_reads_no_entries_of_other_words_places_or_hidden_users(text, que
     assert [message for _place, message in found(town, text, **query)] == read == expected
 
 
-@pytest.mark.parametrize("damage", [None, (b"\x91",), (b"\x90",), (7,)])
+@pytest.mark.parametrize("damage", [None, (b"\x91", 0), (b"\x90", 0), (7, 0)])
 def test_damaged_page_of_the_index_changes_no_result(damage):
     town = indexing(SEGMENT, SEGMENT)
     for number in range(3 * SEGMENT):
@@ -185,3 +185,36 @@ def test_damaged_page_of_the_index_changes_no_result(damage):
     for key in town.disk.tables["postings"].rows:
         town.node.chat.tables.put_local("postings", key, damage)
     assert found(town, "text 5x") == [("geral", "text 5x")]
+
+
+@pytest.mark.parametrize("table", ["search", "postings"])
+def test_no_wrong_bit_in_the_index_changes_a_result(table):
+    town = indexing(SEGMENT, SEGMENT)
+    for number in range(3 * SEGMENT):
+        town.publish(f"text {number}x")
+    town.wait(2.0)
+
+    def flipped(value):
+        if isinstance(value, int):
+            return [value ^ 1, value ^ 64]
+        return [value[:at] + bytes([value[at] ^ 2]) + value[at + 1 :] for at in range(len(value))]
+
+    tried = 0
+    for key, row in list(town.disk.tables[table].rows.items()):
+        for column, value in enumerate(row):
+            for wrong in flipped(value):
+                town.node.chat.tables.put_local(table, key, (*row[:column], wrong, *row[column + 1 :]))
+                assert [found["message"] for found in town.tell("search", text="text 5x")["messages"]] == ["text 5x"]
+                tried += 1
+        town.node.chat.tables.put_local(table, key, row)
+    assert tried > 50
+
+
+def test_hiding_a_user_leaves_their_later_messages_in_the_same_segment_to_be_found(town):
+    town.tell("publish", user="bia", channel="geral", message="word before")
+    town.tell("moderate", action="hide", user="bia")
+    town.tell("moderate", action="unmute", user="bia")
+    later = [f"word {number}" for number in range(3 * SEGMENT)]
+    for text in later:
+        town.tell("publish", user="bia", channel="geral", message=text)
+    assert found(town, "word") == [("geral", text) for text in later]

@@ -8,23 +8,28 @@ A set of entries is an integer: bit n stands for the entry `first` + n. So commo
 
 The newest segment is in memory and grows. When it is full, it is stored in the tables `search` and `postings`, and
 never changes again. A restart builds it again from the log. A server adds entries only while nothing is written.
+
+Each stored row has a checksum, because one wrong letter would hide a message. Where a row is damaged or missing, the
+search reads the log instead.
 """
 
 from __future__ import annotations
 
 import struct
 import sys
+import zlib
 from array import array
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from math import inf
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, Protocol, cast
 
 import msgspec
 
 from coreto.machines.chat.chat import Chat
 from coreto.machines.chat.tables import Tables
 from coreto.machines.consensus.log import MachineLog
+from coreto.machines.ports import Key, Value
 from coreto.wire.log import ERASED, Command, Entry
 from coreto.wire.names import comparable
 
@@ -137,11 +142,11 @@ class GrowingSegment:
         for terms in (self._words, self._heads):
             lines = []
             for page in _pages(terms):
-                tables.put_local("postings", (self.first, number), (msgspec.msgpack.encode(list(page.values())),))
+                _put_row(tables, "postings", (self.first, number), (msgspec.msgpack.encode(list(page.values())),))
                 lines.append(_BETWEEN_TERMS.join(page))
                 number += 1
             vocabularies.append(_BETWEEN_PAGES.join(lines))
-        tables.put_local("search", (self.first,), (self.last, *vocabularies))
+        _put_row(tables, "search", (self.first,), (self.last, *vocabularies))
 
     def _union(self, lists: Iterable[bytearray]) -> int:
         places = b"".join(lists)
@@ -197,11 +202,24 @@ class StoredSegment:
         return found | _set_of(places)
 
     def _page(self, number: int) -> list[_Posting]:
-        (page,) = self._tables.get("postings", (self.first, number)) or (b"",)
-        try:
-            return _decode_page(page) if isinstance(page, bytes) else []
-        except msgspec.DecodeError:
-            return []
+        key = self.first, number
+        row = self._tables.get("postings", key)
+        return _decode_page(cast(bytes, row[0])) if row and _is_intact(key, row) else []
+
+
+def _put_row(tables: Tables, table: str, key: Key, value: Value) -> None:
+    tables.put_local(table, key, (*value, _checksum(key, value)))
+
+
+def _is_intact(key: Key, row: Value) -> bool:
+    return row[-1] == _checksum(key, row[:-1])
+
+
+def _checksum(key: Key, value: Value) -> int:
+    total = 0
+    for part in (*key, *value):
+        total = zlib.crc32(part if isinstance(part, bytes) else f"{part!r},".encode(), total)
+    return total
 
 
 def _pages(terms: dict[bytes, bytearray]) -> Iterator[dict[bytes, _Posting]]:
@@ -289,8 +307,9 @@ class Indexer:
         return size
 
     def _stored_before(self, index: int) -> StoredSegment | None:
+        """Return the newest stored segment that begins before a log index; None if there is none, or it is damaged."""
         tables = self._chat.tables
-        for (first,), (last, words, heads) in tables.scan("search", (), before=(index,), limit=1, reverse=True):
-            if isinstance(words, bytes) and isinstance(heads, bytes):
-                return StoredSegment(tables, int(first), int(last), words, heads)
+        for key, row in tables.scan("search", (), before=(index,), limit=1, reverse=True):
+            if _is_intact(key, row):
+                return StoredSegment(tables, int(key[0]), int(row[0]), cast(bytes, row[1]), cast(bytes, row[2]))
         return None

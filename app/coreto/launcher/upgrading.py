@@ -1,0 +1,71 @@
+"""Brings the files of stopped servers to the newest format, and keeps a way back.
+
+An older program refuses a newer file. So before the first file changes, the best log is copied to a backup in the data
+folder, in its old format. The older program can restore it. Commands that only read a folder never upgrade it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from coreto.launcher.folder import BEFORE_UPGRADE, delete_copy, upgrade_copies
+from coreto.launcher.offline import OfflineFolder, change_failed, surveys, write_backup
+from coreto.store.database import StoreError
+from coreto.store.server import FILE_NAME, FORMAT, inspected, opened
+from coreto.texts import _
+
+
+def upgrade(data: Path, say: Callable[[str], None]) -> None:
+    """Upgrade the servers in a data folder that the caller has locked. If the backup cannot be made, raise `StoreError`
+    or `FolderError`, and change no server."""
+    offline = OfflineFolder(data)
+    formats = _formats([data] if offline.is_single else offline.cluster.server_folders())
+    older = [folder for folder, number in formats.items() if number < FORMAT]
+    # Beside a newer server, an older one was away or its upgrade was interrupted: the backup has been made before.
+    if older and len(older) == len(formats):
+        say(_keep_way_back(offline, formats))
+    for folder in older:
+        with suppress(StoreError), opened(folder):  # the server reports it when it starts
+            pass
+
+
+def _formats(folders: list[Path]) -> dict[Path, int]:
+    """Return the format of each server whose file can be read."""
+    found = {}
+    for folder in folders:
+        with suppress(StoreError, OSError):
+            if (folder / FILE_NAME).stat().st_size:
+                with inspected(folder) as store:
+                    if store.birth() is not None:
+                        found[folder] = store.format()
+    return found
+
+
+def _keep_way_back(offline: OfflineFolder, formats: dict[Path, int]) -> str:
+    """Make the backup, and return what the user must know."""
+    found, _problems = surveys(offline)
+    if not found:
+        return _(
+            "{folder} is upgraded to format {new}, which older versions cannot open. Its files are damaged, so no "
+            "backup was kept.",
+            folder=offline.path,
+            new=FORMAT,
+        )
+    best = found[0]
+    target = offline.path / f"{BEFORE_UPGRADE}{formats[best.folder]}"
+    try:
+        for stale in upgrade_copies(offline.path):
+            if stale == target or stale.name.startswith("."):  # of an upgrade that never began
+                delete_copy(stale)
+    except OSError as error:
+        raise change_failed(offline.path, error) from None
+    write_backup([best], target, lambda share: None, single=offline.is_single)
+    return _(
+        "{folder} is upgraded to format {new}, which older versions cannot open. To go back to the messages that it "
+        'has now, run this with the older version: coreto restore "{backup}" --new-cluster --data NEW',
+        folder=offline.path,
+        new=FORMAT,
+        backup=target,
+    )
