@@ -1,14 +1,23 @@
 """Each format decodes a body, and changes one field of it."""
 
+import pickle
+import random
 import struct
+from datetime import UTC, datetime
 
+import bson
+import cbor2
 import msgpack
 import pytest
 
 from coreto.capture.formats.base import UnreplaceableError
-from coreto.capture.formats.payloads import read_payload
+from coreto.capture.formats.census import Census
+from coreto.capture.formats.payloads import read_payload, write_payload
+from coreto.capture.formats.protobuf import Protobuf
+from coreto.capture.formats.schema import Schema
+from coreto.cli.tap_summary import FORMAT_NAMES
 from tests.capture.test_payloads import PROTO, decoder
-from tests.support.captures import protobuf
+from tests.support.captures import Wire, protobuf, tapped
 
 WIDE = b"\x83\xa1n\xd3" + struct.pack(">q", 5) + b"\xa1l\x92\x01%b\xa1z\xc3"
 """A map as Go writes it, with a small number in eight bytes."""
@@ -89,3 +98,151 @@ def test_path_to_no_field_is_refused(body, path):
 def test_member_of_a_oneof_is_the_kind_only_with_a_schema(proto, fields, member, kind):
     payload = read_payload(protobuf(fields), decoder(proto))
     assert (payload.member, payload.kind) == (member, kind)
+
+
+class Post:
+    def __init__(self):
+        self.text = "oi"
+
+
+class Trap:
+    def __init__(self, path):
+        self.path = path
+
+    def __reduce__(self):
+        return open, (str(self.path), "w")
+
+
+WHEN = datetime(2026, 9, 21, 14, 13, 20, 500_000, UTC)
+MESSAGE = {"op": "say", "data": {"texts": ["olá", "tchau"], "clock": 7, "ok": True, "raw": b"\0\1"}}
+ENCODERS = {
+    "msgpack": (msgpack.packb, msgpack.unpackb),
+    "cbor": (cbor2.dumps, cbor2.loads),
+    "bson": (bson.encode, bson.decode),
+    "pickle": (pickle.dumps, pickle.loads),
+}
+
+
+@pytest.mark.parametrize("form", ENCODERS)
+def test_library_reads_what_was_replaced_in_its_own_body(form):
+    encode, decode = ENCODERS[form]
+    payload = read_payload(encode(MESSAGE), decoder())
+    assert (payload.format, payload.value, payload.kind) == (form, MESSAGE, "say")
+    body = payload.codec.replace(encode(MESSAGE), ("data", "texts", 1), "até logo" * 40)
+    body = payload.codec.replace(body, ("data", "clock"), 70_000)
+    assert decode(body) == {"op": "say", "data": MESSAGE["data"] | {"texts": ["olá", "até logo" * 40], "clock": 70_000}}
+
+
+@pytest.mark.parametrize(
+    ("body", "proto"),
+    [
+        (cbor2.dumps({"at": WHEN}), ""),
+        (cbor2.dumps({"at": WHEN}, datetime_as_timestamp=True), ""),
+        (bson.encode({"at": WHEN}), ""),
+        (protobuf({7: {1: 1790000000, 2: 500_000_000}}), PROTO),
+    ],
+    ids=range(4),
+)
+def test_time_type_is_read_and_written_as_unix_seconds(body, proto):
+    payload = read_payload(body, decoder(proto))
+    assert payload.value == {"at": 1790000000.5}
+    assert payload.codec.decode(payload.codec.replace(body, ("at",), 1790000060.25)) == {"at": 1790000060.25}
+
+
+@pytest.mark.parametrize(
+    ("body", "value"),
+    [
+        (b"\xbf\x61a\x9f\x01\xff\xff", {"a": [1]}),  # lengths left open, as Jackson writes them
+        (b"\xd9\xd9\xf7\xa1\x01\x02", {1: 2}),
+        (cbor2.dumps({"p": cbor2.CBORTag(35, "(a+)+")}), {"p": "(a+)+"}),
+        (bson.encode({"_id": bson.ObjectId("ab" * 12), "n": bson.Int64(3)}), {"_id": "ab" * 12, "n": 3}),
+        (pickle.dumps(("say", {1}, WHEN.replace(tzinfo=None))), ["say", [1], "2026-09-21T14:13:20.500000"]),
+        (pickle.dumps(Post(), 2), {"class": f"{__name__}.Post", "text": "oi"}),
+    ],
+    ids=range(6),
+)
+def test_special_types_become_plain_values(body, value):
+    assert repr(read_payload(body, decoder()).value) == repr(value)
+
+
+def test_pickle_that_would_run_code_is_only_described(tmp_path):
+    payload = read_payload(pickle.dumps(Trap(tmp_path / "proof")), decoder())
+    assert payload.value["class"].endswith("io.open")
+    assert payload.value["args"] == [str(tmp_path / "proof"), "w"]
+    assert not (tmp_path / "proof").exists()
+
+
+@pytest.mark.parametrize("encode", [pickle.dumps, lambda value: cbor2.dumps({"a": value}, value_sharing=True)])
+def test_value_that_repeats_its_parts_endlessly_stays_bytes(encode):
+    doubled, circle = [], []
+    circle.append(circle)
+    for _level in range(60):
+        doubled = [doubled, doubled]
+    assert [read_payload(encode(value), decoder()).format for value in (doubled, circle)] == ["bytes", "bytes"]
+
+
+def test_unknown_bytes_show_their_letters():
+    payload = read_payload(b"\x06\x00jo\xc3\xa3o\x02\xffa\x01<b>oi", decoder())
+    assert (payload.format, write_payload(payload.value)) == ("bytes", '"0x0600 joão 0x02ff6101 <b>oi"')
+
+
+def counted(*bodies):
+    census = Census()
+    for body in bodies:
+        census.add(read_payload(body, decoder()))
+    return census
+
+
+def test_each_reason_for_unread_payloads_gets_one_sentence():
+    good, text = msgpack.packb(MESSAGE), b'{"op": "say"}'
+    census = counted(*[good] * 9, good[:-3], good[:-4], text, text[:-2], b"\x06\x00ana", bytes(300_000))
+    assert census.problems() == [
+        "Damaged payloads, which begin like MessagePack but cannot be decoded: 2.",
+        "Damaged payloads, which begin like JSON but cannot be decoded: 1.",
+        "Payloads that were not decoded because they exceed 256 KiB: 1.",
+        "Payloads in a format that Coreto does not know: 1. Their fields were not read; only their letters are shown.",
+    ]
+    assert (census.is_unread, counted(good, b"").problems()) == (False, [])
+
+
+def test_random_bytes_are_neither_a_format_nor_damaged():
+    chance = random.Random(1)
+    census = counted(*(chance.randbytes(24) for _body in range(2000)))
+    assert (census.names, census.is_unread, len(census.problems())) == (["bytes"], True, 1)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_copies_of_a_proto_file_give_only_the_names_on_which_they_agree(order):
+    schema = Schema()
+    today = "enum Op { NO = 0; SAY = 1; } message M { Op op = 1; string text = 2; int32 clock = 3; int64 at = 4; }"
+    older = "enum Op { NO = 0; JOIN = 1; } message M { Op op = 1; string user = 2; string at = 4; }"
+    for text in (today, older)[::order]:
+        schema.add(text)
+    assert Protobuf(schema).decode(protobuf({1: 1, 2: "oi", 3: 5, 4: 9})) == {"op": 1, "2": "oi", "clock": 5, "at": 9}
+
+
+def test_type_that_is_also_nested_does_not_get_the_names_of_another():
+    text = """message Post { string text = 1; int32 clock = 2; } message History { repeated Post posts = 7; }
+              message Login { string user = 1; int32 clock = 2; map<string, int32> extra = 3; }"""
+    assert decoder(text).decode(protobuf({1: "oi", 2: 4})) == {"1": "oi", "clock": 4}
+
+
+@pytest.mark.parametrize(
+    ("encode", "formats", "field", "reason"),
+    [
+        (cbor2.dumps, ["cbor"], "n", "follows"),
+        (bson.encode, ["bson"], "n", "follows"),
+        (pickle.dumps, ["pickle"], "n", "follows"),
+        (lambda fields: b"\x06" + struct.pack(">I", fields["n"]), ["bytes"], None, "unread"),
+    ],
+)
+def test_lamport_field_is_found_or_said_to_be_unread(encode, formats, field, reason):
+    wire = Wire()
+    near, far = wire.connect("10.0.0.9", "REQ", "10.0.0.8", "REP", 7000)
+    for turn in range(40):
+        near.send(b"", encode({"op": "add", "n": 9 * turn + 1}))
+        far.send(b"", encode({"n": 9 * turn + 5}))
+    summary = tapped(wire).summary()
+    assert (summary.formats, summary.lamport, summary.lamport_reason) == (formats, field, reason)
+    assert len(summary.problems) == (reason == "unread")
+    assert formats[0] in FORMAT_NAMES or reason == "unread"

@@ -130,7 +130,7 @@ def test_proto_file_gives_names_and_types():
         "point": {"x": 0.5, "far": [1, 2], "on": True, "below": -2},
         "steps": [-1, 1],
         "ranks": [{"key": "s1", "value": 3}],
-        "at": {"1": 9},
+        "at": 9.0,
         "blob": b"ab",
         "clock": 5,
     }

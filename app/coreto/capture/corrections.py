@@ -14,7 +14,7 @@ class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     lamport: str | int | None = None
     """The name or number of the field with the Lamport value; an empty string if there is none."""
-    format: Literal["", "msgpack", "json", "protobuf", "text", "bytes"] = ""
+    format: Literal["", "msgpack", "json", "protobuf", "cbor", "bson", "pickle", "text", "bytes"] = ""
     election_topic: str = "servers"
     coordinator_field: str | int = ""
     """The name or number of the field of an announcement that names the coordinator."""

@@ -8,6 +8,7 @@ from collections.abc import Callable, Hashable, Mapping
 from coreto.capture.conversations import Conversations, Side
 from coreto.capture.corrections import Corrections
 from coreto.capture.findings import Findings, Watch
+from coreto.capture.formats.census import Census
 from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.formats.schema import Schema
 from coreto.capture.hosts import Hosts
@@ -41,8 +42,6 @@ EAGER_HOSTS = 40
 ANNOUNCEMENTS_MAX = 1000
 """The latest announcements that a summary lists."""
 LINE_CHARACTERS_MAX, LAST_LINES = 2000, 10
-FORMAT_SHARE = 0.02
-"""Protobuf in a smaller share of the messages, beside more that stay bytes, is chance."""
 
 
 class Tap:
@@ -80,7 +79,7 @@ class Tap:
         self._announcements: deque[Announcement] = deque(maxlen=ANNOUNCEMENTS_MAX)
         self._findings = Findings(self._on_finding)
         self._watch = Watch(self._findings, self._hosts, self._has_unread)
-        self._formats: Counter[str] = Counter()
+        self._formats = Census()
         self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
         self._down: set[str] = set()
         self._starts: dict[str, float] = {}
@@ -171,10 +170,10 @@ class Tap:
             packets=sum(packets.count for packets in self._sources.values()),
             began=self._network.began,
             seconds=round(max(self._network.now - self._network.began, 0.0), 6),
-            formats=self._format_names(),
+            formats=self._formats.names,
             lamport=self._lamport.field,
             lamport_fields=self._lamport.fields,
-            lamport_reason=self._lamport.reason,
+            lamport_reason=self._lamport_reason(),
             coordinator=announcements[-1].coordinator if announcements else None,
             hosts=[_host_summary(host) for host in self._hosts.all],
             announcements=announcements,
@@ -219,7 +218,7 @@ class Tap:
 
     def _on_own_message(self, message: WireMessage, side: Side) -> tuple[str, int] | None:
         payload = message.payload
-        self._formats[payload.format] += 1
+        self._formats.add(payload)
         before = message.request.payload if message.request else side.last_reply
         if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
             found = self._lamport.read(payload)
@@ -274,9 +273,9 @@ class Tap:
         self._update(now)
         self._watch.look(now, self._conversations.waiting.values(), is_over=self._is_over)
         if self._journal:
-            self._journal.guess("lamport", self._lamport.field or "", self._lamport.reason, now)
+            self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
             reason = "corrected" if self._corrections.format else "decoded"
-            self._journal.guess("format", ", ".join(sorted(self._format_names())), reason, now)
+            self._journal.guess("format", ", ".join(sorted(self._formats.names)), reason, now)
 
     def _update(self, time: float) -> None:
         if self._hosts.is_stale:
@@ -294,16 +293,12 @@ class Tap:
                 self._with_unread |= {other for other in self._hosts.all if other.is_socket}
         return host in self._with_unread
 
-    def _format_names(self) -> list[str]:
-        formats = self._formats
-        is_chance = formats["protobuf"] < FORMAT_SHARE * formats["bytes"]
-        return [
-            name for name, _count in formats.most_common() if name != "empty" and not (is_chance and name == "protobuf")
-        ]
+    def _lamport_reason(self) -> str:
+        return "unread" if self._lamport.reason == "none" and self._formats.is_unread else self._lamport.reason
 
     def _all_problems(self, unread: Counter[str]) -> list[str]:
         problems = [describe_trouble(packets) for packets in self._sources.values() if packets.trouble]
-        problems += [*describe_unread(unread), *self._problems]
+        problems += [*describe_unread(unread), *self._formats.problems(), *self._problems]
         if self._findings.left_out:
             problems.append(_("Further findings that are not listed: {count}.", count=self._findings.left_out))
         if self._is_over and self.messages:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import msgspec
 
+from coreto.capture.formats.payloads import FORMATS
 from coreto.capture.summary import Summary
 from coreto.cli.printing import columns, show_data
 from coreto.journal.tapped_words import GUESSES, ROLE_NAMES
@@ -17,7 +18,7 @@ from coreto.output.visible import visible, write_lines
 from coreto.texts import _
 
 ANNOUNCEMENTS_SHOWN = 10
-FORMAT_NAMES = {"msgpack": "MessagePack", "json": "JSON", "protobuf": "Protobuf"}
+FORMAT_NAMES = {name: one.title for name, one in FORMATS.items()}
 INFERRED = "≈"
 
 

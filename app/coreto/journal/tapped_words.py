@@ -32,6 +32,7 @@ GUESSES = {
     "follows": N_("it rises along every connection, and jumps when a greater value arrives"),
     "named": N_("it rises along every connection, and has the name of a clock"),
     "none": N_("no field rises like a Lamport clock"),
+    "unread": N_("most payloads could not be decoded, so their fields were not read"),
     "decoded": N_("the messages can be read in this format"),
     "corrected": N_("check.toml says so"),
 }

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
-
-from coreto.wire.codec import UndecodableError
-
-__all__ = ["LIKELY", "NO", "POSSIBLE", "Format", "Path", "UndecodableError", "UnreplaceableError", "is_named", "like"]
 
 NO, POSSIBLE, LIKELY = 0, 1, 2
 """Levels of confidence. Bytes of another format often begin like a `POSSIBLE` one, and rarely like a `LIKELY` one."""
@@ -57,6 +53,17 @@ class Format(ABC):
 def is_named(key: object, step: str | int) -> bool:
     """Whether a step of a path names this key of a map."""
     return str(step) == str(key) or (isinstance(key, bytes) and str(step) == key.decode("utf-8", "replace"))
+
+
+def with_field(value: Any, path: Path, new: Callable[[object], object]) -> object:  # noqa: ANN401 -- any value
+    """Change one field of a value in place, to what `new` returns for the old one. Return the value."""
+    if not path:
+        return new(value)
+    if not isinstance(value, dict | list):
+        raise KeyError(path[0])
+    key = [key for key in value if is_named(key, path[0])][:1].pop() if isinstance(value, dict) else int(path[0])
+    value[key] = with_field(value[key], path[1:], new)
+    return value
 
 
 def like(old: object, new: object) -> object:

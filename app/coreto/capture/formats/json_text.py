@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 
-from coreto.capture.formats.base import LIKELY, NO, Format, Path, UndecodableError, like
-from coreto.wire.codec import MALFORMED, decode
+from coreto.capture.formats.base import LIKELY, NO, Format, Path, like
+from coreto.wire.codec import MALFORMED, UndecodableError, decode
 
 _BEGIN = re.compile(rb"(?:\xef\xbb\xbf)?\s*[{\[]")
 _BETWEEN = re.compile(r"[\s,:\ufeff]*")

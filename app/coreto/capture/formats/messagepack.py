@@ -6,7 +6,8 @@ from typing import Any
 
 import msgpack
 
-from coreto.capture.formats.base import LIKELY, NO, POSSIBLE, Format, Path, UndecodableError, is_named, like
+from coreto.capture.formats.base import LIKELY, NO, POSSIBLE, Format, Path, is_named, like
+from coreto.wire.codec import UndecodableError
 
 _MAPS = frozenset([*range(0x80, 0x90), 0xDE, 0xDF])
 _LISTS = frozenset([*range(0x90, 0xA0), 0xDC, 0xDD])

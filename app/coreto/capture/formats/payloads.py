@@ -9,13 +9,19 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
-from coreto.capture.formats.base import LIKELY, Format, UndecodableError
+from coreto.capture.formats.base import LIKELY, Format
+from coreto.capture.formats.binary_json import Bson
+from coreto.capture.formats.cbor import Cbor
 from coreto.capture.formats.json_text import Json
 from coreto.capture.formats.messagepack import MessagePack
+from coreto.capture.formats.pickled import Pickle
 from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.formats.text import Text, as_printable
+from coreto.wire.codec import UndecodableError
 
-FORMATS: dict[str, Format] = {one.name: one for one in (MessagePack(), Json(), Text(), Protobuf())}
+FORMATS: dict[str, Format] = {
+    one.name: one for one in (MessagePack(), Json(), Bson(), Pickle(), Cbor(), Text(), Protobuf())
+}
 """Of two formats with the same confidence, the earlier one is tried first."""
 
 DECODED_BYTES_MAX = 256 << 10
@@ -40,19 +46,22 @@ _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
 _NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
 _WITHOUT_SCHEMA = tuple(one for one in FORMATS.values() if not isinstance(one, Protobuf))
 _TEXT = FORMATS["text"]
+_LETTERS = re.compile(rb"((?:[ -~]|\xc3[\x80-\xbf]){3,})")
 _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 
 
 class Payload:
     """A decoded body. Every hop of a message has the same one."""
 
-    __slots__ = ("_numbers", "codec", "format", "kind", "stamp", "value", "way")
+    __slots__ = ("_numbers", "codec", "failed", "format", "kind", "stamp", "value", "way")
 
     def __init__(self, form: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
         self.format = form
         """The name of its format, or `bytes` or `empty`."""
         self.codec = codec
         """What has decoded it, and can replace a field in the body."""
+        self.failed = ""
+        """If it stays bytes or text: the format like which it begins, or `size` if it is too long."""
         self.value = value
         self.kind = kind
         """The word that says what the message is for, or an empty string."""
@@ -95,8 +104,9 @@ def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str =
     if not body:
         return Payload("empty", "")
     if len(body) > DECODED_BYTES_MAX or only == "bytes":
-        return Payload("bytes", body)
+        return _noted(Payload("bytes", body), "" if only == "bytes" else "size")
     later: list[Format] = []
+    failed = only
     if only:
         later.append(protobuf.for_pattern(pattern) if only == "protobuf" else FORMATS[only])
     else:
@@ -105,13 +115,21 @@ def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str =
                 if confidence < LIKELY:
                     later.append(one)
                 elif payload := _decoded(one, body):
-                    return payload
+                    return _noted(payload, failed) if failed else payload
+                elif one is not _TEXT:
+                    failed = failed or one.name
         if protobuf.confidence(body):
             later.append(protobuf.for_pattern(pattern))
     for one in (*later, _TEXT):
         if payload := _decoded(one, body):
-            return payload
-    return Payload("bytes", body)
+            return _noted(payload, failed) if failed else payload
+    return _noted(Payload("bytes", body), failed)
+
+
+def _noted(payload: Payload, failed: str) -> Payload:
+    if payload.format in ("bytes", "text") and failed != payload.format:
+        payload.failed = failed
+    return payload
 
 
 def _decoded(codec: Format, body: bytes) -> Payload | None:
@@ -189,6 +207,12 @@ def write_word(raw: bytes) -> str:
     return raw[: WORD_MAX * 4].decode("utf-8", "replace")[:WORD_MAX]
 
 
+def _write_bytes(raw: bytes) -> str:
+    """Return bytes in hexadecimal, but runs of letters as they are: `0xa264 user 0x63 ana`."""
+    parts = _LETTERS.split(raw)
+    return " ".join(part.decode() if place % 2 else f"0x{part.hex()}" for place, part in enumerate(parts) if part)
+
+
 def _key(key: object) -> str:
     return write_word(key) if isinstance(key, bytes) else str(key)[:WORD_MAX]
 
@@ -223,7 +247,7 @@ class _Shortener:
             some = [self.short(inner, depth + 1) for inner in self._some(value)]
             return some + ["…"] * (len(some) < len(value))
         if isinstance(value, bytes):
-            return self._text("0x" + value[:SHOWN_TEXT].hex())
+            return self._text(_write_bytes(value[:SHOWN_TEXT]))
         if value is None or isinstance(value, bool):
             return value
         if (isinstance(value, int) and abs(value) < 1 << 64) or (isinstance(value, float) and math.isfinite(value)):

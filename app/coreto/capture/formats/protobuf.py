@@ -2,7 +2,8 @@
 
 Theory of operation. The bytes give each field a number and one of four wire types, but they do not name the message's
 type. Without a schema, fields go by number, and what a field holds is guessed. With one, the message gets the type that
-all its fields fit. If several types fit, a field gets a name only if all of them agree on it.
+all its fields fit. If several types fit, a field gets a name only if all of them agree on it. A type that
+is a field of another one counts too: a chat message is published alone, and also listed in a history.
 """
 
 from __future__ import annotations
@@ -12,9 +13,10 @@ from struct import error as StructError  # noqa: N812 -- it is a class
 from struct import pack, unpack
 from typing import Any
 
-from coreto.capture.formats.base import NO, POSSIBLE, Format, Path, UndecodableError
-from coreto.capture.formats.schema import Field, Schema
+from coreto.capture.formats.base import NO, POSSIBLE, Format, Path
+from coreto.capture.formats.schema import MAP_ENTRY, Field, Schema
 from coreto.capture.formats.text import as_printable
+from coreto.wire.codec import UndecodableError
 
 DEPTH_MAX = 8
 """Messages that are nested deeper stay bytes."""
@@ -31,6 +33,7 @@ _WIRES = {
     **dict.fromkeys(("float", "fixed32", "sfixed32"), _FIXED32),
     **dict.fromkeys(("string", "bytes"), _BYTES),
 }
+_TIMESTAMP = ("google.protobuf.Timestamp", ".google.protobuf.Timestamp")
 _OPPOSITE = {
     "request": re.compile(r"(Re[sp]|Resp|Response|Resposta|Reply)(?![a-z])"),
     "reply": re.compile(r"(Req|Request|Requisicao)(?![a-z])"),
@@ -49,7 +52,6 @@ class Protobuf(Format):
     def __init__(self, schema: Schema | None = None, pattern: str = "") -> None:
         self._schema = schema or Schema()
         self._opposite = _OPPOSITE.get(pattern)
-        self._parts = self._schema.parts()
         self._types: dict[tuple[tuple[int, int], ...], list[str]] = {}
         self._members: dict[tuple[str, ...], str] = {}
         self._siblings = {} if pattern else {one: Protobuf(schema, one) for one in _OPPOSITE}
@@ -74,10 +76,10 @@ class Protobuf(Format):
         return self._fitting(_fields(body))
 
     def member(self, value: dict[str, Any]) -> str:
-        """Without names it is a guess: the last field that holds one message, or nothing."""
+        """Without names it is a guess: the last field that holds nothing, or one message that is no time."""
         keys = tuple(value)
         if all(map(str.isdigit, keys)):
-            return max((key for key in keys if type(value[key]) is dict or value[key] == ""), key=int, default="")
+            return max((key for key in keys if _may_be_member(value[key])), key=int, default="")
         member = self._members.get(keys)
         if member is None:
             names = {key for key in keys if not key.isdigit()}
@@ -102,10 +104,10 @@ class Protobuf(Format):
         ]
         number, field, scope = known[0] if known else (int(step), Field("", "", False), "")
         places = [place for place, one in enumerate(fields) if one[0] == number]
-        if not places and not rest and not field.repeated:
+        if not places and not rest and not field.repeated and 0 < number <= _NUMBER_MAX:
             places = [len(fields)]
             wire = _BYTES if isinstance(value, str | bytes) else _FIXED64 if isinstance(value, float) else _VARINT
-            fields.append((number, _WIRES.get(field.type, wire), b""))
+            fields.append((number, _BYTES if field.type in _TIMESTAMP else _WIRES.get(field.type, wire), b""))
         place = places[int(rest.pop(0))] if field.repeated or (len(places) > 1 and not known) else places[-1]
         _number, wire, old = fields[place]
         found = self._schema.find(field.type, scope) if known else ""
@@ -121,12 +123,12 @@ class Protobuf(Format):
         shape = tuple(dict.fromkeys((number, wire) for number, wire, _value in fields))
         types = self._types.get(shape)
         if types is None:
-            types = [name for name in self._schema.messages if all(self._has(name, *field) for field in shape)]
+            types = [name for name in self._schema.messages if not name.endswith(MAP_ENTRY)]
+            types = [name for name in types if all(self._has(name, *field) for field in shape)]
             if len(self._types) < SHAPES_MAX:
                 self._types[shape] = types
         if len(types) > 1:
             types = [name for name in types if self._fits(name, fields, 0)]
-        types = [name for name in types if name not in self._parts] or types
         if len(types) > 1 and self._opposite:
             types = [name for name in types if not self._opposite.search(name.rpartition(".")[2])] or types
         return types
@@ -175,6 +177,9 @@ class Protobuf(Format):
     def _values(self, field: Field, scope: str, wire: int, value: Any, depth: int) -> list[Any] | None:  # noqa: ANN401
         if field.type in ("string", "bytes"):
             return [value.decode("utf-8", "replace") if field.type == "string" else value]
+        if field.type in _TIMESTAMP and wire == _BYTES:
+            parts = {number: inner for number, kind, inner in _split(value) or () if kind == _VARINT}
+            return [_signed(parts.get(1, 0)) + parts.get(2, 0) / 1e9]
         if field.type in _FIXED:
             count, rest = divmod(len(value), 8 if _WIRES[field.type] == _FIXED64 else 4)
             return None if rest else list(unpack(f"<{count}{_FIXED[field.type][1]}", value))
@@ -187,6 +192,12 @@ class Protobuf(Format):
         return None if inner is None else [self._named(inner, [found], depth + 1)]
 
 
+def _may_be_member(value: object) -> bool:
+    if type(value) is not dict:
+        return value == ""
+    return not (value.keys() <= {"1", "2"} and type(value.get("1")) is int and value["1"] >= 10**9)
+
+
 def _fields(raw: bytes) -> list[_Raw]:
     fields = _split(raw)
     if fields is None:
@@ -196,6 +207,9 @@ def _fields(raw: bytes) -> list[_Raw]:
 
 def _written(value: Any, kind: str, wire: int, old: Any) -> int | bytes:  # noqa: ANN401 -- checked by the encoders
     """Return a value as a field of type `kind` holds it. Without a type, the old content shows how it was written."""
+    if kind in _TIMESTAMP:
+        seconds, nanos = divmod(round(float(value) * 1e6) * 1000, 10**9)
+        return _joined([(1, _VARINT, _written(seconds, "", _VARINT, 0)), (2, _VARINT, nanos)])
     if wire == _BYTES:
         return value.encode() if isinstance(value, str) else b"" + value
     if wire == _VARINT:

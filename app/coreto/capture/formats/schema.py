@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 NESTING_MAX = 32
+MAP_ENTRY = "[]"
+"""Ends the name of the type that holds one key of a map and its value."""
 
 _TOKEN = re.compile(r"""//[^\n]*|/\*.*?(?:\*/|\Z)|"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|-?[\w.]+|\S""", re.DOTALL)
 _LABELS = ("optional", "required", "repeated")
@@ -25,7 +27,7 @@ class SchemaError(ValueError):
 
 
 class Field(NamedTuple):
-    """A field of a message. `type` is as written; `Schema.find` resolves it."""
+    """A field of a message. `type` is as written; `Schema.find` resolves it. It is empty if it is unknown."""
 
     name: str
     type: str
@@ -47,7 +49,24 @@ class Schema:
     def add(self, text: str) -> None:
         """Add a file. Raise `SchemaError` if it is malformed; what came before the error is kept."""
         self._found.clear()
-        _Parser(self, text).block("", None, 0)
+        file = Schema()
+        try:
+            _Parser(file, text).block("", None, 0)
+        finally:
+            self._merge(file)
+
+    def _merge(self, file: Schema) -> None:
+        """Projects keep old copies of a file, and nothing says which one the programs were built with. So what two
+        definitions of one type disagree on becomes unknown."""
+        for name, fields in file.messages.items():
+            known = self.messages.setdefault(name, {})
+            for number, field in fields.items():
+                other = known.setdefault(number, field)
+                if other[:3] != field[:3]:
+                    known[number] = Field(field.name if field.name == other.name else str(number), "", False)
+        for name, values in file.enums.items():
+            words = self.enums.setdefault(name, {})
+            words |= {number: word if words.get(number, word) == word else "" for number, word in values.items()}
 
     def find(self, name: str, scope: str) -> str:
         """Return the full name of the type that is called `name` inside the message `scope`, or an empty string."""
@@ -56,15 +75,6 @@ class Schema:
             names = (".".join([*parts[:count], name.lstrip(".")]) for count in range(len(parts), -1, -1))
             self._found[name, scope] = next((full for full in names if full in self.messages or full in self.enums), "")
         return self._found[name, scope]
-
-    def parts(self) -> set[str]:
-        """Return the messages that are fields of other messages."""
-        return {
-            found
-            for scope, fields in self.messages.items()
-            for field in fields.values()
-            if (found := self.find(field.type, scope)) != scope
-        }
 
 
 class _Parser:
@@ -125,7 +135,7 @@ class _Parser:
     def _field(self, words: list[str], scope: str, fields: dict[int, Field]) -> None:
         match words:
             case ["map", "<", key, ",", value, ">", name, "=", number]:
-                entry = f"{scope}.{name}Entry"
+                entry = f"{scope}.{name}{MAP_ENTRY}"
                 self._schema.messages[entry] = {1: Field("key", key, False), 2: Field("value", value, False)}
                 fields[self._number(number)] = Field(name, f".{entry}", True)
             case [kind, name, "=", number]:

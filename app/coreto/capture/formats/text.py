@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from coreto.capture.formats.base import LIKELY, NO, Format, Path, UndecodableError, like
+from coreto.capture.formats.base import LIKELY, NO, Format, Path, like
+from coreto.wire.codec import UndecodableError
 
 _CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 _DELIMITER = re.compile(r"[^|\n]*(\|)|[^\W\d][\w.-]*(?:=[^;&,\s]*([;&,])|([;\t,:#]))(?![ /])")

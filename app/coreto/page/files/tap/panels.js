@@ -16,7 +16,7 @@ const FIELDS_IN_SIGHT = 6;
 const FINDINGS_SHOWN = 50;
 /** A finding leads to a moment this long after it, so that the frame with its event is included. */
 const AFTER_SECONDS = 0.15;
-const FORMATS = new Map([["msgpack", "MessagePack"], ["json", "JSON"], ["protobuf", "Protobuf"]]);
+const FORMATS = new Map([["msgpack", "MessagePack"], ["json", "JSON"], ["protobuf", "Protobuf"], ["cbor", "CBOR"], ["bson", "BSON"]]);
 
 export function MessageCard() {
   const texts = tapTexts();
