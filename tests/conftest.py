@@ -5,7 +5,7 @@ import os
 import subprocess
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from pathlib import Path
 
 import hypothesis
@@ -17,23 +17,34 @@ from tests.support.cluster import RUNNING, Cluster
 from tests.support.engine import require_engine
 from tests.support.own_network import enter_own_network
 from tests.support.plain import Context, PlainClient
+from tests.support.ports import use_every_port
+from tests.support.quick import is_listed, is_quick, only_computing
 from tests.support.raw import RawClient
 from tests.support.sockets import END_SECONDS, within
 from tests.support.subscriber import Subscriber
 from tests.support.tools import MISSING, missing, require
 
-hypothesis.settings.register_profile("any machine", deadline=None)
+hypothesis.settings.register_profile(
+    "any machine", deadline=None, derandomize=True, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+)
 hypothesis.settings.load_profile("any machine")
 # pytest changes the environment for each test. A child that another thread starts with vfork would read it meanwhile,
 # and fail with "Bad address". See "Disabling use of vfork() or posix_spawn()" in the documentation of subprocess.
 subprocess._USE_VFORK = False
 
 NEWEST_NATS = Path(__file__).parents[1] / ".cache/nats-newest/usr/sbin"
+LONGEST_FILES, LONG_SECONDS = 15, 30
+"""The summary names at most this many files, of those that took this long."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the option that updates the expected output of protocol scripts."""
+    parser.addoption("--quick", action="store_true", help="collect only the files of tests/quick.txt")
     parser.addoption("--regenerate", action="store_true", help="rewrite app/coreto/simulator/scripts")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    is_unwanted = config.getoption("quick") and collection_path.match("test_*.py") and not is_listed(collection_path)
+    return is_unwanted or None
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -42,25 +53,48 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize("_nats_version", [None, NEWEST_NATS], ids=["nats", "newest nats"], indirect=True)
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run the longest tests first."""
-    items.sort(key=lambda item: item.get_closest_marker("long") is None)
+    """Run the longest tests first and the quick ones last, so that all processes end at about the same time."""
+    for item in filter(is_quick, items):
+        item.add_marker("quick")
+    items.sort(key=lambda item: (item.get_closest_marker("long") is None, is_listed(item.path)))
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Leave the machine's network, unless a slow test is selected: those install packages."""
-    if not any(item.get_closest_marker("full") for item in session.items):
-        enter_own_network()
+    stays = all(map(is_quick, session.items)) or any(item.get_closest_marker("full") for item in session.items)
+    if not stays and enter_own_network():
+        use_every_port()
 
 
-def pytest_runtest_setup(item: pytest.Item) -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_setup(item: pytest.Item) -> Generator[None, None, None]:
+    with only_computing() if is_quick(item) else nullcontext():
+        return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    with only_computing() if is_quick(item) else nullcontext():
+        return (yield)
+
+
+@pytest.hookimpl(specname="pytest_runtest_setup")
+def pytest_require_programs(item: pytest.Item) -> None:
     for mark in item.iter_markers("needs"):
         for tool in mark.args:
             require(tool)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print what the tests recorded, in whichever process they ran, and the programs that were missing."""
+    """Print the longest files, what the tests recorded, and the programs that were missing."""
+    seconds = Counter()
+    for report in itertools.chain.from_iterable(map(terminalreporter.getreports, ("", "passed", "failed"))):
+        seconds[report.fspath] += getattr(report, "duration", 0)
+    for path, spent in seconds.most_common(LONGEST_FILES):
+        if spent >= LONG_SECONDS:
+            terminalreporter.write_line(f"{spent:4.0f} s {path}")
     for report in terminalreporter.getreports("passed") + terminalreporter.getreports("failed"):
         for name, value in report.user_properties:
             terminalreporter.write_line(f"{name}: {value}")

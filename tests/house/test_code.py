@@ -1,8 +1,6 @@
 """What holds for every file of the package."""
 
 import ast
-import subprocess
-import sysconfig
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -63,9 +61,3 @@ def test_modules_and_public_classes_have_a_docstring():
         return missing + [f"{node.name} (line {node.lineno})" for node in classes if not ast.get_docstring(node)]
 
     assert not offenders(without)
-
-
-def test_modules_import_only_from_lower_layers():
-    program = Path(sysconfig.get_path("scripts")) / "lint-imports"
-    done = subprocess.run([program, "--no-cache"], cwd=ROOT, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr

@@ -1,6 +1,7 @@
 """Free ports on the loopback interface.
 
-A port that is free now may be taken before it is bound; so each process that runs tests uses its own range of ports.
+A port that is free now may be taken before it is bound; so each process that runs tests has its own network
+(`own_network`), or else its own range of ports.
 A role with a key also binds the port `PEER_PORT_STEP` above its own, so that port must be in the same range.
 """
 
@@ -28,15 +29,21 @@ def share(ports: range) -> range:
     return own[:-PEER_PORT_STEP] if size > PEER_PORT_STEP + 4 * SPAN else own
 
 
-SINGLES = share(range(10_000, 20_000))
-BASES = share(range(20_000, 32_000))
+EVERY_SINGLE, EVERY_BASE = range(10_000, 20_000), range(20_000, 32_000)
 """Below the ports that systems assign to outgoing connections."""
+SINGLES, BASES = share(EVERY_SINGLE), share(EVERY_BASE)
 
 _chance = random.SystemRandom()
 _given: set[int] = set()
 """Single ports that were already returned, so that two roles of one test get different ones."""
 _recent: deque[set[int]] = deque(maxlen=4)
 """The ports of the latest base ports. Their clusters may not have started yet, or may start again."""
+
+
+def use_every_port() -> None:
+    """Give this process the shares of the others too: it is alone on its network."""
+    global SINGLES, BASES
+    SINGLES, BASES = EVERY_SINGLE[:-PEER_PORT_STEP], EVERY_BASE[:-PEER_PORT_STEP]
 
 
 def free_base_port() -> int:
