@@ -19,7 +19,7 @@ from coreto.journal.events import FaultChanged
 from coreto.journal.sink import Sink
 from coreto.texts import ExplainedError, _
 
-VERSION = 1
+VERSION = 2
 CAPTURE_BYTES_MAX, MESSAGES_MAX, LINES_MAX = 200 << 20, 150_000, 100_000
 """Recording stops at these limits. Bots that wait between their messages stay below a tenth of each."""
 RECORD_BYTES_MAX = 2 * CAPTURE_BYTES_MAX
@@ -208,6 +208,6 @@ def read_record(path: Path) -> Record:
         record = msgspec.msgpack.decode(packed, type=Record)
     except (OSError, zlib.error, msgspec.DecodeError):
         record = None
-    if record is None or record.version != VERSION:
+    if record is None or not 1 <= record.version <= VERSION:
         raise ExplainedError(_("{file} is not a record of `coreto check system` that this version reads.", file=path))
     return record
