@@ -7,7 +7,7 @@ import msgpack
 import msgspec
 
 from coreto.check.editions import read_edition
-from coreto.check.programs.exchange import Act, Exchange, Message, body_of
+from coreto.check.exchange import Act, Exchange, Message, body_of
 from coreto.check.programs.report import RULES
 from coreto.check.rules.judging import judge
 from tests.check.specimens import RECORDED

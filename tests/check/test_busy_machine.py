@@ -10,10 +10,10 @@ from types import SimpleNamespace
 import pytest
 import zmq
 
+from coreto.check.exchange import Ended, Exchange, Message
 from coreto.check.programs.asker import Asker
 from coreto.check.programs.caller import Caller
 from coreto.check.programs.course import TRIES, Step, take_steps
-from coreto.check.programs.exchange import Ended, Exchange, Message
 from coreto.check.programs.limits import process_table
 from coreto.check.programs.network import Network, Packet
 from coreto.check.programs.pace import Patience, TooSlowError

@@ -3,8 +3,8 @@
 import msgspec
 import pytest
 
-from coreto.check.programs.exchange import Act, Ended, Exchange, Message, Printed, Subscribed, number_at, topic_of
-from coreto.check.programs.exchange import body_of as body
+from coreto.check.exchange import Act, Ended, Exchange, Message, Printed, Subscribed, number_at, topic_of
+from coreto.check.exchange import body_of as body
 from coreto.check.programs.program import last_error
 from coreto.check.programs.relays import LEAD
 from tests.check.recordings import act, asked, each, edited, failures, good, judged, mapped

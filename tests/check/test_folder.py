@@ -67,7 +67,7 @@ def test_each_group_gets_its_own_results_and_writes_no_files_outside_its_folder(
     plan = Plan(job=Job("client", Recipe(())), setup=Setup(edition=read_edition("2025")))
     check = ClassCheck(plan, submissions.parent / "results", lambda record, _folder: judge(record), print)
     groups = {group.name: group for group in check.run(submissions)}
-    print("\n".join(folder_lines(list(groups.values()))))
+    print("\n".join(folder_lines(list(groups.values()), {})))
     wrong = {
         name: {rule for rule, what in group.results().items() if what == "wrong"} for name, group in groups.items()
     }

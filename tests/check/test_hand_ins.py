@@ -11,12 +11,12 @@ import pytest
 from coreto.check.classes import archives, folder
 from coreto.check.classes.archives import ArchiveError, unpack
 from coreto.check.classes.group import Group, class_status
-from coreto.check.classes.hand_ins import find_hand_ins, open_project
+from coreto.check.classes.hand_ins import find_hand_ins, open_class, open_project
 from coreto.check.editions import read_edition
 from coreto.check.programs.report import Job, Recipe
 from coreto.check.programs.submission import SubmissionError
-from coreto.check.reports import system_formats as formats
-from coreto.check.reports import tables
+from coreto.check.reports import formats, pages, tables
+from coreto.check.reports.gradebook import Gradebook, Outputs
 from coreto.check.system.live import Setup
 from coreto.check.system.record import Record, encode_record, read_record
 from coreto.check.system.report import judge
@@ -62,7 +62,47 @@ def test_folder_of_the_part_or_else_the_last_is_used(tmp_path, part, used):
     assert open_project(archive, tmp_path / "scratch", part).compose.parent.name == used
 
 
-@pytest.mark.parametrize("name", ["../out", "a/../../out", "..\\out", "C:/out"])
+def packed(files):
+    with zipfile.ZipFile(buffer := io.BytesIO(), "w") as archive:
+        for name, text in files.items():
+            archive.writestr(name, text)
+    return buffer.getvalue()
+
+
+PROJECT, ESSAY = packed({"p/compose.yaml": COMPOSE}), packed({"essay.pdf": ""})
+TWO = {"g1/compose.yaml": COMPOSE, "g2.zip": PROJECT}
+
+
+@pytest.mark.parametrize(
+    ("files", "names"),
+    [
+        (TWO, "g1 g2"),
+        ({f"entregas/{name}": text for name, text in TWO.items()}, "g1 g2"),
+        ({f"a/b/{name}": text for name, text in TWO.items()} | {"__MACOSX/a/._b": "", "a/list.pdf": ""}, "g1 g2"),
+        ({"a/download.zip": packed({f"b/{name}": text for name, text in TWO.items()})}, "g1 g2"),
+        ({"a/ana/p.zip": PROJECT, "a/bia/p.rar": "", "a/caio/essay.pdf": ""}, "ana bia caio"),
+        ({"class/g1/compose.yaml": COMPOSE}, "g1"),
+        ({"g1/projeto.zip": PROJECT, "g1/relatorio.zip": ESSAY}, "g1"),
+        ({"g1/parte1/compose.yaml": COMPOSE, "g1/parte2/compose.yaml": COMPOSE}, "g1"),
+        ({"g1/client/check.toml": "", "g1/server/check.toml": ""}, "g1"),
+        ({"g1/compose.yaml": COMPOSE, "g1/old/a/compose.yaml": COMPOSE, "g1/old/b/compose.yaml": COMPOSE}, "g1"),
+        ({"g1.zip": "torn"}, "g1"),
+    ],
+)  # fmt: skip
+def test_class_is_found_however_it_was_packed_and_one_group_stays_one(tmp_path, files, names):
+    opened = open_class(zipped(tmp_path / "class.zip", files), tmp_path / "scratch", print)
+    assert [one.name for one in find_hand_ins(opened)[0]] == names.split()
+
+
+@pytest.mark.parametrize("other", ["anexo.zip", "relatorio.zip", "slides.rar", "video.tar"])
+def test_archive_with_the_project_is_opened_whatever_lies_beside_it(tmp_path, other):
+    (tmp_path / "g1").mkdir()
+    (tmp_path / "g1/projeto.zip").write_bytes(PROJECT)
+    (tmp_path / "g1" / other).write_bytes(ESSAY if other.endswith("zip") else b"?")
+    assert open_project(tmp_path / "g1", tmp_path / "scratch").compose.as_posix() == "p/compose.yaml"
+
+
+@pytest.mark.parametrize("name", ["/out", "\\out", "//host/out", "../out", "a/../../out", "..\\out", "C:/out"])
 def test_entry_that_leads_outside_is_refused(tmp_path, name):
     with pytest.raises(ArchiveError, match="leads outside"):
         unpack(zipped(tmp_path / "g.zip", {name: "x"}), tmp_path / "in")
@@ -120,7 +160,8 @@ def test_no_group_ends_the_class_and_what_was_not_judged_gets_no_number(check_cl
     assert tables.subjects(groups) == [("P9", 2, 3)]
     assert [class_status(some) for some in (groups, groups[2:], groups[2:3])] == [1, 3, 0]
     assert len(ElementTree.fromstring(tables.folder_junit(groups)).findall("testsuite")) == len(groups)
-    assert "b&lt;i&gt;" in tables.index_page(groups)
+    assert "b&lt;i&gt;" in pages.index_page(groups, {})
+    Gradebook(groups, Outputs(folder=tmp_path / "out", weights={})).write()
     assert "Assignment 2026, part 1" in (tmp_path / "out" / groups[0].page).read_text("utf-8")
 
 
@@ -149,6 +190,6 @@ def test_saved_record_gives_the_same_report_and_another_file_is_refused(tmp_path
 
 def test_system_that_did_not_run_has_a_score_for_gradescope_that_says_it_is_incomplete():
     report = judge(Record(edition=read_edition("2026"), trouble="No image."))
-    data = json.loads(formats.system_gradescope(report, {"P1": 1.0}))
+    data = json.loads(formats.gradescope(report, {"P1": 1.0}))
     assert (data["score"], "incomplete" in data["output"]) == (0, True)
     assert class_status([Group("g", system=report)]) == 3

@@ -6,8 +6,8 @@ import tomllib
 import msgpack
 import pytest
 
-from coreto.check.programs.exchange import Act, Exchange
-from coreto.check.programs.words import name_keys, other_publications, propose
+from coreto.check.dialects import name_keys, other_publications, propose
+from coreto.check.exchange import Act, Exchange
 from coreto.wire.dialect import read_dialect
 from coreto.wire.publication import Publication
 from coreto.wire.services import READERS

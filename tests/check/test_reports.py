@@ -4,19 +4,20 @@ import json
 from xml.etree import ElementTree
 
 import pytest
+from msgspec.structs import replace
 
+from coreto.check.classes.grades import Grade, grade_of
 from coreto.check.programs.report import CheckReport, exit_status
-from coreto.check.reports.drawing import draw_failure, events_of
+from coreto.check.reports.drawing import events_of, picture_of_verdict
 from coreto.check.reports.formats import (
     FormatError,
     gradescope,
     junit,
-    page,
-    points,
     read_weights,
     report_data,
     table_csv,
 )
+from coreto.check.reports.pages import report_page
 from coreto.check.reports.text_report import report_lines
 from coreto.journal.traffic import Sent
 from tests.check.recordings import good, judged
@@ -75,15 +76,23 @@ def test_gradescope_report_contains_no_score_if_there_is_no_verdict():
 
 def test_what_was_not_judged_gets_no_points_and_exit_status_3(report):
     weights = {"C1": 2.0, "C6": 3.0}
-    assert points({"C1": "ok", "C6": "wrong", "C7": "no verdict"}, weights) == 2
-    assert points({"C1": "ok", "C6": "no verdict"}, weights) is None
-    assert points({}, weights) is None
+    assert grade_of({"C1": "ok", "C6": "wrong", "C7": "no verdict"}, weights).points == 2
+    for result in ("no verdict", "not reached"):
+        grade = grade_of({"C1": "ok", "C6": result}, weights)
+        assert (grade, grade.points) == (Grade(2, 5, 5, ("C6",)), None)
     broken, good_one = (
         CheckReport("client", 1, trouble="no build"),
         CheckReport("client", 1, judged("client", good("client"))),
     )
     cases = ([], [broken], [good_one, broken], [report, broken], [good_one])
     assert [exit_status(reports) for reports in cases] == [3, 3, 3, 1, 0]
+
+
+@pytest.mark.parametrize(("result", "points"), [("ok", 3), ("fragile", 3), ("differs", 3), ("wrong", 0)])
+def test_only_a_wrong_costs_points(report, result, points):
+    assert grade_of({"C6": result}, {"C6": 3.0}).points == points
+    one = replace(report, verdicts=tuple(replace(one, result=result) for one in report.verdicts if one.rule == "C6"))
+    assert json.loads(gradescope(one, {"C6": 3.0}))["score"] == points
 
 
 def test_junit_is_well_formed_whatever_a_program_printed():
@@ -107,7 +116,7 @@ def test_weights_that_cannot_be_meant_are_refused(tmp_path, text):
 
 def test_picture_of_a_failure_shows_the_exchanged_messages(report):
     verdict = next(verdict for verdict in report.verdicts if verdict.rule == "C6")
-    assert "<svg" in draw_failure(report, verdict, "C6")
-    assert "<svg" in page([("", report)])
+    assert "<svg" in picture_of_verdict(verdict, report)
+    assert "<svg" in report_page(report)
     sent = [event for event in events_of(report) if isinstance(event, Sent)]
     assert {event.lane for event in sent} == {"clients", "broker", "proxy"}

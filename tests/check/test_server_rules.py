@@ -4,7 +4,7 @@ import msgpack
 import msgspec
 import pytest
 
-from coreto.check.programs.exchange import Act, Exchange, Message, body_of, topic_of
+from coreto.check.exchange import Act, Exchange, Message, body_of, topic_of
 from tests.check.recordings import act, each, edited, failures, good, mapped, with_act
 
 SERVER, REFERENCE = good("server"), good("reference")

@@ -5,8 +5,9 @@ import os
 import pytest
 
 from coreto.compose.engine import ComposeError
+from coreto.compose.folders import copy_project, find_compose_file
 from coreto.compose.plan import Limits, Plan
-from coreto.compose.project import copy_project, find_compose_file, read_project
+from coreto.compose.project import read_project
 from coreto.compose.refusals import RefusedError
 
 REFUSED = {
@@ -169,10 +170,9 @@ def test_nearest_compose_file_is_found_and_a_tie_is_reported(tmp_path):
     for name in ("node_modules/compose.yml", "src/docker-compose.yml", "src/old/compose.yaml"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).touch()
-    assert find_compose_file(tmp_path) == tmp_path / "src/docker-compose.yml"
+    assert find_compose_file(tmp_path).file == tmp_path / "src/docker-compose.yml"
     (tmp_path / "src/old").rename(tmp_path / "old")
-    with pytest.raises(ComposeError, match=r"old/compose\.yaml, src/docker-compose\.yml"):
-        find_compose_file(tmp_path)
+    assert find_compose_file(tmp_path).note == "src/docker-compose.yml was used, and not old/compose.yaml."
 
 
 @pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")

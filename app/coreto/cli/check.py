@@ -8,19 +8,21 @@ import shlex
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
+from coreto.check.classes.group import Report
 from coreto.check.editions import BUILT_IN, Edition, EditionError, read_edition
 from coreto.check.programs.limits import Limits
-from coreto.check.programs.report import ALL_RULES, DEFAULT_EDITION, RULES, CheckReport, Job, Recipe, exit_status
+from coreto.check.programs.report import ALL_RULES, DEFAULT_EDITION, CheckReport, Job, Recipe, exit_status
 from coreto.check.programs.runner import run_enclosed, run_prepared
 from coreto.check.programs.submission import SubmissionError, read_submission
 from coreto.check.reports.drawing import events_of
-from coreto.check.reports.formats import FormatError, read_weights, report_data, write_files
+from coreto.check.reports.formats import FormatError, gradescope, junit, read_weights, report_data, write_file
+from coreto.check.reports.listing import describe, list_lines, rule_lines
+from coreto.check.reports.pages import report_page
 from coreto.check.reports.text_report import report_lines
-from coreto.check.rules.rule import AnyRule, due_rules, parts_of
+from coreto.check.rules.catalogue import EVERY_RULE
 from coreto.cli.journals import header
 from coreto.cli.printing import fail, say
 from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
@@ -42,7 +44,7 @@ def run_one(options: argparse.Namespace) -> int:
         read_weights(options.weights)  # an error in the file must not cost a whole check
         report = _checked(job, options)
         journal = _keep_journal(report)
-        write_files(report, options, say)
+        write_reports(report, lambda: report_page(report), options)
     except (SubmissionError, FormatError) as error:
         return fail(str(error), USAGE, as_json=options.json)
     if options.json:
@@ -100,80 +102,32 @@ def _progress(options: argparse.Namespace) -> Callable[[str], None]:
 
 def run_list(options: argparse.Namespace) -> int:
     """Print all rules, or explain one of them."""
-    from coreto.check.rules.system.catalogue import SYSTEM_RULES
-
     number = (options.rule or "").upper()
-    if number and number not in ALL_RULES and number not in SYSTEM_RULES:
-        return fail(
-            _("There is no rule {rule}: see `coreto check list`.", rule=options.rule), USAGE, as_json=options.json
-        )
     try:
+        if number and number not in EVERY_RULE:
+            raise SubmissionError(_("There is no rule {rule}: see `coreto check list`.", rule=options.rule))
         edition = _edition(options)
-    except SubmissionError as error:
+        of_systems = [edition] if options.edition else [read_edition(name, options.part) for name in BUILT_IN]
+    except (SubmissionError, EditionError) as error:
         return fail(str(error), USAGE, as_json=options.json)
-    due = [rule for rules in RULES.values() for rule in due_rules(rules, edition)]
-    shown = [rule for rule in ALL_RULES.values() if (rule.number == number if number else rule in due)]
-    of_systems = _system_rows(options, number)
+    rules = describe(edition, of_systems, number)
     if options.json:
-        rows = [
-            {"rule": r.number, "title": _(r.title), "part": parts_of(r.demands, edition), "why": _(r.why),
-             "do": _(r.do), "example": r.example, "result": r.result, "demands": _demands(r, edition)}
-            for r in shown
-        ]  # fmt: skip
-        write_lines(sys.stdout, [as_json({"rules": [*rows, *of_systems]})])
-    elif not number:
-        write_lines(sys.stdout, _listed(shown, of_systems))
-    elif shown:
-        write_lines(sys.stdout, _explained(shown[0], edition))
+        write_lines(sys.stdout, [as_json({"rules": msgspec.to_builtins(rules)})])
     else:
-        row = of_systems[0]
-        write_lines(sys.stdout, [f"{number}  {row['title']}", *(f"    {line}" for line in row["demands"])])
+        write_lines(sys.stdout, rule_lines(rules[0]) if number else list_lines(rules))
     return DONE
 
 
-def _system_rows(options: argparse.Namespace, number: str) -> list[dict[str, Any]]:
-    """Describe the rules about whole systems, or only the one with this number, with the keys of a program's rule."""
-    from coreto.check.rules.system.catalogue import SYSTEM_RULES, rules_of
-
-    part = getattr(options, "part", None)
-    editions = [_edition(options)] if getattr(options, "edition", None) else [read_edition(n, part) for n in BUILT_IN]
-    rows = []
-    for rule in SYSTEM_RULES.values():
-        having = [edition for edition in editions if rule in rules_of(edition)]
-        if rule.number == number or (having and not number):
-            rows.append(
-                {"rule": rule.number, "title": _(rule.title), "why": "", "do": "", "example": "", "result": "wrong",
-                 "part": parts_of(rule.demands, (having or editions)[-1]),
-                 "demands": [edition.cite(rule.demands[0]) for edition in having]}
-            )  # fmt: skip
-    return rows
-
-
-def _listed(rules: list[AnyRule], of_systems: list[dict[str, Any]]) -> Iterator[str]:
-    titles = {rule.number: _(rule.title) for rule in rules} | {row["rule"]: row["title"] for row in of_systems}
-    for letter, heading in (
-        ("C", _("Clients")),
-        ("S", _("Servers")),
-        ("R", _("References")),
-        ("P", _("Whole systems")),
-    ):
-        if lines := [f"  {number:<4}{title}" for number, title in titles.items() if number.startswith(letter)]:
-            yield from (heading, *lines, "")
-    yield _("Why, how and an example: coreto check list C6")
-
-
-def _demands(rule: AnyRule, edition: Edition) -> list[str]:
-    return [edition.cite(demand) for demand in rule.demands if demand in edition.demands]
-
-
-def _explained(rule: AnyRule, edition: Edition) -> Iterator[str]:
-    yield f"{rule.number}  {_(rule.title)}"
-    yield from (f"    {line}" for line in _demands(rule, edition) or [parts_of((), edition)])
-    yield ""
-    yield f"    {_(rule.why)}"
-    yield "    " + _("Fix:") + " " + _(rule.do)
-    yield ""
-    yield from (f"        {line}" for line in rule.example.splitlines())
+def write_reports(report: Report, page: Callable[[], str], options: argparse.Namespace) -> None:
+    """Write the files that the options ask for; raise `FormatError` if one of them cannot be written."""
+    makers: dict[str, Callable[[], str]] = {
+        "junit": lambda: junit([("", report)]),
+        "gradescope": lambda: gradescope(report, read_weights(options.weights)),
+        "html": page,
+    }
+    for name, make in makers.items():
+        if path := getattr(options, name):
+            write_file(Path(path), make(), say)
 
 
 def _job(options: argparse.Namespace) -> Job:

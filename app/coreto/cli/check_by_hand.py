@@ -7,8 +7,8 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from coreto.check.exchange import Act, Exchange, Printed
 from coreto.check.programs.checker import run_check
-from coreto.check.programs.exchange import Act, Exchange, Printed
 from coreto.check.programs.recorder import Recorder
 from coreto.check.programs.report import CheckReport, Job
 from coreto.check.programs.typist import Goal

@@ -6,28 +6,35 @@ import argparse
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
 from coreto.check.classes.archives import ArchiveError, archive_ending
-from coreto.check.classes.folder import PAGE, ClassCheck, Plan, prepare_results
+from coreto.check.classes.decisions import FILE as DECISIONS
+from coreto.check.classes.decisions import DecisionsError, read_decisions
+from coreto.check.classes.folder import PAGE, ClassCheck, Plan, prepare_results, read_class
 from coreto.check.classes.group import Group, class_status
 from coreto.check.classes.hand_ins import open_project
 from coreto.check.editions import Edition, EditionError, read_edition
 from coreto.check.programs.submission import SubmissionError
-from coreto.check.reports import system_formats as formats
 from coreto.check.reports import tables
-from coreto.check.reports.formats import FormatError, read_weights, write_file
-from coreto.check.rules.system.catalogue import SYSTEM_RULES
+from coreto.check.reports.drawing import with_pictures
+from coreto.check.reports.formats import FormatError, read_weights, report_data, write_file
+from coreto.check.reports.gradebook import INDEX, Gradebook, Outputs
+from coreto.check.reports.pages import REPLAY, group_page
+from coreto.check.reports.text_report import report_lines
 from coreto.check.system.live import Setup, record_system
 from coreto.check.system.record import Record, encode_record, read_record
 from coreto.check.system.report import SystemReport, judge
-from coreto.cli.check import shared_job
+from coreto.cli.check import shared_job, write_reports
 from coreto.cli.journals import header
 from coreto.cli.printing import fail, say
 from coreto.cli.statuses import USAGE
+from coreto.compose.folders import RESULTS_MARKER
+from coreto.journal.event import Event
 from coreto.journal.file import JournalFile
 from coreto.output.data import as_json
 from coreto.output.visible import visible, write_lines
@@ -38,62 +45,92 @@ SYSTEM_EDITION = "2026"
 RECORD = "system.record"
 CONTAINER_MIB_MIN = 1024
 """A container may hold a compiler or a Java machine, and so needs more than a single program."""
-_PROBLEMS = (ArchiveError, EditionError, FormatError, SubmissionError)
+_PROBLEMS = (ArchiveError, DecisionsError, EditionError, FormatError, SubmissionError)
 
 
 def run_system(options: argparse.Namespace) -> int:
     """Check one system, or judge a saved check again. Return 0 if it passes, 1 if not, 3 if a rule got no verdict."""
     path = Path(options.folder).resolve()
     try:
-        weights = read_weights(options.weights, SYSTEM_RULES)
+        weights = read_weights(options.weights)
         _refuse_unwritable(options)
         group, out = _judged_again(path, options) if (path / RECORD).is_file() else _checked(path, options)
         assert group.system is not None
-        report = group.system
-        write_file(out / PAGE, tables.group_page(group), lambda _saved: None)
-        _write_files(options, {
-            "html": lambda: tables.group_page(group),
-            "junit": lambda: formats.system_junit(report),
-            "gradescope": lambda: formats.system_gradescope(report, weights),
-        })  # fmt: skip
+        report, page = group.system, group_page(group, weights if options.weights else None)
+        write_file(out / PAGE, page)
+        write_reports(report, lambda: page, options)
     except _PROBLEMS as error:
         return fail(str(error), USAGE, as_json=options.json)
     if options.json:
-        write_lines(sys.stdout, [as_json({**msgspec.to_builtins(report), "notes": group.notes, "out": str(out)})])
+        write_lines(sys.stdout, [as_json({**report_data(report), "notes": group.notes, "out": str(out)})])
     else:
         where = [_("The page: {file}", file=out / PAGE)]
-        where += [_("The replay: coreto open {file}", file=out / formats.REPLAY)] if not report.trouble else []
-        write_lines(sys.stdout, map(visible, [*formats.system_lines(report), *group.notes, *where]))
+        where += [_("The replay: coreto open {file}", file=out / REPLAY)] if not report.trouble else []
+        write_lines(sys.stdout, map(visible, [*report_lines(report), *group.notes, *where]))
     return class_status([group])
 
 
 def run_folder(options: argparse.Namespace) -> int:
-    """Check all groups in a folder. Return 1 if a rule is broken, else 3 if anything got no verdict."""
+    """Check all groups in a folder, or take their saved results. Return 1 if a rule is broken, else 3 if anything got
+    no verdict."""
     folder = Path(options.folder).resolve()
-    out = _out(folder, options)
+    is_saved = (folder / RESULTS_MARKER).is_file()
     try:
-        weights = read_weights(options.weights, SYSTEM_RULES)
+        outputs = Outputs(
+            folder=Path(options.folder) if is_saved else _out(folder, options),
+            weights=read_weights(options.weights),
+            excel=options.excel,
+            older=options.older_forms,
+            files={kind: Path(path) for kind in ("csv", "html", "junit") if (path := getattr(options, kind))},
+        )
         _refuse_unwritable(options)
-        plan = Plan(job=shared_job(options), setup=_setup(options), part=options.part)
-        groups = ClassCheck(plan, out, _keep, _progress(options), again=options.again).run(folder, options.jobs)
-        write_file(out / "index.html", tables.index_page(groups), lambda _saved: None)
-        write_file(out / "table.csv", tables.folder_csv(groups, weights, excel=options.excel), lambda _saved: None)
-        _write_files(options, {
-            "csv": lambda: tables.folder_csv(groups, weights, excel=options.excel),
-            "html": lambda: tables.folder_page(groups),
-            "junit": lambda: tables.folder_junit(groups),
-        })  # fmt: skip
+        book = Gradebook(read_class(folder) if is_saved else _checked_class(folder, outputs, options), outputs)
+        book.write(say)
     except _PROBLEMS as error:
         return fail(str(error), USAGE, as_json=options.json)
+    if not options.json:
+        where = _("The table, with a page for each group: {file}", file=outputs.folder / INDEX)
+        lines = [*tables.folder_lines(book.groups, outputs.weights), *book.unused(), where]
+        write_lines(sys.stdout, map(visible, [*lines, *([] if options.decide else _open_questions(book))]))
+    if options.decide:
+        _let_decide(book, options)
+    if options.json:
+        data = tables.folder_data(book.groups, outputs.weights) | {"out": str(outputs.folder)}
+        write_lines(sys.stdout, [as_json(data)])
+    return class_status(book.groups)
+
+
+def _checked_class(folder: Path, outputs: Outputs, options: argparse.Namespace) -> list[Group]:
+    read_decisions(outputs.folder / DECISIONS)  # an error in the file must not cost a whole check
+    plan = Plan(job=shared_job(options), setup=_setup(options), part=options.part)
+    check = ClassCheck(plan, outputs.folder, _keep, _progress(options), again=options.again)
+    try:
+        return check.run(folder, options.jobs)
     except KeyboardInterrupt:
+        Gradebook(list(check.finished.values()), outputs).write_pages()
         say(_("Interrupted. The same command goes on with the groups that are not finished."))
         raise
-    if options.json:
-        write_lines(sys.stdout, [as_json(tables.folder_data(groups, weights) | {"out": str(out)})])
-    else:
-        where = _("The table, with a page for each group: {file}", file=out / "index.html")
-        write_lines(sys.stdout, map(visible, [*tables.folder_lines(groups), where]))
-    return class_status(groups)
+
+
+def _open_questions(book: Gradebook) -> list[str]:
+    count = sum(len(grade.open) for group in book.groups if (grade := group.grade(book.outputs.weights)))
+    return [_("Open questions: {count}. To decide them, repeat the command with --decide.", count=count)] * bool(count)
+
+
+def _let_decide(book: Gradebook, options: argparse.Namespace) -> None:
+    """Serve the teacher's page until the command is stopped."""
+    from coreto.page.browser import open_browser
+    from coreto.page.grading import serve_grading
+
+    def on_ready(address: str) -> None:
+        say(_("Decide in your browser: {address}", address=address))
+        say(_("Each decision is saved at once in {file}. Press Ctrl-C to stop.", file=book.path))
+        if not options.no_browser:
+            open_browser(address)
+
+    sys.stdout.flush()
+    with suppress(KeyboardInterrupt):
+        serve_grading(book, on_ready, say)
 
 
 def _checked(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
@@ -123,20 +160,24 @@ def _judged_again(path: Path, options: argparse.Namespace) -> tuple[Group, Path]
 
 
 def _keep(record: Record, folder: Path, edition: Edition | None = None) -> SystemReport:
-    """Judge a record, and save it with its replay."""
+    """Judge a record, draw its verdicts, and save it with its replay."""
     try:
         (folder / RECORD).write_bytes(encode_record(record))
-        (folder / formats.REPLAY).unlink(missing_ok=True)
+        (folder / REPLAY).unlink(missing_ok=True)
         if not record.entries:
             return judge(record, edition)
         began = min((entry.time for entry in record.entries if entry.what == "started"), default=0.0)
-        file = JournalFile(folder / formats.REPLAY, msgspec.structs.replace(header("check"), started=began), say)
+        file = JournalFile(folder / REPLAY, msgspec.structs.replace(header("check"), started=began), say)
     except OSError as error:
         raise FormatError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
+    events: list[Event] = []
     try:
-        return judge(record, edition, file.record)
+        report = judge(record, edition, events.append)
     finally:
+        for event in events:
+            file.record(event)
         file.close()
+    return with_pictures(report, events, began)
 
 
 def _edition(options: argparse.Namespace) -> Edition:
@@ -166,9 +207,3 @@ def _refuse_unwritable(options: argparse.Namespace) -> None:
     for name in ("csv", "html", "junit", "gradescope"):
         if (path := getattr(options, name, None)) and not Path(path).parent.is_dir():
             raise FormatError(_("{file} cannot be written: its folder does not exist.", file=path))
-
-
-def _write_files(options: argparse.Namespace, makers: Mapping[str, Callable[[], str]]) -> None:
-    for name, make in makers.items():
-        if path := getattr(options, name):
-            write_file(Path(path), make(), say)

@@ -550,11 +550,14 @@ CHECK = Command("check", N_("check a program that you wrote, a whole system, or 
         *_SYSTEMS, _MEMORY, *_REPORTS,
         value("--gradescope", "FILE", None, N_("also write the results for Gradescope")),
     )),
-    Command("folder", N_("check the programs of a whole class"), "check_class:run_folder", (
-        CLASS, value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
+    Command("folder", N_("check and grade a whole class"), "check_class:run_folder", (
+        value("folder", "FOLDER", kinds.folder, N_("the folder or zip with the groups, or the results of a check")),
+        value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
         switch("--excel", N_("write the CSV for a double click in a Brazilian spreadsheet")),
         value("--jobs", "N", kinds.jobs, N_("number of groups at a time (default: one for each processor, up to 4)")),
         switch("--again", N_("also check the groups whose results are saved")),
+        switch("--decide", N_("then open a page on which you decide what is open, or overrule a verdict")),
+        switch("--no-browser", N_("only print the address")),
         *_SYSTEMS, _PATIENCE, _SEED, _MEMORY, *_REPORTS,
     )),
     Command("pairs", N_("try the client of each group with the server of each group"), "check:run_pairs", (

@@ -12,10 +12,11 @@ from typing import Self
 from coreto.compose import files, helper
 from coreto.compose.builds import Job, Progress, build
 from coreto.compose.engine import ComposeError, Engine
+from coreto.compose.folders import copy_project, find_compose_file
 from coreto.compose.links import Firewalls
 from coreto.compose.network import Networks
 from coreto.compose.plan import VISITOR, Container, Limits, Plan
-from coreto.compose.project import copy_project, find_compose_file, read_project
+from coreto.compose.project import read_project
 from coreto.compose.refusals import is_inside
 from coreto.compose.watch import Observer, State, Watch
 from coreto.compose.workspace import Workspace
@@ -72,7 +73,7 @@ class Run:
 
     def __enter__(self) -> Self:
         """Remove what dead runs have left, copy the project and read it; raise `RefusedError` if it is not safe."""
-        file = Path(os.path.realpath(self._origin / (self._file or find_compose_file(self._origin))))
+        file = Path(os.path.realpath(self._origin / (self._file or find_compose_file(self._origin).file)))
         if not (is_inside(file, self._origin) and file.is_file()):
             raise ComposeError(_("There is no file {file} in {folder}.", file=self._file or file, folder=self._origin))
         with ExitStack() as exits:

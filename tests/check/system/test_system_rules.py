@@ -8,7 +8,7 @@ import pytest
 
 from coreto.check.classes.group import Group
 from coreto.check.editions import read_edition
-from coreto.check.reports.tables import group_page
+from coreto.check.reports.pages import group_page
 from coreto.check.system.report import judge
 from coreto.check.system.visitor import SECONDS_MAX
 from tests.check.system.simulation import not_ok, recorded, small_edition

@@ -9,12 +9,14 @@ import tarfile
 import unicodedata
 import zipfile
 import zlib
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing, contextmanager, suppress
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import IO, NamedTuple
 
+from coreto.compose.folders import is_litter
 from coreto.texts import _
 from coreto.wire.names import printable
 
@@ -24,7 +26,6 @@ ENTRIES_MAX, BYTES_MAX = 100_000, 1 << 30
 """Maximum size of what one archive contains. A project with its `node_modules` has about a third of each."""
 CHUNK_BYTES = 1 << 20
 
-_LITTER = frozenset({"__macosx", ".ds_store", "thumbs.db", "desktop.ini", "$recycle.bin", "system volume information"})
 _ZIP_ENCRYPTED, _ZIP_UTF_8 = 0x1, 0x800
 
 
@@ -38,11 +39,6 @@ class _Entry(NamedTuple):
     open: Callable[[], IO[bytes] | None]
 
 
-def is_litter(name: str) -> bool:
-    """Whether macOS or Windows put this file or folder there."""
-    return name.lower() in _LITTER or name.startswith("._")
-
-
 def archive_ending(path: Path) -> str:
     """Return the ending that makes a file an archive, or an empty string."""
     return next((ending for ending in (*READABLE, *UNREADABLE) if path.name.lower().endswith(ending)), "")
@@ -50,12 +46,26 @@ def archive_ending(path: Path) -> str:
 
 def unpack(archive: Path, folder: Path) -> list[str]:
     """Unpack into a new folder. Return the names of the links and devices, which are left out."""
+    with _entries_of(archive) as entries:
+        folder.mkdir(parents=True)
+        return _write(entries, folder, printable(archive.name, 100))
+
+
+def names_in(archive: Path) -> list[Path]:
+    """Return the paths in an archive, without unpacking it."""
+    with _entries_of(archive) as entries:
+        paths = [Path(entry.name.replace("\\", "/")) for entry in islice(entries, ENTRIES_MAX)]
+    return [path for path in paths if not any(map(is_litter, path.parts))]
+
+
+@contextmanager
+def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
     name = printable(archive.name, 100)
     if archive_ending(archive) in UNREADABLE:
         raise ArchiveError(_("Coreto cannot unpack {file}. Unpack it yourself, or ask for a zip.", file=name))
     try:
-        folder.mkdir(parents=True)
-        return _write(_zip_entries(archive) if zipfile.is_zipfile(archive) else _tar_entries(archive), folder, name)
+        with closing(_zip_entries(archive) if zipfile.is_zipfile(archive) else _tar_entries(archive)) as entries:
+            yield entries
     except (zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError, EOFError):
         raise ArchiveError(_("{file} is damaged, or is not an archive.", file=name)) from None
     except (OSError, ValueError, NotImplementedError) as error:
@@ -65,11 +75,9 @@ def unpack(archive: Path, folder: Path) -> list[str]:
 
 def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
     left_out, room = [], BYTES_MAX
-    too_large = _("{file} is too large: it may hold {files} files and {size} GiB.", file=archive, files=ENTRIES_MAX,
-                  size=BYTES_MAX >> 30)  # fmt: skip
     for count, entry in enumerate(entries):
         if count >= ENTRIES_MAX:
-            raise ArchiveError(too_large)
+            raise ArchiveError(_too_large(archive))
         parts = _parts(entry.name, archive)
         target = folder.joinpath(*parts)
         if not parts or any(is_litter(part) or part == ".git" for part in parts):
@@ -83,10 +91,15 @@ def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
             with source, target.open("wb") as file:
                 while chunk := source.read(CHUNK_BYTES):  # the size that an entry claims may be false
                     if (room := room - len(chunk)) < 0:
-                        raise ArchiveError(too_large)
+                        raise ArchiveError(_too_large(archive))
                     file.write(chunk)
             target.chmod(0o755 if entry.mode & 0o111 else 0o644)
     return left_out
+
+
+def _too_large(archive: str) -> str:
+    return _("{file} is too large: it may hold {files} files and {size} GiB.", file=archive, files=ENTRIES_MAX,
+             size=BYTES_MAX >> 30)  # fmt: skip
 
 
 def _parts(name: str, archive: str) -> list[str]:
@@ -101,7 +114,7 @@ def _parts(name: str, archive: str) -> list[str]:
     return parts
 
 
-def _zip_entries(path: Path) -> Iterator[_Entry]:
+def _zip_entries(path: Path) -> Generator[_Entry]:
     with zipfile.ZipFile(path) as archive:
         for info in archive.infolist():
             if info.flag_bits & _ZIP_ENCRYPTED:
@@ -120,8 +133,10 @@ def _zip_name(info: zipfile.ZipInfo) -> str:
     return info.filename.encode("cp437", "replace").decode("cp850")
 
 
-def _tar_entries(path: Path) -> Iterator[_Entry]:
+def _tar_entries(path: Path) -> Generator[_Entry]:
     with tarfile.open(path) as archive:
         for member in archive:
+            if member.offset + member.size > 2 * BYTES_MAX:  # to pass over an entry, it has to be decompressed
+                raise ArchiveError(_too_large(printable(path.name, 100)))
             kind = stat.S_IFDIR if member.isdir() else stat.S_IFREG if member.isfile() else stat.S_IFLNK
             yield _Entry(member.name, kind | stat.S_IMODE(member.mode), partial(archive.extractfile, member))

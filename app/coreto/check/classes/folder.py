@@ -12,7 +12,7 @@ import re
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import get_args
@@ -20,32 +20,36 @@ from typing import get_args
 import msgspec
 
 from coreto import __version__
-from coreto.check.classes.archives import ArchiveError, archive_ending, unpack
+from coreto.check.classes.archives import ArchiveError
 from coreto.check.classes.group import Group
 from coreto.check.classes.hand_ins import (
-    RESULTS_MARKER,
     HandIn,
     Project,
     find_hand_ins,
     fingerprint,
-    listed,
+    open_class,
     open_project,
 )
+from coreto.check.editions import Edition
 from coreto.check.programs.enclosure import enclosing_command
-from coreto.check.programs.report import CheckReport, Job
+from coreto.check.programs.report import RULES, CheckReport, Job
 from coreto.check.programs.runner import run_enclosed
 from coreto.check.programs.submission import FILE, Sort, SubmissionError, read_submission
-from coreto.check.reports.tables import group_page
+from coreto.check.rules.rule import AnyRule, AnyVerdict, Verdict, due_rules, parts_of
+from coreto.check.rules.system.catalogue import rules_of
 from coreto.check.system.live import Setup, StoppedError, record_system
 from coreto.check.system.record import Record
 from coreto.check.system.report import SystemReport
+from coreto.compose.folders import RESULTS_MARKER, listed
 from coreto.texts import _
 
 JOBS_MAX = 4
 """Default maximum of groups at a time. A system has up to 25 containers."""
 STOP_SECONDS = 60.0
 """Time for the running checks to remove their containers after an interruption."""
-SAVED, PAGE = "results.json", "report.html"
+SAVED, SAVED_CLASS, PAGE = "results.json", "class.json", "report.html"
+SAVED_FORMAT = 2
+"""Results with another number are not used: the check is repeated."""
 
 Tell = Callable[[str], None]
 Keep = Callable[[Record, Path], SystemReport]
@@ -65,6 +69,11 @@ class _Saved(msgspec.Struct):
     group: Group
 
 
+class _SavedClass(msgspec.Struct):
+    format: int
+    groups: list[Group]
+
+
 class ClassCheck:
     """One check of a class. `out` gets a folder for each group."""
 
@@ -75,6 +84,8 @@ class ClassCheck:
         self._keep = keep
         self._tell = tell
         self._again = again
+        self.finished: dict[str, Group] = {}
+        """The groups that have their results, also after an interruption."""
         self._stop = threading.Event()
         self._one_at_a_time = nullcontext() if enclosing_command() else threading.Lock()
         """Without namespaces, the programs of all groups want the same ports."""
@@ -83,11 +94,17 @@ class ClassCheck:
         """Check every group in a folder, or in an archive of one. Raise `SubmissionError` if there is no group."""
         with tempfile.TemporaryDirectory(prefix="coreto-class-", ignore_cleanup_errors=True) as scratch:
             stamp = fingerprint(folder) if folder.is_file() else ""
-            hand_ins, others = find_hand_ins(_opened(folder, Path(scratch)))
+            hand_ins, others = find_hand_ins(open_class(folder, Path(scratch), self._tell))
             prepare_results(self._out)
             if others:
                 self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(others)))
-            return self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
+            groups = self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
+        path = self._out / SAVED_CLASS
+        try:
+            path.write_bytes(msgspec.json.encode(_SavedClass(SAVED_FORMAT, groups)))
+        except OSError as error:
+            raise SubmissionError(_("{file} cannot be written: {reason}", file=path, reason=error.strerror)) from None
+        return groups
 
     def _check_all(self, hand_ins: Sequence[HandIn], stamp: str, jobs: int) -> list[Group]:
         waiting: queue.SimpleQueue[HandIn] = queue.SimpleQueue()
@@ -101,7 +118,7 @@ class ClassCheck:
                     done.put(self._checked(waiting.get_nowait(), stamp))
 
         workers = [threading.Thread(target=work, name="coreto-group", daemon=True) for _job in range(jobs)]
-        groups: dict[str, Group] = {}
+        groups = self.finished = {}
         try:
             for worker in workers:
                 worker.start()
@@ -123,7 +140,7 @@ class ClassCheck:
         place = self._out / folder_name(hand_in.name)
         try:
             plan = msgspec.to_builtins(self._plan, str_keys=True, order="deterministic")
-            settings = msgspec.json.encode([__version__, plan, stamp or fingerprint(hand_in.path)])
+            settings = msgspec.json.encode([__version__, SAVED_FORMAT, plan, stamp or fingerprint(hand_in.path)])
             key = hashlib.sha256(settings).hexdigest()
             if not self._again and (saved := _read_saved(place / SAVED, key)):
                 return saved
@@ -131,7 +148,6 @@ class ClassCheck:
             group = self._check(hand_in, place)
             if self._stop.is_set():  # Ctrl-C has reached its programs too
                 raise StoppedError
-            (place / PAGE).write_text(group_page(group), "utf-8", "replace")
             (place / SAVED).write_bytes(msgspec.json.encode(_Saved(key, group)))
         except StoppedError:
             raise
@@ -151,7 +167,17 @@ class ClassCheck:
         if system is None and not reports and not problems:
             problems = [_("There is no compose file, and no {file} with a program.", file=FILE)]
         notes = [*problems, *_reasons(reports, system), *project.notes]
-        return Group(hand_in.name, tuple(reports), tuple(notes), system, page, is_whole=not problems)
+        untried = tuple(self._untried(reports, system))
+        return Group(hand_in.name, tuple(reports), tuple(notes), system, page, is_whole=not problems, untried=untried)
+
+    def _untried(self, reports: Sequence[CheckReport], system: SystemReport | None) -> Iterator[AnyVerdict]:
+        """Of the rules that depend on the kind of client, those for a person's client stand in."""
+        for report in (one for one in reports if one.trouble):
+            edition = self._plan.job.edition
+            rules = [rule for rule in due_rules(RULES[report.kind], edition) if rule.only != "bot"]
+            yield from _without_verdict(rules, edition, report.trouble)
+        if system and system.trouble:
+            yield from _without_verdict(rules_of(self._plan.setup.edition), self._plan.setup.edition, system.trouble)
 
     def _check_programs(self, project: Project) -> tuple[list[CheckReport], list[str]]:
         try:
@@ -192,17 +218,25 @@ def folder_name(group: str) -> str:
     return f"{plain or 'group'}-{hashlib.sha256(group.encode()).hexdigest()[:6]}"
 
 
-def _opened(folder: Path, scratch: Path) -> Path:
-    """A platform's download of a whole class is one archive, often with one folder in it."""
-    if not (folder.is_file() and archive_ending(folder)):
-        return folder
+def read_class(folder: Path) -> list[Group]:
+    """Return the groups in a folder of results; raise `SubmissionError` if it has none that this version reads."""
     try:
-        unpack(folder, scratch / "class")
-    except ArchiveError as error:
-        raise SubmissionError(str(error)) from None
-    inner = list((scratch / "class").iterdir())
-    is_wrapped = len(inner) == 1 and inner[0].is_dir() and inner[0].name == folder.name[: -len(archive_ending(folder))]
-    return inner[0] if is_wrapped else scratch / "class"
+        saved = msgspec.json.decode((folder / SAVED_CLASS).read_bytes(), type=_SavedClass)
+    except (OSError, msgspec.DecodeError):
+        saved = None
+    pages = [Path(group.page) for group in saved.groups if group.page] if saved else []
+    is_inside = all(page == Path(page.parent.name, PAGE) and page.parent.name != ".." for page in pages)
+    if saved is None or saved.format != SAVED_FORMAT or not is_inside:
+        raise SubmissionError(
+            _("{folder} has no finished check of a class that this version reads. Check the hand-ins.", folder=folder)
+        )
+    return saved.groups
+
+
+def _without_verdict(rules: Iterable[AnyRule], edition: Edition, cause: str) -> Iterator[AnyVerdict]:
+    for rule in sorted(rules, key=lambda rule: int(rule.number[1:])):
+        part = parts_of(rule.demands, edition)
+        yield Verdict(rule=rule.number, result="no verdict", title=_(rule.title), part=part, cause=cause)
 
 
 def _read_saved(path: Path, key: str) -> Group | None:

@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 import msgspec
+from msgspec.structs import replace
 
+from coreto.check.classes.decisions import Decision, one_line
+from coreto.check.classes.grades import Grade, grade_of
 from coreto.check.programs.report import CheckReport
-from coreto.check.reports.formats import points
-from coreto.check.rules.rule import PASSED, Result
+from coreto.check.rules.rule import PASSED, AnyVerdict, Result
 from coreto.check.system.report import SystemReport
 from coreto.texts import _
+
+Report = CheckReport | SystemReport
 
 
 class Group(msgspec.Struct, frozen=True):
@@ -25,27 +29,61 @@ class Group(msgspec.Struct, frozen=True):
     """The path of its page in the folder of results."""
     is_whole: bool = True
     """False if a part of the hand-in could not be read."""
+    untried: tuple[AnyVerdict, ...] = ()
+    """The rules of the programs, or of the system, that could not be run. They are left to the teacher."""
+    outdated: tuple[str, ...] = ()
+    """The rules for which the check had another result when the teacher decided."""
+
+    def every_report(self) -> list[Report]:
+        return [*([self.system] if self.system else []), *self.reports]
+
+    def verdicts(self) -> list[AnyVerdict]:
+        """Return what the reports say, and the untried rules that the teacher has decided."""
+        own = [verdict for report in self.every_report() for verdict in report.verdicts]
+        return own + [verdict for verdict in self.untried if verdict.checked]
 
     def results(self) -> dict[str, Result]:
-        """Return the result of each rule."""
-        own = {verdict.rule: verdict.result for report in self.reports for verdict in report.verdicts}
-        return own | (self.system.results() if self.system else {})
+        return {verdict.rule: verdict.result for verdict in self.verdicts()}
+
+    def decided(self, decisions: Mapping[str, Decision]) -> Group:
+        """Return the group with the teacher's results in place of the check's."""
+
+        def changed(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
+            return tuple(
+                replace(one, result=decision.result, checked=one.result, remark=one_line(decision.remark))
+                if (decision := decisions.get(one.rule))
+                else one
+                for one in verdicts
+            )
+
+        return replace(
+            self,
+            reports=tuple(replace(report, verdicts=changed(report.verdicts)) for report in self.reports),
+            system=self.system and replace(self.system, verdicts=changed(self.system.verdicts)),
+            untried=changed(self.untried),
+            outdated=tuple(
+                one.rule
+                for one in (*self.verdicts(), *self.untried)
+                if one.rule in decisions and decisions[one.rule].checked not in (None, one.result)
+            ),
+        )
 
     def is_judged(self) -> bool:
         """Whether any rule has a verdict. That containers start and speak ZeroMQ says nothing about what they do."""
-        return any(result in PASSED for rule, result in self.results().items() if rule not in ("P1", "P2"))
+        return any(one.result in PASSED and (one.checked or one.rule not in ("P1", "P2")) for one in self.verdicts())
 
     def has_run(self) -> bool:
         """Whether everything that was handed in could be run."""
-        troubles = [report.trouble for report in self.reports] + ([self.system.trouble] if self.system else [])
-        return self.is_whole and self.is_judged() and not any(troubles)
+        return self.is_whole and self.is_judged() and not any(report.trouble for report in self.every_report())
 
     def count(self, result: Result) -> int | None:
         """Return the number of rules with this result, or None if nothing was judged."""
         return list(self.results().values()).count(result) if self.is_judged() else None
 
-    def points(self, weights: Mapping[str, float]) -> float | None:
-        return points(self.results(), weights) if self.has_run() else None
+    def grade(self, weights: Mapping[str, float]) -> Grade | None:
+        """Return the range of its points, or None if nothing was judged."""
+        untried = {verdict.rule: verdict.result for verdict in self.untried}
+        return grade_of(self.results() | untried, weights) if self.is_judged() else None
 
     def summary(self) -> str:
         if not self.is_judged():

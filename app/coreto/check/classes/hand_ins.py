@@ -6,28 +6,33 @@ import hashlib
 import os
 import re
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from coreto.check.classes.archives import archive_ending, is_litter, unpack
+from coreto.check.classes.archives import ArchiveError, archive_ending, names_in, unpack
 from coreto.check.programs.submission import FILE, SubmissionError
-from coreto.compose.project import NAMES
+from coreto.compose.folders import (
+    DEPTH_MAX,
+    RESULTS_MARKER,
+    choose,
+    compose_files,
+    files_in,
+    is_litter,
+    listed,
+    natural,
+)
 from coreto.texts import _
 from coreto.wire.names import printable
 
-RESULTS_MARKER = ".coreto-results"
-"""A file in each folder of results, so that it is not taken for a group."""
-DEPTH_MAX = 6
-"""How many folders down a project is looked for."""
 NESTING_MAX = 2
 """Maximum archives inside each other."""
-FOLDERS_MAX = 20_000
-NAMES_SHOWN = 5
+ARCHIVES_MAX = 20
+"""Maximum archives of one group in which a project is looked for."""
 
-_OTHER_COMPOSE = re.compile(r"(docker|podman)?[-_. ]?compose.*\.ya?ml(\.txt)?", re.IGNORECASE)
-_NO_PROJECT = frozenset({"node_modules", "venv", "site-packages", "__pycache__", "vendor", "target"})
+_PIECE = re.compile(r"(parte?|pt)[-_ ]?\d+|client|cliente|server|servidor|reference|refer[eê]ncia|src", re.IGNORECASE)
+"""Names of the folders into which one group divides its work."""
 
 
 class HandIn(NamedTuple):
@@ -49,10 +54,71 @@ class Project(NamedTuple):
     """What was chosen or left out."""
 
 
+def open_class(path: Path, scratch: Path, tell: Callable[[str], None]) -> Path:
+    """Return the folder with the hand-ins. A platform or a teacher may have packed it into archives and further
+    folders; those are unpacked into `scratch`. Raise `SubmissionError` if that fails."""
+    folder = path
+    if path.is_file() and archive_ending(path):
+        try:
+            unpack(path, folder := scratch / "class")
+        except ArchiveError as error:
+            raise SubmissionError(str(error)) from None
+    names: list[str] = []
+    inner, archives = folder, 0
+    while len(names) < DEPTH_MAX and len(found := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
+        names.append(found[0].name)
+        inner = found[0].path
+        if not inner.is_dir():
+            if (archives := archives + 1) > NESTING_MAX:
+                return folder
+            try:
+                unpack(inner, inner := scratch / f"inner-{archives}")
+            except ArchiveError:
+                return folder  # it is one group's archive, and that group gets the reason
+        if folder != path and names == [path.name[: -len(archive_ending(path))]]:
+            folder = inner
+    if inner == folder or not _is_class(inner):
+        return folder
+    tell(_("The groups are in {folder}.", folder=printable("/".join(names), 200)))
+    return inner
+
+
+def _hand_ins_or_none(folder: Path) -> list[HandIn]:
+    try:
+        return find_hand_ins(folder)[0]
+    except SubmissionError:
+        return []
+
+
+def _is_project(folder: Path, names: Collection[str]) -> bool:
+    return bool(names) and _has_project(files_in(folder, depth=0))
+
+
+def _is_class(folder: Path) -> bool:
+    """Whether several projects lie side by side, and are not the parts or the programs of one group."""
+    if _has_project(files_in(folder, depth=0)):
+        return False
+    others = (one for one in _hand_ins_or_none(folder) if not _PIECE.fullmatch(one.name))
+    return sum(_promise(one.path) > 0 for one in others) > 1
+
+
+def _promise(path: Path) -> int:
+    """Return 2 if a folder or an archive has a project, 1 if it may have one, and else 0."""
+    try:
+        files = list(files_in(path)) if path.is_dir() else names_in(path)
+    except ArchiveError:
+        return 1
+    return 2 if _has_project(files) else int(any(map(archive_ending, files)))
+
+
+def _has_project(files: Iterable[Path]) -> bool:
+    return any(file.name == FILE or compose_files([file]) for file in files)
+
+
 def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
     """Return the hand-ins in a folder, and the names of what else it holds, except the litter of operating systems."""
     try:
-        paths = sorted(folder.iterdir(), key=lambda path: _natural(path.name))
+        paths = sorted(folder.iterdir(), key=lambda path: natural(path.name))
     except OSError:
         raise SubmissionError(_("{folder} is not a folder. Choose the one that has a subfolder for each group.",
                                 folder=folder)) from None  # fmt: skip
@@ -81,16 +147,14 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
             if links := unpack(path, scratch / str(level) / "project"):
                 notes.append(_("Links in the archive were left out: {names}.", names=listed(links)))
             path = scratch / str(level) / "project"
-        files = list(_files(path))
-        composes = [file for file in files if file.name in NAMES]
-        composes = composes or [
-            one for one in files if _OTHER_COMPOSE.fullmatch(one.name) and "override" not in one.name
-        ]
+        files = list(files_in(path))
+        composes = compose_files(files)
         settings = [file for file in files if file.name == FILE]
         archives = [file for file in files if archive_ending(file)]
         if composes or settings or not archives or level == NESTING_MAX:
             break
-        path = path / _choose(archives, path, part, notes)
+        promises = {file: _promise(path / file) for file in archives[:ARCHIVES_MAX]}
+        path = path / _choose([one for one in promises if promises[one] == max(promises.values())], path, part, notes)
     compose = _choose(composes, path, part, notes) if composes else None
     programs = path / _choose(settings, path, part, notes).parent if settings else None
     return Project(path, compose, programs, notes)
@@ -99,66 +163,17 @@ def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
 def fingerprint(path: Path) -> str:
     """Return a text that changes if a file of a hand-in does."""
     digest = hashlib.sha256()
-    for file in [path / one for one in _files(path, depth=100)] if path.is_dir() else [path]:
+    for file in [path / one for one in files_in(path, depth=100)] if path.is_dir() else [path]:
         with suppress(OSError):
             status = file.lstat()
             digest.update(os.fsencode(f"{file.relative_to(path)} {status.st_size} {status.st_mtime_ns}\n"))
     return digest.hexdigest()
 
 
-def listed(names: Collection[str]) -> str:
-    shown = [printable(name, 80) for name in names][:NAMES_SHOWN]
-    return ", ".join(shown) + (", …" if len(names) > NAMES_SHOWN else "")
-
-
-def _files(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
-    """Yield the regular files below a folder, relative to it. Links are not followed."""
-    for count, (place, folders, files) in enumerate(os.walk(folder)):
-        here = Path(place).relative_to(folder)
-        is_open = len(here.parts) < depth and count < FOLDERS_MAX and RESULTS_MARKER not in files
-        folders[:] = sorted(
-            one for one in folders if is_open and not (one[0] == "." or is_litter(one) or one in _NO_PROJECT)
-        )
-        if RESULTS_MARKER not in files:
-            yield from (here / one for one in sorted(files) if not is_litter(one) and _is_regular(Path(place, one)))
-
-
-def _is_regular(path: Path) -> bool:
-    return os.path.isfile(path) and not os.path.islink(path)  # noqa: PTH113, PTH114 -- they raise no error
-
-
 def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str]) -> Path:
-    """Prefer the file for the part, then the one nearest to the top, then the one with the most services, then the
-    last. A folder with the teacher's skeleton has fewer services than the project."""
-
-    def order(file: Path) -> tuple[object, ...]:
-        is_due = part is not None and re.search(rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower())
-        preference = -NAMES.index(file.name) if file.name in NAMES else 0
-        return bool(is_due), -len(file.parts), _services(folder / file), _natural(file.parent.as_posix()), preference
-
-    chosen = max(sorted(files, key=lambda file: _natural(file.name), reverse=True), key=order)
-    if others := [file.as_posix() for file in files if file != chosen]:
-        notes.append(
-            _("{file} was used, and not {others}.", file=printable(chosen.as_posix(), 100), others=listed(others))
-        )
-    return chosen
-
-
-def _services(file: Path) -> int:
-    """Count the lines at the first level of indentation after `services:`."""
-    if archive_ending(file):
-        return 0
-    with suppress(OSError), file.open("rb") as opened:
-        text = opened.read(1 << 20).replace(b"\0", b"").decode("latin-1")
-        if found := re.search(r"^(?:ï»¿|ÿþ)?services:.*\n((?:[ \t#].*\n?|\r?\n)*)", text, re.MULTILINE):
-            indents = re.findall(r"^([ \t]+)[^\s#]", found[1], re.MULTILINE)
-            return indents.count(indents[0]) if indents else 0
-    return 0
-
-
-def _natural(name: str) -> str:
-    """Return a key that sorts g2 before g10."""
-    return re.sub(r"[0-9]+", lambda digits: digits[0].zfill(12), name.casefold())
+    file, note = choose(files, folder, part)
+    notes += [note] if note else []
+    return file
 
 
 def _text(name: str) -> str:

@@ -11,14 +11,13 @@ from typing import NamedTuple
 
 import msgspec
 
+from coreto.check.dialects import outcome_of
+from coreto.check.exchange import body_of
 from coreto.check.programs.enclosure import enclosing_command
-from coreto.check.programs.exchange import body_of
 from coreto.check.programs.report import CheckReport, Job, Recipe
 from coreto.check.programs.runner import run_enclosed
 from coreto.check.programs.submission import FILE, SubmissionError, read_submission
-from coreto.check.programs.words import outcome_of
-from coreto.check.reports.text_report import MARKS
-from coreto.check.rules.rule import Result
+from coreto.check.rules.rule import MARKS, Result
 from coreto.texts import _
 from coreto.wire.names import printable
 

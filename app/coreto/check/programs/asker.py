@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
-from coreto.check.programs.exchange import Content, Hop, Message, content_of, number_at
+from coreto.check.dialects import with_synonyms
+from coreto.check.exchange import Content, Hop, Message, content_of, number_at
 from coreto.check.programs.recorder import LOOK_SECONDS, Recorder
-from coreto.check.programs.words import with_synonyms
 from coreto.net.frames import DELIMITER
 from coreto.net.sockets import Frames, Socket, receive_all, send
 from coreto.roles.role import DRAIN_MAX

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from coreto.check.dialects import outcome_of
+from coreto.check.exchange import Content, Message
 from coreto.check.programs.asker import Asker
 from coreto.check.programs.course import GARBAGE, JUMP
-from coreto.check.programs.exchange import Content, Message
 from coreto.check.programs.program import Program, is_lacking, last_error
 from coreto.check.programs.recorder import Recorder, StuckError
-from coreto.check.programs.words import outcome_of
 from coreto.texts import _
 from coreto.wire.names import printable
 

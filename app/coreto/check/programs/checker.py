@@ -13,10 +13,10 @@ from typing import NamedTuple
 import msgspec
 import zmq
 
+from coreto.check.dialects import propose
 from coreto.check.programs.asker import Asker, Manner
 from coreto.check.programs.caller import Caller
 from coreto.check.programs.client_course import ClientCourse, RealCluster, world_of
-from coreto.check.programs.copies import TooLargeError
 from coreto.check.programs.course import take_steps
 from coreto.check.programs.enclosure import EnclosureError, restrict_process
 from coreto.check.programs.launching import Launcher, built
@@ -34,8 +34,8 @@ from coreto.check.programs.server_group import Group
 from coreto.check.programs.shell import CommandError
 from coreto.check.programs.surroundings import PortForwarder, StandInBroker, StandInProxy, StandInReference
 from coreto.check.programs.typist import Typist
-from coreto.check.programs.words import propose
 from coreto.check.rules.judging import judge
+from coreto.compose.folders import TooLargeError
 from coreto.journal.sink import nowhere
 from coreto.lab.scenarios.model import ClusterPart
 from coreto.lab.scenarios.run import EXPLAINED

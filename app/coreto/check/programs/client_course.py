@@ -20,15 +20,7 @@ from typing import NamedTuple
 import msgspec
 import zmq
 
-from coreto.check.programs.asker import Asker
-from coreto.check.programs.course import GARBAGE, JUMP, Step
-from coreto.check.programs.exchange import Act, Call, Exchange, Message, body_of, is_covered, meaning_of
-from coreto.check.programs.operators import COMPLAINT, Operator
-from coreto.check.programs.recorder import Recorder, StuckError
-from coreto.check.programs.relays import Interference
-from coreto.check.programs.report import Job
-from coreto.check.programs.typist import Goal
-from coreto.check.programs.words import (
+from coreto.check.dialects import (
     JOINING,
     REPLY_DIALECTS,
     WRITES,
@@ -37,7 +29,16 @@ from coreto.check.programs.words import (
     other_publications,
     outcome_of,
 )
+from coreto.check.exchange import Act, Call, Exchange, Message, body_of, is_covered, meaning_of
+from coreto.check.programs.asker import Asker
+from coreto.check.programs.course import GARBAGE, JUMP, Step
+from coreto.check.programs.operators import Operator
+from coreto.check.programs.recorder import Recorder, StuckError
+from coreto.check.programs.relays import Interference
+from coreto.check.programs.report import Job
+from coreto.check.programs.typist import Goal
 from coreto.check.rules.client_rules import ROUNDS_TO_ONE_MAX, bot_rounds
+from coreto.check.rules.screen_rules import COMPLAINT
 from coreto.client.direct import publish_direct
 from coreto.client.errors import ClientError
 from coreto.net.sockets import Context, connected_socket

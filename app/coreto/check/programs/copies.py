@@ -7,6 +7,7 @@ import shutil
 import stat
 from pathlib import Path
 
+from coreto.compose.folders import TooLargeError, copy_tree, is_link
 from coreto.texts import _
 
 HEAVY = frozenset({"node_modules", ".venv", "venv", "env", ".git", "target", "__pycache__", ".gradle", ".m2", "vendor"})
@@ -16,38 +17,30 @@ BYTES_MAX, BUILD_BYTES_MAX = 200_000_000, 2_000_000_000
 SCRIPT_BYTES_MAX = 1_000_000
 
 
-class TooLargeError(Exception):
-    """Raised if a folder is too large to copy."""
-
-
 def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
     """Copy a folder. The folders named in `HEAVY` are linked instead, unless a build may have to write there.
 
     Raise `TooLargeError` if the rest is too large, or `OSError` if it cannot be copied.
     """
-    left = limit = BUILD_BYTES_MAX if for_build else BYTES_MAX
-    target.mkdir(parents=True)
-    for place, folders, files in os.walk(source):
-        here = target / Path(place).relative_to(source)
-        for name in list(folders):
-            path = Path(place, name)
-            if target.is_relative_to(path) or (for_build and name == ".git"):
-                folders.remove(name)
-            elif path.is_symlink() or (name in HEAVY and not for_build):
-                folders.remove(name)
-                (here / name).symlink_to(_link_of(path, source), target_is_directory=True)
-            else:
-                (here / name).mkdir()
-        for path in (Path(place, name) for name in files):
-            if path.is_symlink() and os.name != "nt":
-                (here / path.name).symlink_to(_link_of(path, source))
-            elif path.is_file():
-                left -= path.stat().st_size
-                if left < 0:
-                    raise TooLargeError(_("{folder} has more than {limit} MB of files: run the check in a folder that "
-                                          "contains only the program.", folder=source,
-                                          limit=limit // 1_000_000))  # fmt: skip
-                _copy_file(path, here / path.name)
+
+    def takes_over(path: Path, copy: Path) -> bool:
+        if for_build and path.name == ".git":
+            return True
+        if not path.is_dir() and os.name == "nt":  # there, a link needs special rights
+            return not path.is_file()
+        is_linked = is_link(path) or (path.name in HEAVY and path.is_dir() and not for_build)
+        if is_linked:
+            copy.symlink_to(_link_of(path, source), target_is_directory=path.is_dir())
+        return is_linked
+
+    limit = BUILD_BYTES_MAX if for_build else BYTES_MAX
+    try:
+        copies = copy_tree(source, target, takes_over, limit)
+    except TooLargeError:
+        raise TooLargeError(_("{folder} has more than {limit} MB of files: run the check in a folder that contains "
+                              "only the program.", folder=source, limit=limit // 1_000_000)) from None  # fmt: skip
+    for copy in copies:
+        _prepare(copy, source / copy.relative_to(target))
     return target
 
 
@@ -59,9 +52,10 @@ def _link_of(path: Path, source: Path) -> Path:
     return path.readlink() if is_inner else Path(os.path.realpath(path))
 
 
-def _copy_file(path: Path, copy: Path) -> None:
-    """Copy a file. A script that came through Windows or a zip gets its line ends and its permission to run back."""
-    shutil.copy2(path, copy)
+def _prepare(copy: Path, path: Path) -> None:
+    """Keep a file's time, which `make` compares. A script that came through Windows or a zip gets its line ends and
+    its permission to run back."""
+    shutil.copystat(path, copy)
     with path.open("rb") as file:
         begin = file.read(4)
     is_script = begin.startswith(b"#!") or path.suffix == ".sh"

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from typing import Protocol
 
-from coreto.check.programs.exchange import Act, Exchange
+from coreto.check.exchange import Act, Exchange
 from coreto.check.programs.program import Program, last_error
 from coreto.check.programs.recorder import Recorder
 from coreto.check.programs.typist import Goal, Typist, open_question
+from coreto.check.rules.screen_rules import COMPLAINT, is_raw, is_shown
 from coreto.texts import _
 
 QUIET_SECONDS = 0.15
@@ -22,20 +22,6 @@ COMPLAINT_SECONDS = 3.0
 """Maximum wait until the client reports a refusal."""
 INPUTS_MAX = 8
 """Maximum lines typed for one goal."""
-COMPLAINT = re.compile(
-    r"\berr|fail|falh|recus|refus|reject|rejeit|inv[áa]lid|\bn[ãa]o |\bnot |can't|cannot|❌|✗", re.IGNORECASE
-)
-_RAW = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
-"""Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
-
-
-def is_raw(printed: str) -> bool:
-    return _RAW.search(printed) is not None and ("timestamp" in printed or "<Buffer " in printed or "[B@" in printed)
-
-
-def is_shown(printed: str, act: Act) -> bool:
-    """Whether the output has the sender and the unique word of a test message, and is not just its bytes."""
-    return act.words["token"] in printed and act.words["user"] in printed and not is_raw(printed)
 
 
 class Operator(Protocol):

@@ -19,8 +19,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
+from coreto.check.exchange import Ended, Printed, Typed
 from coreto.check.programs.enclosure import APP, Cell, enter, in_own_thread
-from coreto.check.programs.exchange import Ended, Printed, Typed
 from coreto.check.programs.limits import Limits, ProcessTree
 from coreto.check.programs.recorder import Recorder
 from coreto.check.programs.shell import ON_WINDOWS, CommandError

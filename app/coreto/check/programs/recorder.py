@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from coreto.check.programs.exchange import Act, AnyHappening, Ended, Exchange, Message, Printed
+from coreto.check.exchange import Act, AnyHappening, Ended, Exchange, Message, Printed
 from coreto.check.programs.pace import Patience
 from coreto.lab.scenarios.stage import StallMeter
 from coreto.texts import _

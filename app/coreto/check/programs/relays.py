@@ -14,9 +14,9 @@ from collections.abc import Sequence
 import msgspec
 import zmq
 
-from coreto.check.programs.exchange import Message, Subscribed, content_of, number_at, topic_of
+from coreto.check.dialects import WRITES, learn
+from coreto.check.exchange import Message, Subscribed, content_of, number_at, topic_of
 from coreto.check.programs.recorder import Recorder
-from coreto.check.programs.words import WRITES, learn
 from coreto.net.frames import DELIMITER
 from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_socket, send
 from coreto.net.worker import Worker

@@ -8,7 +8,7 @@ from typing import Literal
 import msgspec
 
 from coreto.check.editions import Edition, read_edition
-from coreto.check.programs.exchange import Exchange
+from coreto.check.exchange import Exchange
 from coreto.check.programs.limits import Limits
 from coreto.check.rules.client_rules import CLIENT_RULES
 from coreto.check.rules.judging import ProgramRule, ProgramVerdict

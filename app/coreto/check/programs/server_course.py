@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from coreto.check.dialects import listed_names, outcome_of, server_name
+from coreto.check.exchange import Exchange, body_of
 from coreto.check.programs.course import Step
-from coreto.check.programs.exchange import Exchange, body_of
 from coreto.check.programs.program import is_lacking, last_error
 from coreto.check.programs.recorder import Recorder, StuckError
 from coreto.check.programs.report import Job
 from coreto.check.programs.server_group import Group, GroupCourse, file_sizes, is_on_disk
-from coreto.check.programs.words import listed_names, outcome_of, server_name
 from coreto.check.rules.server_rules import BURST
 from coreto.texts import _
 

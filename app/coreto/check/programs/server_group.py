@@ -9,14 +9,14 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
+from coreto.check.dialects import coordinator_in, listed_names, outcome_of
+from coreto.check.exchange import Exchange, Message, topic_of
 from coreto.check.programs.caller import Caller
-from coreto.check.programs.exchange import Exchange, Message, topic_of
 from coreto.check.programs.network import refused_connections
 from coreto.check.programs.recorder import Recorder, StuckError
 from coreto.check.programs.report import Job
 from coreto.check.programs.server_copies import ServerCopies
 from coreto.check.programs.surroundings import Eavesdropper, StandInBroker, StandInReference
-from coreto.check.programs.words import coordinator_in, listed_names, outcome_of
 from coreto.check.rules.group_rules import CLOCK_RIGHT
 from coreto.client.direct import ask_direct
 from coreto.client.errors import ClientError

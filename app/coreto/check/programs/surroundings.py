@@ -13,11 +13,11 @@ from typing import Any
 
 import zmq
 
+from coreto.check.dialects import server_name
+from coreto.check.exchange import Exchange, Message, content_of, number_at
 from coreto.check.programs.asker import Asker
-from coreto.check.programs.exchange import Exchange, Message, content_of, number_at
 from coreto.check.programs.network import Packet
 from coreto.check.programs.recorder import Recorder
-from coreto.check.programs.words import server_name
 from coreto.net.reach import LOOPBACK
 from coreto.net.sockets import Context, Socket, bound_socket, receive_all, send
 from coreto.net.worker import Worker

@@ -1,18 +1,27 @@
-"""Converts the record of a check into journal events, and draws diagrams of failures."""
+"""Draws the moment of a verdict, and converts the record of a program's check into journal events."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
-from coreto.check.programs.exchange import Ended, Message, body_of, number_at
+from msgspec.structs import replace
+
+from coreto.check.classes.group import Report
+from coreto.check.exchange import Ended, Message, body_of, number_at
 from coreto.check.programs.report import CheckReport
-from coreto.check.rules.judging import ProgramVerdict
+from coreto.check.reports.text_report import moment
+from coreto.check.rules.rule import AnyVerdict
+from coreto.check.system.report import SystemReport, SystemVerdict
 from coreto.journal.event import Event
-from coreto.journal.events import RoleEnded
+from coreto.journal.events import CoordinatorNamed, FaultChanged, HostSeen, RoleEnded, RoleStarted
+from coreto.journal.traffic import Message as Traced
 from coreto.journal.traffic import Received, Sent
+from coreto.texts import _
 from coreto.views.picture.choice import DiagramFilter, Window
-from coreto.views.picture.draw import draw_svg
+from coreto.views.picture.draw import draw_svg, picture_of
+from coreto.views.picture.place import place
+from coreto.views.picture.svg import write_svg
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable
 
@@ -23,6 +32,13 @@ TRIP_SECONDS = 0.0002
 AROUND_SECONDS = 0.02
 """Seconds that a diagram shows before and after the messages of a failure."""
 EVENTS_MAX = 40
+CITED_MAX, NEIGHBOURS, KINDS_MAX = 4, 2, 6
+"""Maximum messages in the picture of a system: cited ones, others near them, and others if none is cited."""
+AFTER_SECONDS = 30.0
+"""How long after its moment the picture of a verdict without messages looks for some."""
+ROUNDED_SECONDS = 0.1
+"""The precision of a verdict's moment."""
+_STORY = (HostSeen, CoordinatorNamed, FaultChanged, RoleEnded, RoleStarted)
 
 
 def events_of(report: CheckReport) -> list[Event]:
@@ -30,27 +46,72 @@ def events_of(report: CheckReport) -> list[Event]:
     return list(_events(report))
 
 
-def draw_failure(report: CheckReport, verdict: ProgramVerdict, title: str) -> str:
-    """Draw a space-time diagram of the messages around a failure, and return it as SVG. If the failure has no messages,
-    return an empty string."""
+def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
+    """Return a space-time diagram of a verdict's moment as SVG, or an empty string if it has none."""
+    if isinstance(report, SystemReport):
+        return report.pictures.get(verdict.rule, "")
     if not verdict.messages:
         return ""
     times = [report.began + message.time for message in verdict.messages]
     window = Window(min(times) - AROUND_SECONDS, max(times) + AROUND_SECONDS)
-    return draw_svg(events_of(report), DiagramFilter(window=window, most=EVENTS_MAX), title)
+    return draw_svg(events_of(report), DiagramFilter(window=window, most=EVENTS_MAX), verdict.rule)
+
+
+def with_pictures(report: SystemReport, events: Sequence[Event], began: float) -> SystemReport:
+    """Draw the moment of each verdict that is not `ok`. `events` are those of the replay, which starts at `began`."""
+    due = [one for one in report.verdicts if one.result not in ("ok", "not reached") and one.time is not None]
+    return replace(report, pictures={one.rule: svg for one in due if (svg := _draw_moment(one, events, began))})
+
+
+def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], began: float) -> str:
+    time = began + (verdict.time or 0.0)
+    cited = [message.message for message in verdict.messages[:CITED_MAX]]
+    shown = _messages_around(cited, time, [event for event in events if isinstance(event, Sent)])
+    if not shown:
+        return ""
+    times = [message.time for message in shown.values()] + ([] if cited else [time - ROUNDED_SECONDS])
+    window = Window(min(times), max(times) + AROUND_SECONDS)
+    mark = "►"
+    kept = [
+        replace(event, kind=f"{mark} {event.kind}") if isinstance(event, Traced) and event.message in cited else event
+        for event in events
+        if (event.message in shown if isinstance(event, Traced) else isinstance(event, _STORY))
+    ]
+    kinds = tuple({event.kind for event in kept if isinstance(event, Traced)})
+    picture = picture_of(kept, DiagramFilter(window=window, kinds=kinds), verdict.rule)
+    since, until = moment(window.since - began), moment(window.until - began)
+    subtitle = _("from {since} to {until}; other messages are left out", since=since, until=until)
+    footer = (_("{mark} marks the messages that the verdict cites.", mark=mark),) if cited else ()
+    return write_svg(place(replace(picture, subtitle=subtitle, footer=footer)))
+
+
+def _messages_around(cited: Sequence[str], time: float, sent: Sequence[Sent]) -> dict[str, Sent]:
+    """Return the cited messages and their neighbours between the same programs. If nothing is cited, the verdict is
+    about something that did not happen: return what the servers did instead, each kind of message once."""
+    own = [message for message in sent if message.message in cited]
+    if own:
+        ways = {frozenset((message.lane, message.peer)) for message in own}
+        near = [one for one in sent if frozenset((one.lane, one.peer)) in ways and one.pattern != "subscription"]
+        near.sort(key=lambda one: min(abs(one.time - message.time) for message in own))
+        return {message.message: message for message in (*own, *near[: len(own) + NEIGHBOURS])}
+    kinds: dict[tuple[str, ...], Sent] = {}
+    for one in sent:
+        if time <= one.time <= time + AFTER_SECONDS and one.role == "server" and one.pattern != "subscription":
+            kinds.setdefault((one.lane, one.peer, one.kind), one)
+    return {message.message: message for message in list(kinds.values())[:KINDS_MAX]}
 
 
 def _events(report: CheckReport) -> Iterator[Event]:
     for number, happening in enumerate(report.exchange.happenings):
-        moment = report.began + happening.time
+        time = report.began + happening.time
         if isinstance(happening, Message):
-            yield from _ends(happening, number, moment)
+            yield from _ends(happening, number, time)
         elif isinstance(happening, Ended) and happening.reason:
             reason, name = happening.reason, happening.program
-            yield RoleEnded(role="cluster", lane="cluster", time=moment, name=name, reason="crashed", detail=reason)
+            yield RoleEnded(role="cluster", lane="cluster", time=time, name=name, reason="crashed", detail=reason)
 
 
-def _ends(message: Message, number: int, moment: float) -> Iterator[Event]:
+def _ends(message: Message, number: int, time: float) -> Iterator[Event]:
     content = body_of(message)
     clock = number_at(content) or 0
     stamp = clock if 0 < clock <= CLOCK_MAX else 0
@@ -61,7 +122,7 @@ def _ends(message: Message, number: int, moment: float) -> Iterator[Event]:
     roles = {checker: checker, program: program if program in (CLIENTS, "reference") else "server"}
     shared: dict[str, Any] = {"kind": kind, "message": f"m{number}", "stamp": stamp}
     name = f"{source}:1:{number}"
-    yield Sent(role=roles[source], lane=source, peer=target, time=moment, id=name, clock=stamp, **shared)
+    yield Sent(role=roles[source], lane=source, peer=target, time=time, id=name, clock=stamp, **shared)
     if not message.withheld:
         name = f"{target}:1:{number}"
-        yield Received(role=roles[target], lane=target, peer=source, time=moment + TRIP_SECONDS, id=name, **shared)
+        yield Received(role=roles[target], lane=target, peer=source, time=time + TRIP_SECONDS, id=name, **shared)

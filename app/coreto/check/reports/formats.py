@@ -1,36 +1,32 @@
-"""Writes reports as files: JSON, CSV, JUnit, Gradescope, or one HTML page with pictures."""
+"""Writes reports for other programs: as JSON, CSV, JUnit, and for Gradescope."""
 
 from __future__ import annotations
 
-import argparse
 import csv
 import io
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from html import escape
 from pathlib import Path
 from typing import Annotated, Any
 
 import msgspec
 
-from coreto.check.programs.exchange import Message, body_of, topic_of
-from coreto.check.programs.report import ALL_RULES, CheckReport
-from coreto.check.reports.drawing import draw_failure
-from coreto.check.reports.text_report import MARKS, report_lines, verdict_lines
+from coreto.check.classes.grades import grade_of
+from coreto.check.classes.group import Report
+from coreto.check.exchange import Message, body_of, topic_of
+from coreto.check.reports.text_report import verdict_lines
+from coreto.check.rules.catalogue import EVERY_RULE
 from coreto.check.rules.judging import ProgramVerdict
-from coreto.check.rules.rule import PASSED, RESULTS, Result
-from coreto.texts import N_, _, language
+from coreto.check.rules.rule import PASSED, AnyVerdict
+from coreto.check.system.report import SystemReport
+from coreto.texts import N_, _
 from coreto.texts.toml_file import TomlError, read_toml_file
 from coreto.texts.written import reason_of
 from coreto.wire.names import printable
 
 WEIGHTS_BYTES_MAX = 100_000
 POINTS_MAX = 1_000_000
-STYLE = (
-    "body{font:16px/1.5 system-ui,sans-serif;max-width:70rem;margin:2rem auto;padding:0 1rem}"
-    "pre{overflow:auto;font-size:.85rem;background:#8881;padding:1rem}svg{max-width:100%;height:auto}"
-    "td,th{padding:.2rem .5rem;text-align:left;border-bottom:1px solid #8884}"
-)
 _FORMULA = re.compile(r"\s*[=+\-@]")
 """Matches the text of a cell that a spreadsheet would compute."""
 _NOT_XML = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
@@ -40,31 +36,25 @@ class FormatError(Exception):
     """Raised if a report cannot be written."""
 
 
-def write_files(report: CheckReport, options: argparse.Namespace, tell: Callable[[str], None]) -> None:
-    """Write every requested file; raise `FormatError` if one of them cannot be written."""
-    makers: dict[str, Callable[[], str]] = {
-        "junit": lambda: junit([("", report)]),
-        "gradescope": lambda: gradescope(report, read_weights(options.weights)),
-        "html": lambda: page([("", report)]),
-    }
-    for name, make in makers.items():
-        if path := getattr(options, name):
-            write_file(Path(path), make(), tell)
-
-
-def write_file(path: Path, text: str, tell: Callable[[str], None]) -> None:
+def write_file(path: Path, text: str, tell: Callable[[str], None] | None = None) -> None:
     """Write a report to a file; raise `FormatError` if that fails."""
     try:
         path.write_text(text, "utf-8", "replace", newline="")
     except OSError as error:
         raise FormatError(_("{file} cannot be written: {reason}", file=path, reason=reason_of(error))) from None
-    tell(_("Saved in {file}.", file=path))
+    if tell:
+        tell(_("Saved in {file}.", file=path))
 
 
 # JSON.
 
 
-def report_data(report: CheckReport) -> dict[str, Any]:
+def report_data(report: Report) -> dict[str, Any]:
+    """Return the JSON of a report. Programs and systems were released with different keys."""
+    if isinstance(report, SystemReport):
+        data: dict[str, Any] = msgspec.to_builtins(report)
+        del data["pictures"]
+        return data
     return {
         "kind": report.kind,
         "seed": report.seed,
@@ -79,7 +69,7 @@ def report_data(report: CheckReport) -> dict[str, Any]:
 
 
 def _verdict_data(verdict: ProgramVerdict) -> dict[str, Any]:
-    rule = ALL_RULES[verdict.rule]
+    rule = EVERY_RULE[verdict.rule]
     return {
         "rule": verdict.rule,
         "passed": PASSED.get(verdict.result),
@@ -91,6 +81,8 @@ def _verdict_data(verdict: ProgramVerdict) -> dict[str, Any]:
         "help": "" if verdict.result == "ok" else _(rule.do),
         "needs": list(verdict.needs),
         "messages": [_message_data(message) for message in verdict.messages],
+        "checked": verdict.checked,
+        "remark": verdict.remark,
     }
 
 
@@ -145,7 +137,7 @@ def xml_text(text: str) -> str:
     return escape(_NOT_XML.sub("?", text))
 
 
-def junit(reports: list[tuple[str, CheckReport]]) -> str:
+def junit(reports: Iterable[tuple[str, Report]]) -> str:
     """Return reports as JUnit XML, each with the name of its group.
 
     A broken rule becomes a failure. A rule without a verdict becomes an error.
@@ -164,29 +156,31 @@ def junit(reports: list[tuple[str, CheckReport]]) -> str:
     return "\n".join([*lines, "</testsuites>", ""])
 
 
-def _case(verdict: ProgramVerdict, report: CheckReport, suite: str) -> str:
-    title = xml_text(f"{verdict.rule} {_(ALL_RULES[verdict.rule].title)}")
+def _case(verdict: AnyVerdict, report: Report, suite: str) -> str:
     tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
-    words = xml_text("\n".join(verdict_lines(verdict, report))) if verdict.result not in ("ok", "not reached") else ""
+    words = xml_text(_explanation(verdict, report))
     inner = f'<{tag} message="{xml_text(verdict.cause)}">{words}</{tag}>' if tag else ""
     inner = f"<system-out>{words}</system-out>" if not tag and words else inner
-    return f'<testcase classname="{suite}" name="{title}">{inner}</testcase>'
+    return f'<testcase classname="{suite}" name="{xml_text(f"{verdict.rule} {verdict.title}")}">{inner}</testcase>'
+
+
+def _explanation(verdict: AnyVerdict, report: Report) -> str:
+    return "\n".join(verdict_lines(verdict, report)) if verdict.cause or verdict.checked else ""
 
 
 # Points.
 
 
-def read_weights(path: str | None, also: Collection[str] = ()) -> dict[str, float]:
-    """Read the points for each rule from a TOML file; without a file, each rule has 1 point. `also` are the numbers of
-    further rules. Raise `FormatError` if the file cannot be used."""
-    known = [*ALL_RULES, *also]
+def read_weights(path: str | None) -> dict[str, float]:
+    """Read the points for each rule from a TOML file; without a file, each rule has 1 point. Raise `FormatError` if
+    the file cannot be used."""
     if path is None:
-        return dict.fromkeys(known, 1.0)
+        return dict.fromkeys(EVERY_RULE, 1.0)
     try:
         file = read_toml_file(Path(path), WEIGHTS_BYTES_MAX)
         found: dict[str, float] = file.convert(dict[str, Annotated[float, msgspec.Meta(ge=0, le=POINTS_MAX)]])
         numbers = [rule.upper() for rule in found]
-        unknown = [rule for rule in found if rule.upper() not in known]
+        unknown = [rule for rule in found if rule.upper() not in EVERY_RULE]
         twice = [rule for rule in found if numbers.count(rule.upper()) > 1]
         lacking = N_("There is no rule {rule}: see `coreto check list`.")
         file.refuse([((rule,), _(lacking, rule=printable(rule))) for rule in unknown])
@@ -198,64 +192,24 @@ def read_weights(path: str | None, also: Collection[str] = ()) -> dict[str, floa
     return dict(zip(numbers, found.values(), strict=True))
 
 
-def points(results: Mapping[str, Result], weights: Mapping[str, float]) -> float | None:
-    """Return the sum of the points for the rules that a program follows. Return None if a rule with points has no
-    verdict, or if no rule was judged: a number would punish the program for what the checker could not do."""
-    counted = {rule: result for rule, result in results.items() if weights.get(rule)}
-    if "no verdict" in counted.values() or not any(result in PASSED for result in results.values()):
-        return None
-    return sum(weights[rule] for rule, result in counted.items() if PASSED.get(result))
-
-
-def gradescope(report: CheckReport, weights: Mapping[str, float]) -> str:
+def gradescope(report: Report, weights: Mapping[str, float]) -> str:
     """Return a report in the format of Gradescope's results.json.
 
-    A rule without a verdict gets no score. Gradescope rejects such a file unless it has a total, so the total is that
+    A rule that was not judged gets no score. Gradescope rejects such a file unless it has a total, so the total is that
     of the other rules, and the output says so.
     """
-    tests = [_graded(verdict, report, weights[verdict.rule]) for verdict in report.verdicts if verdict.rule in weights]
-    total = sum(test.get("score", 0.0) for test in tests)
-    data: dict[str, Any] = {"score": total, "tests": tests, "execution_time": report.seconds}
-    if report.trouble or points({verdict.rule: verdict.result for verdict in report.verdicts}, weights) is None:
+    verdicts: Sequence[AnyVerdict] = report.verdicts
+    tests = [_graded(verdict, report, weights[verdict.rule]) for verdict in verdicts if verdict.rule in weights]
+    grade = grade_of({verdict.rule: verdict.result for verdict in verdicts}, weights)
+    data: dict[str, Any] = {"score": grade.certain, "tests": tests, "execution_time": report.seconds}
+    if report.trouble or grade.open or not verdicts:
         warning = _("This score is incomplete: not every rule got a verdict. A person must look at this submission.")
         data["output"] = f"{warning}\n{report.trouble}".strip()
     return msgspec.json.format(msgspec.json.encode(data)).decode()
 
 
-def _graded(verdict: ProgramVerdict, report: CheckReport, points: float) -> dict[str, Any]:
+def _graded(verdict: AnyVerdict, report: Report, points: float) -> dict[str, Any]:
     passed = PASSED.get(verdict.result)
     score = {} if passed is None else {"score": points if passed else 0.0, "status": "passed" if passed else "failed"}
-    words = "" if verdict.result == "ok" else "\n".join(verdict_lines(verdict, report))
-    title = _(ALL_RULES[verdict.rule].title)
-    return {"number": verdict.rule, "name": title, "max_score": points, "output": words, **score}
-
-
-# HTML.
-
-
-def page(reports: list[tuple[str, CheckReport]], before: str = "") -> str:
-    """Return one HTML document with all reports. `before` is HTML to put above the reports."""
-    parts = [part for group, report in reports for part in _section(group, report)]
-    head = (
-        f'<!doctype html><html lang="{language()}"><meta charset="utf-8"><title>coreto check</title>'
-        f"<style>{STYLE}</style><body>"
-    )
-    return "\n".join([head, before, *parts, ""])
-
-
-def _section(group: str, report: CheckReport) -> Iterator[str]:
-    yield f"<h1>{escape(f'{group} {report.kind}'.strip())}</h1>"
-    if report.trouble:
-        yield f"<p>{escape(report.trouble)}</p>"
-        return
-    rows = "".join(
-        f"<tr><td>{verdict.rule}<td>{MARKS[verdict.result]} {escape(_(RESULTS[verdict.result]))}"
-        f"<td>{escape(_(ALL_RULES[verdict.rule].title))}"
-        for verdict in report.verdicts
-    )
-    yield f"<table>{rows}</table>"
-    for verdict in report.verdicts:
-        if verdict.result in ("wrong", "fragile", "differs"):
-            yield f"<h2>{verdict.rule}</h2><pre>{escape(chr(10).join(verdict_lines(verdict, report)))}</pre>"
-            yield draw_failure(report, verdict, f"{verdict.rule}  {_(ALL_RULES[verdict.rule].broken)}")
-    yield f"<pre>{escape(list(report_lines(report))[-1])}</pre>"
+    output = _explanation(verdict, report)
+    return {"number": verdict.rule, "name": verdict.title, "max_score": points, "output": output, **score}

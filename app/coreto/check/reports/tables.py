@@ -1,180 +1,200 @@
-"""Writes the results of a class: as text, CSV, JSON, JUnit and HTML."""
+"""Writes the results of a class: as text, CSV, JSON and JUnit."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from html import escape
 from typing import Any
-from urllib.parse import quote
 
 import msgspec
 
+from coreto.check.classes.grades import Grade, grade_of
 from coreto.check.classes.group import Group
-from coreto.check.programs.report import ALL_RULES, CheckReport
-from coreto.check.reports.formats import junit, page, report_data, table_csv
-from coreto.check.reports.system_formats import STYLE, system_html, system_suite
-from coreto.check.reports.text_report import MARKS
-from coreto.check.rules.rule import PASSED, RESULTS, Result
-from coreto.check.rules.system.catalogue import SYSTEM_RULES
+from coreto.check.programs.report import CheckReport
+from coreto.check.reports.formats import junit, report_data, table_csv
+from coreto.check.rules.catalogue import EVERY_RULE
+from coreto.check.rules.rule import MARKS, PASSED, RESULTS
 from coreto.output.visible import visible, width
-from coreto.texts import _
+from coreto.texts import N_, _, language
 
 SUBJECT_SHARE = 1 / 3
 """A rule is a subject for a lesson if at least this share of the groups with a verdict on it broke it."""
 SUBJECT_GROUPS = 2
 NAME_COLUMNS = 24
-RULE_NUMBERS = (*ALL_RULES, *SYSTEM_RULES)
+RULES_SHOWN = 5
+"""Maximum rules with the same result in a line of the text table."""
+
+Weights = Mapping[str, float]
+Cell = str | float | None
 
 
-def folder_lines(groups: Sequence[Group]) -> Iterator[str]:
+def _numbers(**last: int) -> frozenset[str]:
+    return frozenset(f"{letter}{number + 1}" for letter, count in last.items() for number in range(count))
+
+
+FIRST_RULES, OLDER_FIRST_RULES = _numbers(C=17, S=13, R=4, P=33), _numbers(C=16, S=13, R=4)
+"""The rules whose CSV columns come before `wrong`. Scripts count columns, so every later rule is appended."""
+_HEADS = {
+    "group": N_("group"),
+    "wrong": N_("wrong"),
+    "fragile": N_("fragile"),
+    "points": N_("points"),
+    "note": N_("remarks"),
+    "points_min": N_("certain points"),
+    "points_max": N_("possible points"),
+    "points_total": N_("out of"),
+    "open": N_("to decide"),
+    "teacher": N_("decided by the teacher"),
+}
+
+
+def folder_lines(groups: Sequence[Group], weights: Weights) -> Iterator[str]:
     """Yield the table of all groups, their remarks, and the rules that many groups broke."""
-    rules = _rules(groups)
-    rows = [[_("group"), *rules, _("wrong"), _("fragile"), _("no verdict")]]
-    for group in groups:
-        results = group.results()
-        counts = ["" if count is None else str(count) for count in _counts(group)]
-        rows.append(
-            [_shortened(group.name), *(MARKS[results[rule]] if rule in results else "" for rule in rules), *counts]
-        )
-    widths = [max(width(row[column]) for row in rows) for column in range(len(rows[0]))]
+    rows = [(_("group"), _("points"), _("rules that are not ok"))]
+    rows += [(_shortened(group.name), points_text(group.grade(weights)), _not_ok(group)) for group in groups]
+    widths = [max(width(row[column]) for row in rows) for column in range(2)]
     for row in rows:
-        yield " ".join(cell + " " * (size - width(cell)) for cell, size in zip(row, widths, strict=True)).rstrip()
+        padded = (cell + " " * (size - width(cell)) for cell, size in zip(row, widths, strict=False))
+        yield "  ".join([*padded, row[-1]]).rstrip()
     yield ""
-    yield from _legend(groups)
+    if lines := list(legend(groups)):
+        yield from (*lines, "")
     for group in groups:
-        yield from (f"{group.name}: {note}" for note in _remarks(group))
-    yield from _subject_lines(groups)
+        yield from (f"{group.name}: {note}" for note in remarks(group))
+    yield from subject_lines(groups)
+
+
+def points_text(grade: Grade | None) -> str:
+    """Return a grade such as `21 / 30`, or with its range."""
+    if grade is None:
+        return ""
+    span = f"{number_text(grade.certain)}\u2013{number_text(grade.possible)}"
+    return f"{span if grade.open else number_text(grade.certain)} / {number_text(grade.total)}"
+
+
+def number_text(number: float) -> str:
+    return f"{number:.10g}".replace(".", "," if language() == "pt" else ".")
 
 
 def subjects(groups: Sequence[Group]) -> list[tuple[str, int, int]]:
     """Return the rules that many groups broke, most frequent first: each with the number of groups that broke it, and
     of those that got a verdict on it."""
-    found = []
-    for rule in _rules(groups):
-        results = [result for group in groups if (result := group.results().get(rule)) in PASSED]
+    found, every = [], [group.results() for group in groups]
+    for rule in rules_in(groups):
+        results = [result for own in every if (result := own.get(rule)) in PASSED]
         if results.count("wrong") >= max(SUBJECT_GROUPS, SUBJECT_SHARE * len(results)):
             found.append((rule, results.count("wrong"), len(results)))
     return sorted(found, key=lambda row: -row[1])
 
 
-def folder_csv(groups: Sequence[Group], weights: Mapping[str, float], *, excel: bool = False) -> str:
-    """Return the table as CSV. With `excel` it is for people, and its headings are in their language."""
-    rules = _rules(groups)
-    heads = (_("group"), _("wrong"), _("fragile"), _("points"), _("remarks"))
-    first, *last = heads if excel else ("group", "wrong", "fragile", "points", "note")
-    rows: list[Sequence[str | float | None]] = [[first, *rules, *last]]
-    for group in groups:
-        results = group.results()
-        numbers = group.count("wrong"), group.count("fragile"), group.points(weights)
-        rows.append([group.name, *(results.get(rule, "") for rule in rules), *numbers, "; ".join(_remarks(group))])
-    return table_csv(rows, excel=excel)
+def folder_csv(groups: Sequence[Group], weights: Weights, *, excel: bool = False, older: bool = False) -> str:
+    """Return the table as CSV. With `excel` it is for people, and its headings are in their language. `older` gives
+    the columns and the numbers of the first release that had this table."""
+    rules, early = rules_in(groups), OLDER_FIRST_RULES if older else FIRST_RULES
+    name, *totals = _HEADS
+    columns = [name, *(rule for rule in rules if rule in early), *totals, *(one for one in rules if one not in early)]
+    heads = [_(_HEADS[column]) if excel and column in _HEADS else column for column in columns]
+    cells = [_cells(group, weights) | (_older_cells(group, weights) if older else {}) for group in groups]
+    return table_csv([heads, *([row.get(column) for column in columns] for row in cells)], excel=excel)
 
 
-def folder_data(groups: Sequence[Group], weights: Mapping[str, float]) -> dict[str, Any]:
+def _cells(group: Group, weights: Weights) -> dict[str, Cell]:
+    decisions = (f"{one.rule} {one.result}: {one.remark}" for one in group.verdicts() if one.checked)
+    cells: dict[str, Cell] = {
+        "group": group.name,
+        **group.results(),
+        "wrong": group.count("wrong"),
+        "fragile": group.count("fragile"),
+        "note": "; ".join(remarks(group)),
+        "teacher": "; ".join(decision.removesuffix(": ") for decision in decisions),
+    }
+    if grade := group.grade(weights):
+        cells |= {"points": grade.points, "points_min": grade.certain, "points_max": grade.possible}
+        cells |= {"points_total": grade.total, "open": " ".join(grade.open)}
+    return cells
+
+
+def _older_cells(group: Group, weights: Weights) -> dict[str, Cell]:
+    """That release had a number in every row, and counted only the rules that it had."""
+    results = {rule: result for rule, result in group.results().items() if rule != "C17"}
+    every = list(results.values())
+    return {"wrong": every.count("wrong"), "fragile": every.count("fragile"),
+            "points": grade_of(results, weights).certain}  # fmt: skip
+
+
+def folder_data(groups: Sequence[Group], weights: Weights) -> dict[str, Any]:
     rows = [
         {
             "group": group.name,
             "notes": list(group.notes),
             "reports": [report_data(report) for report in group.reports],
-            "system": msgspec.to_builtins(group.system),
+            "system": group.system and report_data(group.system),
             "judged": group.is_judged(),
-            "points": group.points(weights),
+            "points": grade.points if grade else None,
             "page": group.page,
+            "grade": msgspec.to_builtins(grade),
+            "decisions": [
+                {"rule": one.rule, "result": one.result, "checked": one.checked, "remark": one.remark}
+                for one in group.verdicts()
+                if one.checked
+            ],
         }
-        for group in groups
+        for group, grade in ((group, group.grade(weights)) for group in groups)
     ]
     return {"groups": rows, "subjects": [{"rule": rule, "groups": count} for rule, count, _judged in subjects(groups)]}
 
 
 def folder_junit(groups: Sequence[Group]) -> str:
     """A group of which nothing could be run is a suite with one error."""
-    reports = [(group.name, report) for group in groups for report in group.reports]
-    empty = [group for group in groups if not group.is_whole or not (group.reports or group.system)]
-    reports += [(group.name, CheckReport("client", 0, trouble=" ".join(group.notes))) for group in empty]
-    suites = "".join(system_suite(group.name, group.system) for group in groups if group.system)
-    before, end, after = junit(reports).rpartition("</testsuites>")
-    return before + suites + end + after
-
-
-def folder_page(groups: Sequence[Group]) -> str:
-    """Return one HTML document: the table, then every report."""
-    systems = [system_html(group.name, group.system) for group in groups if group.system]
-    return page(
-        [(group.name, report) for group in groups for report in group.reports], "".join([_table(groups), *systems])
+    empty = [group for group in groups if not group.is_whole or not group.every_report()]
+    return junit(
+        [
+            *((group.name, report) for group in groups for report in group.reports),
+            *((group.name, CheckReport("client", 0, trouble=" ".join(group.notes))) for group in empty),
+            *((group.name, group.system) for group in groups if group.system),
+        ]
     )
 
 
-def index_page(groups: Sequence[Group]) -> str:
-    """Return the table, with a link to each group's page."""
-    return page([], _table(groups, has_links=True))
-
-
-def group_page(group: Group) -> str:
-    """Return a page that names no other group."""
-    notes = "".join(f"<p>{escape(note)}</p>" for note in group.notes if not group.system or not group.system.trouble)
-    system = (
-        system_html(group.name, group.system, group.notes) if group.system else f"<h1>{escape(group.name)}</h1>{notes}"
-    )
-    return page([(group.name, report) for report in group.reports], STYLE + system)
-
-
-def _table(groups: Sequence[Group], *, has_links: bool = False) -> str:
-    rules = _rules(groups)
-    heads = [f'<th scope="col"><abbr title="{escape(_title(rule))}">{rule}</abbr>' for rule in rules]
-    ends = [f'<th scope="col">{escape(head)}' for head in (_("wrong"), _("fragile"), _("no verdict"))]
-    rows = ['<tr><th scope="col">' + escape(_("group")) + "".join(ends + heads)]
-    for group in groups:
-        name, results = escape(group.name), group.results()
-        link = f'<a href="{quote(group.page)}">{name}</a>' if has_links and group.page else name
-        counts = "".join(f"<td>{'' if count is None else count}" for count in _counts(group))
-        rows.append(f'<tr><th scope="row">{link}{counts}' + "".join(_cell(rule, results.get(rule)) for rule in rules))
-    remarks = [f"<li><b>{escape(group.name)}</b>: {escape(note)}" for group in groups for note in _remarks(group)]
-    lines = [f"<p>{escape(line)}</p>" for line in (*_legend(groups), *_subject_lines(groups)) if line]
-    title = escape(_("The class"))
-    table = f'<div class="wide" role="region" aria-label="{title}" tabindex="0"><table>{"".join(rows)}</table></div>'
-    return f"{STYLE}<h1>{title}</h1>{table}{''.join(lines)}" + (f"<ul>{''.join(remarks)}</ul>" if remarks else "")
-
-
-def _cell(rule: str, result: Result | None) -> str:
-    if result is None:
-        return "<td>"
-    hint = escape(f"{_title(rule)}: {_(RESULTS[result])}")
-    return f'<td class="{result.replace(" ", "-")}" title="{hint}">{MARKS[result]}'
-
-
-def _legend(groups: Sequence[Group]) -> Iterator[str]:
+def legend(groups: Sequence[Group]) -> Iterator[str]:
     used = {result for group in groups for result in group.results().values()}
-    if used:
-        yield from (f"{MARKS[result]} {_(meaning)}" for result, meaning in RESULTS.items() if result in used)
-        yield ""
+    yield from (f"{MARKS[result]} {_(meaning)}" for result, meaning in RESULTS.items() if result in used)
+    if any(verdict.checked for group in groups for verdict in group.verdicts()):
+        yield "* " + _("decided by the teacher")
 
 
-def _remarks(group: Group) -> Sequence[str]:
-    return group.notes if group.is_judged() else (group.summary(), *group.notes[1:])
+def remarks(group: Group) -> list[str]:
+    notes = list(group.notes) if group.is_judged() else [group.summary(), *group.notes[1:]]
+    if group.outdated:
+        rules = ", ".join(group.outdated)
+        notes.append(_("The check has another result than when you decided. Look again at {rules}.", rules=rules))
+    return notes
 
 
-def _subject_lines(groups: Sequence[Group]) -> Iterator[str]:
+def subject_lines(groups: Sequence[Group]) -> Iterator[str]:
     for rule, count, judged in subjects(groups):
         yield _(
             "{count} of {groups} groups broke {rule}. A subject for the next lesson: {title}",
             rule=rule,
             count=count,
             groups=judged,
-            title=_title(rule),
+            title=_(EVERY_RULE[rule].title),
         )
 
 
-def _counts(group: Group) -> list[int | None]:
-    return [group.count("wrong"), group.count("fragile"), group.count("no verdict")]
-
-
-def _rules(groups: Sequence[Group]) -> list[str]:
+def rules_in(groups: Sequence[Group]) -> list[str]:
     there = {rule for group in groups for rule in group.results()}
-    return [rule for rule in RULE_NUMBERS if rule in there]
+    return [rule for rule in EVERY_RULE if rule in there]
 
 
-def _title(rule: str) -> str:
-    return _(ALL_RULES[rule].title if rule in ALL_RULES else SYSTEM_RULES[rule].title)
+def _not_ok(group: Group) -> str:
+    """List the rules by their result. One that is `ok` is listed only if the teacher says so."""
+    lists = []
+    for result in sorted(RESULTS, key=lambda result: result == "ok"):
+        own = (one for one in group.verdicts() if one.result == result and (result != "ok" or one.checked))
+        if rules := [one.rule + ("*" if one.checked else "") for one in own]:
+            more = f" +{len(rules) - RULES_SHOWN}" if len(rules) > RULES_SHOWN else ""
+            lists.append(f"{MARKS[result]} {' '.join(rules[:RULES_SHOWN])}{more}")
+    return "  ".join(lists)
 
 
 def _shortened(name: str) -> str:

@@ -1,4 +1,4 @@
-"""Writes the report of a check as text: the broken rules, the bytes that show the error, and how to correct it."""
+"""Writes the report on a program or a system as text: what stopped, the broken rules, their evidence, and the fix."""
 
 from __future__ import annotations
 
@@ -6,21 +6,16 @@ from collections.abc import Iterator
 
 import msgpack
 
-from coreto.check.programs.exchange import Message, body_of
-from coreto.check.programs.report import ALL_RULES, CheckReport
+from coreto.check.classes.group import Report
+from coreto.check.exchange import Message, body_of
+from coreto.check.programs.report import CheckReport
+from coreto.check.rules.catalogue import EVERY_RULE
 from coreto.check.rules.judging import ProgramVerdict
-from coreto.check.rules.rule import RESULTS, Result
+from coreto.check.rules.rule import MARKS, RESULTS, AnyVerdict, Result
+from coreto.check.system.report import Exhibit, SystemReport
 from coreto.texts import N_, _
 from coreto.wire.names import printable
 
-MARKS: dict[Result, str] = {
-    "ok": "✓",
-    "wrong": "✗",
-    "fragile": "!",
-    "differs": "~",
-    "not reached": "-",
-    "no verdict": "?",
-}
 SHOWN = ("wrong", "fragile", "differs")
 """Results that are explained, the worst first."""
 INDENT = "      "
@@ -40,51 +35,141 @@ _COUNTS: dict[Result, str] = {
 }
 
 
-def report_lines(report: CheckReport, journal: str = "") -> Iterator[str]:
+def report_lines(report: Report, journal: str = "") -> Iterator[str]:
     """Yield the lines of a report. `journal` is the name of the file with the record of the check."""
     if report.trouble:
-        yield _("There is no verdict: {reason}", reason=report.trouble)
+        yield summary(report)
+        yield from (f"{INDENT}{line}" for line in trouble_lines(report))
         return
+    if isinstance(report, SystemReport):
+        yield from _stop_lines(report)
     for result in SHOWN:
         for verdict in report.verdicts:
             if verdict.result == result:
                 yield from verdict_lines(verdict, report, journal)
                 yield ""
-    yield from _unknown_lines(report)
-    yield from _dialect_lines(report)
-    yield _summary(report)
-    yield from _conditions(report)
+    yield from _open_lines(report)
+    yield from _system_lines(report) if isinstance(report, SystemReport) else _dialect_lines(report)
+    yield summary(report)
+    if isinstance(report, CheckReport):
+        yield from _conditions(report)
 
 
-def verdict_lines(verdict: ProgramVerdict, report: CheckReport, journal: str = "") -> Iterator[str]:
-    """Yield the lines about one rule whose result is not `ok`."""
-    rule = ALL_RULES[verdict.rule]
-    headline = _(rule.broken if verdict.result in ("wrong", "fragile") else rule.title)
-    yield f"{MARKS[verdict.result]} {rule.number:<4}{headline:<{HEADLINE}} {verdict.part}".rstrip()
-    yield f"{INDENT}{verdict.cause}"
-    if verdict.demand:
-        yield f"{INDENT}{verdict.demand}"
-    if verdict.messages:
+def summary(report: Report) -> str:
+    if report.trouble:
+        return _("There is no verdict: {reason}", reason=report.trouble)
+    words = []
+    for result in RESULTS:
+        if found := [verdict.rule for verdict in report.verdicts if verdict.result == result]:
+            numbers = f" ({', '.join(found)})" if result != "ok" else ""
+            words.append(_(_COUNTS[result], count=len(found)) + numbers)
+    counts = ", ".join(words) or _("No rule applies to this program in this part of the assignment")
+    if isinstance(report, SystemReport):
+        counts = _("Assignment {edition}: {counts}", edition=report.edition, counts=counts)
+    return f"{counts}. {report.seconds:g} s."
+
+
+def trouble_lines(report: Report) -> tuple[str, ...]:
+    return report.trouble_lines if isinstance(report, SystemReport) else ()
+
+
+def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "") -> Iterator[str]:
+    """Yield the lines about one rule."""
+    yield f"{MARKS[verdict.result]} {verdict.rule:<4}{headline(verdict):<{HEADLINE}} {verdict.part}".rstrip()
+    demand = verdict.demand if verdict.result == "wrong" else ""
+    yield from (f"{INDENT}{line}" for line in (decided(verdict), verdict.remark, verdict.cause, demand) if line)
+    for lines in (list(evidence_lines(verdict)), _labelled(helps(verdict, report, journal))):
+        if lines:
+            yield ""
+            yield from (f"{INDENT}{line}" for line in lines)
+
+
+def headline(verdict: AnyVerdict) -> str:
+    """A headline that accuses is for what the check has proved."""
+    rule = EVERY_RULE[verdict.rule]
+    is_broken = verdict.result in ("wrong", "fragile") and verdict.checked in (None, "wrong", "fragile")
+    return _(rule.broken if is_broken and rule.broken else rule.title)
+
+
+def decided(verdict: AnyVerdict) -> str:
+    """Return the sentence that marks a result as the teacher's, or an empty string if it is the check's."""
+    if verdict.checked is None:
+        return ""
+    checked = _(RESULTS[verdict.checked])
+    if verdict.result == "ok":
+        return _("The teacher decided: right. The check had said: {result}.", result=checked)
+    return _("The teacher decided: wrong. The check had said: {result}.", result=checked)
+
+
+def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
+    """Return what leads from a verdict to its fix, each with a label."""
+    found = [(_("Tap:"), finding) for finding in verdict.findings]
+    if verdict.result in SHOWN:
+        found += [(_("Fix:"), _(do))] if (do := EVERY_RULE[verdict.rule].do) else []
+        found += [(_("Retry:"), again(report, verdict.rule))] if isinstance(report, CheckReport) else []
+        found += [(_("See:"), f"coreto open {journal}")] if journal else []
+    return found
+
+
+def evidence_lines(verdict: AnyVerdict, *, with_bytes: bool = False) -> Iterator[str]:
+    """Yield the messages and other lines that show a verdict. A program's messages always come with their bytes."""
+    if verdict.messages and isinstance(verdict.messages[0], Message):
+        yield from _field_lines(verdict)
+    for message in verdict.messages:
+        if isinstance(message, Exhibit):
+            topic = f"[{message.topic}] " if message.topic else ""
+            way = f"{moment(message.time)}  {message.sender} → {message.receiver}"
+            yield f"{way}  {topic}{message.content or message.hex}"
+            if with_bytes and message.content:
+                yield f"        {message.hex}"
+    yield from verdict.lines
+
+
+def moment(seconds: float) -> str:
+    """Return a time since the start of a system as minutes and seconds."""
+    tenths = max(0, round(seconds * 10))
+    return f"{tenths // 600}:{tenths % 600 / 10:04.1f}"
+
+
+def _labelled(rows: list[tuple[str, str]]) -> list[str]:
+    width = max((len(label) for label, _text in rows), default=0)
+    return [f"{label:<{width}} {text}" for label, text in rows]
+
+
+def _stop_lines(report: SystemReport) -> Iterator[str]:
+    if report.stops:
+        yield _("What stopped, and when")
+        for stop in report.stops:
+            yield f"  {moment(stop.time)}  {stop.text}"
+            yield from (f"{INDENT}    {stop.name} | {line}" for line in stop.lines)
         yield ""
-        yield from (f"{INDENT}{line}" for line in evidence_lines(verdict))
-    if verdict.result == "no verdict":
-        return
-    yield ""
-    helps = [(_("Fix:"), _(rule.do)), (_("Retry:"), again(report, verdict.rule))]
-    helps += [(_("See:"), f"coreto open {journal}")] if journal else []
-    width = max(len(label) for label, _text in helps)
-    for label, text in helps:
-        yield f"{INDENT}{label:<{width}} {text}"
 
 
-def _unknown_lines(report: CheckReport) -> Iterator[str]:
-    reasons: dict[str, list[str]] = {}
-    for verdict in report.verdicts:
-        if verdict.result == "no verdict":
-            reasons.setdefault(verdict.cause, []).append(verdict.rule)
-    for reason, rules in reasons.items():
-        yield f"{MARKS['no verdict']} {', '.join(rules)}: {reason}"
+def _open_lines(report: Report) -> Iterator[str]:
+    """Rules that lack a verdict for the same reason share one line."""
+    for result in ("no verdict", "not reached"):
+        alike: dict[str, list[AnyVerdict]] = {}
+        for verdict in report.verdicts:
+            if verdict.result == result:
+                alike.setdefault(verdict.cause, []).append(verdict)
+        for cause, verdicts in alike.items():
+            if len(verdicts) == 1:
+                yield from verdict_lines(verdicts[0], report)
+            else:
+                yield f"{MARKS[result]} {', '.join(verdict.rule for verdict in verdicts)}: {cause}"
+                shown = (line for one in verdicts for line in (*evidence_lines(one), *_labelled(helps(one, report))))
+                yield from (f"{INDENT}{line}" for line in dict.fromkeys(shown))
+            yield ""
+
+
+def _system_lines(report: SystemReport) -> Iterator[str]:
+    if passed := [f"{MARKS['ok']} {one.rule:<4}{one.title}" for one in report.verdicts if one.result == "ok"]:
+        yield from (*passed, "")
+    if report.beyond:
+        yield _("Beyond the assignment, and in no grade")
+        yield from (f"  {line}" for line in report.beyond)
         yield ""
+    yield from report.remarks
 
 
 def _dialect_lines(report: CheckReport) -> Iterator[str]:
@@ -106,7 +191,7 @@ def again(report: CheckReport, rule: str) -> str:
     return f"{before} --only {rule} --seed {report.seed}{dashes}{command}"
 
 
-def evidence_lines(verdict: ProgramVerdict) -> Iterator[str]:
+def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
     """Yield the messages that led to a verdict, each with the bytes and the value of the field in question."""
     rows = [(_way(message), _label(message), *_piece(message, verdict.key)) for message in verdict.messages]
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
@@ -160,17 +245,6 @@ def _length(raw: bytes) -> int:
 def _whole(message: Message) -> str:
     content = body_of(message)
     return printable(content.fields, 100) if content.fields else ""
-
-
-def _summary(report: CheckReport) -> str:
-    words = []
-    for result in RESULTS:
-        found = [verdict.rule for verdict in report.verdicts if verdict.result == result]
-        if found:
-            numbers = f" ({', '.join(found)})" if result != "ok" else ""
-            words.append(_(_COUNTS[result], count=len(found)) + numbers)
-    summary = ", ".join(words) or _("No rule applies to this program in this part of the assignment")
-    return f"{summary}. {report.seconds:g} s."
 
 
 def _conditions(report: CheckReport) -> Iterator[str]:

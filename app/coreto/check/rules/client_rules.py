@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import groupby, pairwise
 
-from coreto.check.programs.exchange import Call, Exchange, Message, body_of, is_covered, meaning_of, number_at
-from coreto.check.programs.operators import COMPLAINT
-from coreto.check.programs.words import FIELDS, WRITES, outcome_of
+from coreto.check.dialects import FIELDS, WRITES, outcome_of
+from coreto.check.exchange import Call, Exchange, Message, body_of, is_covered, meaning_of, number_at
 from coreto.check.rules.judging import Finding, NotDueError, NotSeenError
 from coreto.check.rules.rule import Rule
-from coreto.check.rules.screen_rules import C10, C11, C12, C13, C14, C15
+from coreto.check.rules.screen_rules import C10, C11, C12, C13, C14, C15, COMPLAINT
 from coreto.texts import N_, _
 from coreto.wire.limits import CLOCK_MAX
 from coreto.wire.names import printable

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
-from coreto.check.programs.exchange import Act, Exchange, body_of
-from coreto.check.programs.words import coordinator_in, server_name
+from coreto.check.dialects import coordinator_in, server_name
+from coreto.check.exchange import Act, Exchange, body_of
 from coreto.check.rules.judging import Finding, NotSeenError
 from coreto.check.rules.rule import Rule
 from coreto.texts import N_, _

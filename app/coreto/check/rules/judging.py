@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from coreto.check.editions import Edition
-from coreto.check.programs.exchange import Exchange, Message
+from coreto.check.exchange import Exchange, Message
 from coreto.check.rules.rule import Result, Rule, Verdict, due_rules, parts_of
 from coreto.texts import _
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coreto.check.programs.exchange import Content, Exchange, Message, body_of, number_at
+from coreto.check.exchange import Content, Exchange, Message, body_of, number_at
 from coreto.check.rules.judging import Finding, NotSeenError
 from coreto.check.rules.rule import Rule
 from coreto.check.rules.server_rules import S1, S3, manner_findings

@@ -24,7 +24,15 @@ RESULTS: dict[Result, str] = {
     "fragile": N_("works until something fails"),
     "differs": N_("the assignment does not define this, and other programs do it differently"),
     "not reached": N_("depends on a rule that failed"),
-    "no verdict": N_("the program was too slow, or the checker could not test this"),
+    "no verdict": N_("the check could not be sure"),
+}
+MARKS: dict[Result, str] = {
+    "ok": "✓",
+    "wrong": "✗",
+    "fragile": "!",
+    "differs": "~",
+    "not reached": "-",
+    "no verdict": "?",
 }
 PASSED = {"ok": True, "fragile": True, "differs": True, "wrong": False}
 """Whether a rule with this result earns its points. The other results count neither as passed nor as failed."""
@@ -99,6 +107,10 @@ class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
     """The name of the field with the problem."""
     findings: tuple[str, ...] = ()
     """What the tap found that explains it."""
+    checked: Result | None = None
+    """If `result` is the teacher's decision: the result of the check."""
+    remark: str = ""
+    """The teacher's words."""
 
 
 def due_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:

@@ -5,14 +5,27 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from coreto.check.programs.exchange import Act, Exchange, Message, body_of, has_words
-from coreto.check.programs.operators import COMPLAINT, is_raw, is_shown
+from coreto.check.exchange import Act, Exchange, Message, body_of, has_words
 from coreto.check.rules.judging import Finding, NotSeenError
 from coreto.check.rules.rule import Rule
 from coreto.texts import N_, _
 
 _NOTHING = re.compile(r"undefined|None|null|<nil>|\?|desconhecido|unknown|an[ôo]nimo", re.IGNORECASE)
 """Matches what programs print for a field that a publication does not have."""
+COMPLAINT = re.compile(
+    r"\berr|fail|falh|recus|refus|reject|rejeit|inv[áa]lid|\bn[ãa]o |\bnot |can't|cannot|❌|✗", re.IGNORECASE
+)
+_RAW = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
+"""Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
+
+
+def is_raw(printed: str) -> bool:
+    return _RAW.search(printed) is not None and ("timestamp" in printed or "<Buffer " in printed or "[B@" in printed)
+
+
+def is_shown(printed: str, act: Act) -> bool:
+    """Whether the output has the sender and the unique word of a test message, and is not just its bytes."""
+    return act.words["token"] in printed and act.words["user"] in printed and not is_raw(printed)
 
 
 # What the user sees.

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coreto.check.programs.exchange import Act, Call, Content, Exchange, Hop, Message, body_of, number_at, topic_of
-from coreto.check.programs.words import STATUSES, listed_names, outcome_of
+from coreto.check.dialects import STATUSES, listed_names, outcome_of
+from coreto.check.exchange import Act, Call, Content, Exchange, Hop, Message, body_of, number_at, topic_of
 from coreto.check.rules.group_rules import S7, S8, S9, S11
 from coreto.check.rules.judging import Finding, NotDueError, NotSeenError
 from coreto.check.rules.rule import Rule

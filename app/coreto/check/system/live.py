@@ -12,9 +12,8 @@ from pathlib import Path
 import msgspec
 import zmq
 
-from coreto.capture.files import read_corrections
+from coreto.capture.files import CORRECTIONS_FILE, read_corrections
 from coreto.check.editions import Edition
-from coreto.check.programs.submission import FILE
 from coreto.check.system.coordination import System
 from coreto.check.system.course import Course
 from coreto.check.system.disks import LITTER
@@ -72,7 +71,7 @@ def record_system(folder: Path, setup: Setup, tell: Callable[[str], None], stop:
         with Run(Engine.find(), folder, limits=limits, sink=note, file=file, profiles=setup.profiles) as run:
             record.members = [_member(container) for container in run.containers.values()]
             record.protos = _protos(run.folder)
-            beside = (run.folder / setup.file).parent / FILE
+            beside = (run.folder / setup.file).parent / CORRECTIONS_FILE
             record.corrections = read_corrections(beside if setup.file and beside.is_file() else run.folder)
             run.build(_reporter(tell, stop))
             record.build_seconds = time.monotonic() - began

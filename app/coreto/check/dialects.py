@@ -16,7 +16,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.check.programs.exchange import Act, Content, Exchange, Message, body_of, topic_of
+from coreto.check.exchange import Act, Content, Exchange, Message, body_of, topic_of
 from coreto.launcher.dialects import dialect_names, find_dialect
 from coreto.wire.codec import Encoding, encode
 from coreto.wire.dialect import PLAIN, Frames, Requests, read_dialect, write_in

@@ -1,0 +1,87 @@
+"""The results of a class together with the teacher's decisions, and the files that are written from both."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+import msgspec
+
+from coreto.check.classes.decisions import FILE, Choice, Decision, add_decisions, one_line, read_decisions
+from coreto.check.classes.group import Group
+from coreto.check.reports import pages, tables
+from coreto.check.reports.formats import write_file
+from coreto.compose.folders import listed
+from coreto.texts import _
+
+INDEX, TABLE = "index.html", "table.csv"
+
+
+class Outputs(msgspec.Struct, frozen=True, kw_only=True):
+    """Where and how the results of a class are written."""
+
+    folder: Path
+    weights: Mapping[str, float]
+    excel: bool = False
+    older: bool = False
+    files: Mapping[str, Path] = {}
+    """Further files, by their kind: `csv`, `html` or `junit`."""
+
+
+class Gradebook:
+    """The file is the only place of the decisions, so a teacher may edit it at any time."""
+
+    def __init__(self, checked: Sequence[Group], outputs: Outputs) -> None:
+        """Raise `DecisionsError` if the file of decisions cannot be used."""
+        self.outputs = outputs
+        self.path = outputs.folder / FILE
+        self._checked = checked
+        self._written: dict[str, Group] = {}
+        self.read()
+
+    def read(self) -> None:
+        """Bring `groups` up to date with the file; raise `DecisionsError` if that cannot be used."""
+        self._decisions = read_decisions(self.path)
+        self.groups = [group.decided(self._decisions.get(one_line(group.name), {})) for group in self._checked]
+
+    def decide(self, name: str, rules: Sequence[str], result: Choice, remark: str) -> None:
+        """Save a decision about rules of a group. Raise `KeyError` if there is no such group or rule, and
+        `DecisionsError` if it cannot be saved."""
+        group = {group.name: group for group in self._checked}[name]
+        checked = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
+        add_decisions(self.path, [Decision(name, rule, result, remark, checked[rule]) for rule in rules])
+        self.read()
+
+    def unused(self) -> Iterator[str]:
+        """Yield a sentence if the file has decisions that belong to no verdict of this class."""
+        there = {(one_line(group.name), one.rule) for group in self.groups for one in group.verdicts()}
+        pairs = [(name, rule) for name, own in self._decisions.items() for rule in own if (name, rule) not in there]
+        if pairs:
+            names = listed([f"{name} {rule}" for name, rule in pairs])
+            yield _("These decisions match no group and rule of this check, and stay in {file}: {names}.",
+                    file=self.path, names=names)  # fmt: skip
+
+    def csv(self) -> str:
+        return tables.folder_csv(self.groups, self.outputs.weights, excel=self.outputs.excel, older=self.outputs.older)
+
+    def write_pages(self) -> None:
+        """Write the page of each group whose results have changed; raise `FormatError` if that fails."""
+        for group in self.groups:
+            if group.page and self._written.get(group.name) != group:
+                write_file(self.outputs.folder / group.page, pages.group_page(group, self.outputs.weights))
+                self._written[group.name] = group
+
+    def write(self, tell: Callable[[str], None] | None = None) -> None:
+        """Write all files; raise `FormatError` if that fails. A table comes last: a spreadsheet may have locked it."""
+        folder, weights = self.outputs.folder, self.outputs.weights
+        self.write_pages()
+        write_file(folder / INDEX, pages.index_page(self.groups, weights))
+        makers: dict[str, Callable[[], str]] = {
+            "html": lambda: pages.folder_page(self.groups, weights),
+            "junit": lambda: tables.folder_junit(self.groups),
+            "csv": self.csv,
+        }
+        for kind, make in makers.items():
+            if kind in self.outputs.files:
+                write_file(self.outputs.files[kind], make(), tell)
+        write_file(folder / TABLE, self.csv())

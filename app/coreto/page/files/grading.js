@@ -1,0 +1,93 @@
+// The teacher's page of decisions. Coreto writes its HTML (page/grading_views.py); this sends the clicks.
+
+import { takeKey } from "./base/link.js";
+
+const key = takeKey();
+const notice = /** @type {HTMLElement} */ (document.querySelector(".notice"));
+/** Decisions are sent one after the other, so that the last click counts. */
+let sending = Promise.resolve();
+
+/** @param {string} [text] */
+function showNotice(text = "") {
+  notice.textContent = text;
+  notice.hidden = !text;
+}
+
+/** @param {string} path @param {object} [body] @returns {Promise<Response | null>} null after a notice */
+async function ask(path, body) {
+  const headers = { "X-Coreto-Key": key, "Content-Type": "application/json" };
+  const request = body ? { method: "POST", headers, body: JSON.stringify(body) } : { headers };
+  const response = await fetch(path, request).catch(() => null);
+  if (response?.ok) return response;
+  showNotice(response?.status === 403 ? notice.dataset.refused : notice.dataset.gone);
+  return null;
+}
+
+/** @param {string} html an element with `data-part`, which takes the place of the one with the same name */
+function replacePart(html) {
+  const template = document.createElement("template");
+  template.innerHTML = html;
+  const fresh = /** @type {HTMLElement} */ (template.content.firstElementChild);
+  const old = document.querySelector(`[data-part="${CSS.escape(fresh.dataset.part ?? "")}"]`);
+  if (!old) return;
+  const focused = old.contains(document.activeElement) ? document.activeElement : null;
+  // The teacher may have gone on typing while the decision was on its way.
+  if (focused instanceof HTMLInputElement) fresh.querySelector("input")?.setAttribute("value", focused.value);
+  if (old instanceof HTMLDetailsElement && fresh instanceof HTMLDetailsElement) fresh.open = old.open;
+  old.replaceWith(fresh);
+  const same = focused instanceof HTMLButtonElement ? `button[value="${focused.value}"]` : "input";
+  const next = fresh.querySelector(same) ?? fresh.querySelector("input, a");
+  if (focused && next instanceof HTMLElement) next.focus({ preventScroll: true });
+}
+
+/** @param {HTMLElement} row @param {string} result */
+function decide(row, result) {
+  const remark = row.querySelector("input")?.value ?? "";
+  const decision = { group: row.dataset.group, rules: row.dataset.rules?.split(" "), result, remark };
+  sending = sending.then(async () => {
+    const answer = await (await ask("decide", decision))?.json();
+    if (!answer) return;
+    answer.parts.forEach(replacePart);
+    showNotice(answer.notice);
+  });
+}
+
+/** @param {string} name */
+async function download(name) {
+  await sending;
+  const table = await (await ask("table.csv"))?.blob();
+  if (table) Object.assign(document.createElement("a"), { href: URL.createObjectURL(table), download: name }).click();
+}
+
+async function show() {
+  const answer = await (await ask(`view${location.search}`))?.json();
+  if (!answer) return;
+  replacePart(answer.html[0]);
+  /** @type {HTMLElement} */ (document.querySelector("main")).innerHTML = answer.html[1];
+  showNotice(answer.notice);
+  const wanted = document.querySelector(`[data-rule="${CSS.escape(location.hash.slice(1))}"]`);
+  if (wanted instanceof HTMLDetailsElement) {
+    wanted.open = true;
+    await Promise.allSettled([...document.images].map((image) => image.decode()));
+    wanted.scrollIntoView();
+  }
+}
+
+/** @param {Event} event @returns {HTMLElement | null} the row of the form in which it happened */
+const rowOf = (event) => /** @type {HTMLElement} */ (event.target).closest("[data-rules]");
+
+document.addEventListener("click", (event) => {
+  const [button, row] = [event.target, rowOf(event)];
+  if (!(button instanceof HTMLButtonElement)) return;
+  if (button.dataset.download) void download(button.dataset.download);
+  else if (row) decide(row, button.value);
+});
+// A remark on something that is decided already is saved when the teacher leaves its field.
+document.addEventListener("change", (event) => {
+  const row = rowOf(event);
+  const pressed = row?.querySelector('[aria-pressed="true"]');
+  if (row && pressed instanceof HTMLButtonElement) decide(row, pressed.value);
+});
+// The browser may bring back a page from before a decision.
+addEventListener("pageshow", (event) => event.persisted && void show());
+void show();
