@@ -2,6 +2,7 @@
 
 import itertools
 import threading
+from types import SimpleNamespace
 
 import pytest
 import zmq
@@ -122,6 +123,21 @@ def test_member_can_be_specified_by_rank(context, serve):
     assert (name, told.voters) == ("s4", ("s1", "s2"))
     assert b"promote" in asked[-1]
     assert b"s4" in asked[-1]
+
+
+@pytest.mark.parametrize("service", ["promote", "remove"])
+@pytest.mark.parametrize("in_the_end", [0.0, 1.5], ids=["it answers", "it counts as down"])
+def test_change_waits_until_a_silent_server_has_answered_or_counts_as_down(monkeypatch, service, in_the_end):
+    asked, silences = [], iter([[0.05, 0.05], [0.0, 0.6], [0.0, 0.9], [0.0, in_the_end]])
+
+    def ask_direct(_context, _address, service, **_data):
+        asked.append(service)
+        return SimpleNamespace(data={"silences": next(silences)} if service == "status" else MEMBERS)
+
+    monkeypatch.setattr(membership, "ask_direct", ask_direct)
+    monkeypatch.setattr(membership, "time", SimpleNamespace(monotonic=itertools.count(0, 0.01).__next__))
+    getattr(Membership(None, lambda: [listed("s2", 2, NOWHERE, coordinator=True)]), service)("s1")
+    assert asked == ["members", *["status"] * 4, service]
 
 
 def test_refusal_is_in_the_users_language(context, serve):

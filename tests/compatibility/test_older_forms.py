@@ -4,13 +4,18 @@ import json
 import os
 
 import pytest
+import zmq
 
 from coreto.cli.dialects import chosen_dialect
 from coreto.cli.parser import parse
+from coreto.client import Client
 from coreto.journal.file import read_journal
+from coreto.net.sockets import connected_socket
+from coreto.wire.publication import read_publication
 from tests.compatibility.test_first_version import ran
 from tests.support.ports import free_base_port
-from tests.support.program import start
+from tests.support.program import run, start
+from tests.support.waiting import wait_until
 
 
 @pytest.fixture
@@ -69,3 +74,29 @@ def test_log_of_a_service_names_the_page_without_the_key_of_the_teacher():
             rest = service.communicate()
     assert "coreto exec page" in line
     assert "k=" not in line + "".join(rest)
+
+
+@pytest.mark.parametrize("flags", [(), ("--processes",)])
+def test_change_of_a_channel_is_told_in_numbered_messages_with_the_flag(new_cluster, context, tmp_path, flags):
+    """A window of 048bf916 marks every publication without a number as not confirmed."""
+    cluster = new_cluster("--data", tmp_path / "data", "--servers", "1", "--older-forms", *flags)
+    cluster.begin()
+    cluster.wait_ready()
+    with Client(cluster.broker) as client, connected_socket(context, zmq.SUB, cluster.proxy) as window:
+        window.subscribe(b"")
+        client.login("ana")
+        client.create_channel("sala", "ana")
+        wait_until(lambda: client.publish("ana", "sala", "oi") and window.poll(100), "the subscription")
+        lines = "/join sala\n/topic prova\n/rename turma\nfim\n"
+        assert run("up", "--data", tmp_path / "data", "--user", "ana", "--lang", "en", commands=lines).returncode == 0
+        heard = []
+        while "fim" not in heard:
+            assert window.poll(30_000)
+            if (frames := window.recv_multipart())[0] != b"servers":
+                item = read_publication(*frames)
+                assert item.seq > 0, item
+                heard.append(item.message)
+    assert heard[-3:-1] == [
+        "* ana changed the topic to: prova",
+        "* ana renames this channel to turma: type /join turma",
+    ]

@@ -140,6 +140,29 @@ def test_message_to_an_unconnected_address_is_dropped_unless_the_socket_queues_i
             assert router.recv_multipart()[1:] == [b"later"]
 
 
+def test_publication_does_not_wait_for_a_proxy_that_is_down(context):
+    """The teacher may hide its text before the proxy is back."""
+    address = free_address()
+
+    def first_arrival(text):
+        with bound_socket(context, zmq.SUB, [address], "--xsub") as proxy:
+            proxy.subscribe(b"")
+            wait_until(lambda: send(publisher, (text,)) and proxy.poll(20), "a publication")
+            return proxy.recv()
+
+    with connected_socket(context, zmq.PUB, address, watch=zmq.EVENT_CONNECT_RETRIED) as publisher:
+        with publisher.get_monitor_socket() as monitor:
+            assert first_arrival(b"before") == b"before"
+            while monitor.poll(0):
+                recv_monitor_message(monitor)
+            for _attempt in range(2):  # the first may belong to the loss of the connection itself
+                assert monitor.poll(ARRIVE_MS)
+                recv_monitor_message(monitor)
+            publisher.disable_monitor()
+        send(publisher, (b"rude",))
+        assert first_arrival(b"after") == b"after"
+
+
 def test_receive_returns_at_most_the_requested_number_of_messages(context):
     with routed(context, "inproc://here") as (router, dealer):
         for number in range(5):

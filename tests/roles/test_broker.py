@@ -63,6 +63,14 @@ def follower(context, broker, addresses):
         yield made
 
 
+@pytest.mark.parametrize("addresses", ["tcp"], indirect=True)
+@pytest.mark.parametrize(("machine", "source"), [("127.0.0.7", "127.0.0.7"), ("127.0.0.1", "")])
+def test_broker_without_a_rate_limit_knows_every_machine_but_its_own(context, addresses, server, machine, source):
+    with RawClient(context, addresses[0].replace("//", f"//{machine}:0;")) as student:
+        student.send(b"", msgpack.packb({"service": "login", "data": {"user": "bia"}}))
+        assert [item.incoming.source for item in server.work()] == [source]
+
+
 def test_journal_omits_servers_started_by_another_system_user(context, launch, events):
     address, owner = free_address(), OwnerSecret(b"ours")
     broker = BrokerRole(Shared(context, Catalogue("en"), events.put), ["inproc://front"], [address], owner=owner)

@@ -24,6 +24,7 @@ from coreto.wire.peer import Prepare, write_peer
 from tests.support.logs import birth
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
+from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
 ANY_PORT = "tcp://127.0.0.1:*"
@@ -40,12 +41,12 @@ def events():
 def make(context, tmp_path, events):
     """Creates a server with the folder of this test; no other role is necessary."""
 
-    def made(born=True):
+    def made(born=True, broker="inproc://backend"):
         addresses = ServerAddresses(
             bind=["inproc://peer/s1", ANY_PORT],
             advertise=ANY_PORT,
             reference="inproc://reference",
-            broker="inproc://backend",
+            broker=broker,
             proxy="inproc://xsub",
             peers=PEERS,
         )
@@ -216,3 +217,12 @@ def test_new_server_reports_that_it_has_no_cluster(make, launch):
     wait_until(lambda: role.failure is not None, "it gives up", 2 * PATIENCE)
     assert isinstance(role.failure, StoreError)
     assert "--genesis" in str(role.failure)
+
+
+def test_new_server_waits_for_the_reference_once_it_reaches_the_broker(make, launch, context):
+    address = free_address()
+    role = launch(make(born=False, broker=address))
+    assert role.status == {}
+    with bound_socket(context, zmq.ROUTER, [address], "--backend"):
+        wait_until(lambda: role.status == {"present": 0}, "it waits for the reference")
+    wait_until(lambda: role.status == {}, "it has lost the broker too")

@@ -192,7 +192,9 @@ def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | Non
     rate = client_rate(options, [host_of(bind) for bind in places.bind])
     journal = "" if options.genesis else journal_there(options)
     of_class = key is not None and (options.steered or bool(journal))
-    settings = Settings(dialect=chosen_dialect(options), client_rate=rate, votes_by_hand=of_class)
+    settings = Settings(
+        dialect=chosen_dialect(options), client_rate=rate, votes_by_hand=of_class, older_forms=options.older_forms
+    )
     return run_role(
         lambda context, sink: ServerRole(
             options.name, Shared(context, _catalogue(options), sink, settings), places, folder, genesis=options.genesis

@@ -178,6 +178,7 @@ def _plan(options: argparse.Namespace, transport: Transport, tell: Callable[[str
             dialect=chosen_dialect(options),
             client_rate=client_rate(options, [options.listen]),
             votes_by_hand=not is_loopback(options.listen),
+            older_forms=options.older_forms,
         ),
     )
 

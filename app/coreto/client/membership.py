@@ -4,15 +4,17 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import msgspec
 
 from coreto.client.direct import Answer, ask_direct
-from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
+from coreto.client.errors import ClientError, ProtocolError, RefusedError, TimedOutError, UnreachableError
 from coreto.client.listed import Listed
 from coreto.client.refusals import explained
+from coreto.machines.settings import DEFAULTS
 from coreto.net.reach import host_of
 from coreto.net.sockets import Context
 from coreto.texts import _
@@ -21,6 +23,8 @@ from coreto.wire.stamps import TimestampKind
 LOOKS_MAX = 5
 """Maximum requests for the reference's list until it shows a coordinator."""
 LOOK_AGAIN_SECONDS = 0.5
+KNOWN_SECONDS = 2 * DEFAULTS.quorum_timeout
+"""Maximum wait until the coordinator knows which servers are alive."""
 
 Look = Callable[[], Sequence[Listed]]
 """Returns the reference's list of live servers."""
@@ -91,13 +95,31 @@ class Membership:
         return self._change("remove", wanted)
 
     def _change(self, service: str, wanted: str) -> tuple[str, Members]:
-        name = self.find(wanted)[0]
+        name, members = self.find(wanted)
+        self._wait_until_known(members)
         try:
             return name, self._ask(service, name=name)
         except RefusedError as error:
             if error.rule != "teacher_only" or self._broker is None:
                 raise
         return name, _members(self._broker(service, name=name), self._look())
+
+    def _wait_until_known(self, members: Members) -> None:
+        """Wait until each server has either answered the coordinator since now, or counts as down there.
+
+        A server that was killed a moment ago still counts as alive, and a change that relies on it would leave no
+        majority (replication.md M3).
+        """
+        coordinator = next((server for server in members.listed if server.name == members.coordinator), None)
+        began = time.monotonic()
+        while coordinator and (waited := time.monotonic() - began) < KNOWN_SECONDS:
+            try:
+                silences = self._ask_one(coordinator, "status", {}).data.get("silences", ())
+            except ClientError:
+                return  # the request for the change reports it
+            if not any(waited <= silent < DEFAULTS.quorum_timeout for silent in silences):
+                return
+            threading.Event().wait(DEFAULTS.heartbeat)
 
     def find(self, wanted: str) -> tuple[str, Members]:
         """Look up a member by name or rank; return its name and all members. Raise `RefusedError` if there is no such

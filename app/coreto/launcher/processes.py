@@ -123,7 +123,8 @@ class ProcessCluster(BaseCluster):
         }
         if self._stream.urls:
             flags["--log"] = [str(self._stream.file)]
-        return ["server", *_all_flags(flags), *self._common_flags()]
+        older = ["--older-forms"] if self._plan.settings.older_forms else []
+        return ["server", *_all_flags(flags), *self._common_flags(), *older]
 
     def _key_flags(self) -> list[str]:
         # The key itself would be visible in the list of processes.

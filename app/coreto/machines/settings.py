@@ -92,6 +92,8 @@ class Settings(msgspec.Struct, frozen=True):
     """Maximum requests per second from one client, or 0 for no limit."""
     votes_by_hand: bool = False
     """Whether voters are chosen by hand. Otherwise learners replace missing voters."""
+    older_forms: bool = False
+    """Whether a change of a channel is told in a stored message, and not published, for windows of 048bf916."""
     tail_poll: float = 5.0
     """A subscriber that has received nothing for this long requests the latest messages."""
 

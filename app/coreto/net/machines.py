@@ -14,7 +14,9 @@ _ADDRESS = "Peer-Address"
 class Machines:
     """Addresses of computers, by the routing id of the connection."""
 
-    def __init__(self) -> None:
+    def __init__(self, nameless: str = "") -> None:
+        """`nameless`: an address that does not count as a computer."""
+        self._nameless = nameless
         self._addresses: OrderedDict[bytes, str] = OrderedDict()
 
     def __len__(self) -> int:
@@ -25,7 +27,8 @@ class Machines:
         connection = name.bytes
         if connection in self._addresses:
             return
-        self._addresses[connection] = _address(name)
+        address = _address(name)
+        self._addresses[connection] = "" if address == self._nameless else address
         if len(self._addresses) > CONNECTIONS_MAX:
             self._addresses.popitem(last=False)
 

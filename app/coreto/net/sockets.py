@@ -174,7 +174,7 @@ def connected_socket(
         socket.routing_id = name
     if key is not None:
         show(key, socket)
-    socket.immediate = kind == zmq.DEALER and not patient and not address.startswith("inproc:")
+    socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not patient and not address.startswith("inproc:")
     monitor = socket.get_monitor_socket(watch) if watch else None
     try:
         socket.connect(address)

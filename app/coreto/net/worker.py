@@ -169,9 +169,9 @@ class Worker:
         """Report any other use of a socket for which `listen` was told `tells`."""
         self._selector.sent(socket)
 
-    def machines(self, socket: Socket) -> Machines:
-        """Return the addresses of the computers that send messages to this ROUTER."""
-        machines = Machines()
+    def machines(self, socket: Socket, nameless: str = "") -> Machines:
+        """Return the addresses of the computers that send messages to this ROUTER, except the address `nameless`."""
+        machines = Machines(nameless)
         self._selector.pass_first_frames(socket, machines.meet)
         return machines
 

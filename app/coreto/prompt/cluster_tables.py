@@ -91,7 +91,13 @@ CLOCK_HEADINGS = {
 
 def status_facts(told: Mapping[str, Any]) -> tuple[Fact, ...]:
     """Return the status of a server as named values. Values about the whole cluster are left out."""
-    unknown = ("copies", "moderation", *(() if told.get("role") == "coordinator" else ("learners",)))
+    unknown = (
+        "copies",
+        "silences",
+        "older_forms",
+        "moderation",
+        *(() if told.get("role") == "coordinator" else ("learners",)),
+    )
     told = {**told, "conflict": conflict_of(told)} if "conflict" in told else told
     return tuple(Fact(key, _label(key), value) for key, value in told.items() if key not in unknown)
 

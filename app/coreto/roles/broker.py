@@ -13,9 +13,8 @@ from coreto.machines.broker.dispatch import Dispatch
 from coreto.machines.broker.foreign import ForeignDispatch
 from coreto.machines.effects import Effect, Probe, ReplyTo, Report, SendServer
 from coreto.net.frames import UnframedError, split
-from coreto.net.machines import Machines
 from coreto.net.orders import AnyOrder, RecordMessages
-from coreto.net.reach import has_address
+from coreto.net.reach import LOOPBACK, has_address
 from coreto.net.security import BROKER, WINDOW, ClusterKey, OwnerSecret, is_open
 from coreto.net.sockets import Socket, bound_socket, inner_socket
 from coreto.recording.traffic import BrokerTraffic
@@ -76,8 +75,9 @@ class BrokerRole(Role):
             self._context, zmq.ROUTER, self._frontends, "--frontend", from_clients=True, guard=self.guard
         )
         self._clients = self.link(self.listen(frontend, tells=True), CLIENTS)
+        # Where everybody is at 127.0.0.1, muting that address for one user would mute them all.
         has_other_machines = self._shared.settings.client_rate or any(map(is_open, self._frontends))
-        self._machines = self.machines(frontend) if has_other_machines else Machines()
+        self._machines = self.machines(frontend, "" if has_other_machines else LOOPBACK)
         backend = inner_socket(self._context, zmq.ROUTER, self._backends, "--backend", self._key, guard=self.guard)
         self._backend = self.listen(backend, tells=True)
         self._foreign: ForeignServers | None = None

@@ -152,6 +152,10 @@ class Joining(WithoutCluster):
         self._newcomer = Newcomer(time.monotonic())
         self._question = 0
 
+    def status(self, _now: float) -> dict[str, Any]:
+        """While the reference does not answer, return what `Founding` returns then."""
+        return {"present": 0} if self._newcomer.waits_for_reference else {}
+
     def deadline(self) -> float:
         return self._newcomer.deadline()
 
@@ -179,7 +183,7 @@ class Joining(WithoutCluster):
                     connected=self._lines.reference_address,
                 )
             )
-        elif newcomer.due(now):
+        elif newcomer.due(now, reaches_broker=self._lines.reaches_broker()):
             self._lines.to_reference(ListServers(), *self._stamps())
             for address, request in newcomer.questions():
                 self._question += 1

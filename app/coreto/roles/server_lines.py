@@ -94,6 +94,7 @@ class ServerLines:
         self._reference = worker.link(reference, "reference", asked)
         self.reference_address = asked
         """The address where this server connects to the reference."""
+        # Nothing waits for a proxy that is down: the teacher may hide a text meanwhile, and subscribers ask `history`.
         publisher = worker.own(connected_socket(context, zmq.PUB, proxy, key=key))
         self._publisher = worker.link(publisher, "proxy", proxy)
         self._announcements = self._connect("proxy", addresses.proxy_sub, zmq.SUB)
@@ -154,6 +155,13 @@ class ServerLines:
             message = read_backend(frames[-1]) if frames[-1] != PROBE else None
             if message is not None:
                 yield message
+
+    def reaches_broker(self) -> bool:
+        """Whether a broker has accepted our connection over TCP, with our key if there is one."""
+        if self._broker is None or not self._broker.socket.immediate:
+            return False
+        self._worker.touched(self._broker.socket)
+        return bool(self._broker.socket.poll(0, zmq.POLLOUT))
 
     def from_foreign_broker(self) -> Iterator[Asked]:
         for frames in self._foreign.receive(DRAIN_MAX) if self._foreign else ():

@@ -219,6 +219,16 @@ def test_decisions_of_the_teacher_survive_a_restart(lesson):
     assert again.ask(request("publish", user="bia", **OI), source=BIAS)["rule"] == "class_closed"
 
 
+@pytest.mark.parametrize("source", [BIAS, ANAS, ""])
+def test_nobody_but_the_teacher_learns_the_machine_of_a_muted_user(lesson, source):
+    lesson.write("ana", ANAS)
+    lesson.decide("mute", user="ana")
+    assert lesson.ask(request("status"), source=source)["moderation"]["muted"] == {"ana": ""}
+    for service in ("status", "users", "channels", "members", "places", "history", "search"):
+        assert ANAS not in str(lesson.ask(request(service, user="ana", text="oi"), source=source))
+    assert ANAS not in str(lesson.node.status(lesson.time.now))
+
+
 def test_number_of_remembered_writers_is_limited(lesson, monkeypatch):
     monkeypatch.setattr(moderation, "WRITERS_MAX", 1)
     lesson.decide("slow", number=10)

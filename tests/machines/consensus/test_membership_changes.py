@@ -12,7 +12,7 @@ from coreto.wire.log import Voter
 from coreto.wire.peer import Ack, Append, Call, CallAnswer, HandoverNow
 from tests.machines.consensus.leading import Lead
 from tests.machines.server.chatting import Town
-from tests.support.machines import Server, acknowledge, from_peer, promise, request, stand
+from tests.support.machines import Server, acknowledge, establish, from_peer, promise, request, stand
 
 VOTERS = ("a", "b", "c")
 
@@ -140,6 +140,21 @@ def test_voter_is_not_removed_if_the_others_have_no_live_majority(lead):
     lead.pass_time(DEFAULTS.quorum_timeout + 0.2)
     assert lead.change("remove", "a")["rule"] == "too_few_left"
     assert lead.names == list(VOTERS)
+
+
+def test_new_coordinator_does_not_count_on_a_voter_that_has_never_answered_it():
+    server = Server("c", VOTERS)
+    establish(server, "a")
+    assert ask(server, "remove", "a")["rule"] == "too_few_left"
+    assert ask(server, "remove", "b") == {}, "proposed, and answered after the commit"
+
+
+def test_coordinator_tells_how_long_each_voter_and_learner_has_been_silent(lead):
+    lead.learn("x")
+    lead.alive = {"a", "b"}
+    lead.pass_time(0.5)
+    *voters, learner = lead.ask(request("status"))["silences"]
+    assert max(voters) < 0.25 < 0.45 < learner
 
 
 def test_a_dead_voter_may_be_removed(lead):

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from coreto.machines.consensus.birth import Newcomer
+from coreto.machines.consensus.birth import PATIENCE, REFERENCE_PATIENCE, Newcomer
 from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Epoch
 from coreto.wire.peer import Append, HelloAnswer, Join, JoinRefused, Leave
 from tests.support.machines import Server, establish, from_peer
@@ -115,3 +115,21 @@ def test_newcomer_waits_longer_after_each_unanswered_request():
     waited = [later - earlier for earlier, later in itertools.pairwise(asked)]
     assert waited == sorted(waited)
     assert waited[-1] > 10 * waited[0]
+
+
+def gives_up_at(*, reaches_broker, reference_from):
+    """Return when a newcomer gives up, if the reference answers from this time on, and lists a server that is down."""
+    newcomer, now = Newcomer(0.0), 0.0
+    while not newcomer.is_late(now):
+        if newcomer.due(now, reaches_broker=reaches_broker) and now >= reference_from:
+            newcomer.on_list([{"name": "a", "rank": 1, "addr": "tcp://10.0.0.1:5601"}])
+        now += 0.1
+    return now
+
+
+@pytest.mark.parametrize(
+    ("reaches_broker", "reference_from", "expected"),
+    [(False, 1e9, PATIENCE), (True, 0.0, PATIENCE), (True, 100.0, 100 + PATIENCE), (True, 1e9, REFERENCE_PATIENCE)],
+)
+def test_newcomer_that_reaches_the_broker_outlasts_a_reference_that_is_down(reaches_broker, reference_from, expected):
+    assert gives_up_at(reaches_broker=reaches_broker, reference_from=reference_from) == pytest.approx(expected, abs=1)

@@ -93,10 +93,12 @@ def machine_of(tables: Tables, user: str) -> str:
     return str(row[0]) if row else ""
 
 
-def in_force(tables: Tables) -> dict[str, Any]:
-    """Return the teacher's current decisions, except those that hide messages."""
+def in_force(tables: Tables, *, for_teacher: bool) -> dict[str, Any]:
+    """Return the teacher's current decisions, except those that hide messages. Only the teacher gets the computers of
+    muted users."""
     decisions = tables.resident("moderation")
-    muted = {str(name): str(value[0]) for (what, name), value in sorted(decisions.items()) if what == _MUTED}
+    rows = sorted(decisions.items())
+    muted = {str(name): str(value[0]) if for_teacher else "" for (what, name), value in rows if what == _MUTED}
     slow = decisions.get((_SLOW, ""), (0,))
     return {"closed": (_CLOSED, "") in decisions, "slow": int(slow[0]), "muted": muted}
 

@@ -36,6 +36,8 @@ KNOWN_MAX = 64
 """Maximum servers that are remembered until the set is complete."""
 PATIENCE = 12.0
 """Seconds until a new server reports that it cannot find a cluster."""
+REFERENCE_PATIENCE = 600.0
+"""The same, while the cluster is there and only its reference is down."""
 
 
 class Introduction(msgspec.Struct, frozen=True):
@@ -152,6 +154,10 @@ class Newcomer:
         self._ask_at = float("-inf")
         self._pause = ASK_AGAIN
         self._until = now + PATIENCE
+        self._until_max = now + REFERENCE_PATIENCE
+        self._has_list = False
+        """Whether the reference has answered since the latest round of requests."""
+        self.waits_for_reference = False
         self._addresses: list[str] = []
         self.cluster = ""
         self.is_refused = False
@@ -165,10 +171,18 @@ class Newcomer:
         """Whether the search for a cluster has taken too long."""
         return self.genesis is None and now >= self._until
 
-    def due(self, now: float) -> bool:
-        """Return whether it is time to ask the reference and the servers again."""
+    def due(self, now: float, *, reaches_broker: bool = False) -> bool:
+        """Return whether it is time to ask the reference and the servers again.
+
+        If the broker accepts our connection, host and key are right. Then a reference that does not answer is down, and
+        that time does not count against `PATIENCE`.
+        """
         if now < self._ask_at:
             return False
+        self.waits_for_reference, self._has_list = reaches_broker and not self._has_list, False
+        if self.waits_for_reference:
+            self._until = min(now + PATIENCE, self._until_max)
+            self._pause = min(self._pause, PATIENCE / 4)
         self._ask_at = now + self._pause
         if self._addresses:
             self._pause *= 2  # a slow server needs time, and a new request replaces an unanswered one
@@ -181,6 +195,7 @@ class Newcomer:
     def on_list(self, rows: list[Any]) -> None:
         """Store the addresses of live servers from the reference's list."""
         found = [read_address(row) for row in rows if isinstance(row, dict)]
+        self._has_list = True
         self._addresses = [address for address in found if address][:ADDRESSES_MAX]
 
     def on_members(self, data: dict[str, Any]) -> None:

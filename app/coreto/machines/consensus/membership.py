@@ -269,7 +269,7 @@ class Membership:
         if not found:
             return self._uncommitted(name)
         config = self._without(found[0].replica)
-        live = self._live(now) | {self._identity.replica}
+        live = self._answering(now) | {self._identity.replica}
         left = [voter for voter in config.voters if voter.replica in live]
         if 2 * len(left) <= len(config.voters):
             raise RefusalError("promote_first" if self.learner_names() else "too_few_left", name=name)
@@ -398,6 +398,12 @@ class Membership:
     def _live(self, now: float) -> set[str]:
         tenure = self._replica.tenure
         return tenure.heard(now) if tenure else set()
+
+    def _answering(self, now: float) -> set[str]:
+        """Like `_live`, but without the benefit of the doubt: the coordinator before us is usually down. Until our noop
+        is committed, no answer is due, and no change is possible."""
+        tenure = self._replica.tenure
+        return {peer for peer in self._live(now) if tenure and (tenure.has_answered(peer) or not tenure.established)}
 
     def _with(self, replica: str) -> Config:
         learner = self._learners[replica]

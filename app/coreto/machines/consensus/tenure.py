@@ -153,6 +153,10 @@ class Tenure:
         """Return the peers that have answered in the last `quorum_timeout` seconds."""
         return self.heard_within(self._quorum_timeout(now), now)
 
+    def has_answered(self, peer: str) -> bool:
+        """Whether a peer has answered in this epoch. `heard` gives a new peer some time for its first answer."""
+        return peer in self._peers and self._peers[peer].acked_nonce > 0
+
     def heard_within(self, seconds: float, now: float) -> set[str]:
         """Return the peers that have answered, or were added, in the last `seconds`."""
         return {peer for peer, progress in self._peers.items() if now - progress.acked_at < seconds}

@@ -23,7 +23,7 @@ from coreto.wire.log import APPLY_VERSION, Position
 from coreto.wire.names import printable
 from coreto.wire.publication import Announcement
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import TEACHER, AnyRequest, Clock, Incoming, Members, Promote, Refused, Remove, Status
+from coreto.wire.services import TEACHER, Clock, Incoming, Members, Promote, Remove, Status
 from coreto.wire.services import Election as ElectionRequest
 
 CHANGES_MAX = 16
@@ -57,6 +57,7 @@ class Inquiries:
         self._berkeley = berkeley
         self._outbox = context.outbox
         self._catalogue = context.catalogue
+        self._has_older_forms = context.settings.older_forms
         self._changes: list[_Change] = []
         self._announced = ""
         """The coordinator in the latest announcement on the topic `servers`."""
@@ -78,7 +79,7 @@ class Inquiries:
         if isinstance(request, Promote | Remove):
             self._change(origin, incoming, request, now)
             return True
-        data = self._data(request, origin, now)
+        data = self._data(incoming, origin, now)
         if data is None and incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat"):
             data = error_data("bad_request", "reference_only", self._catalogue, service=incoming.service)
         if data is not None:
@@ -116,7 +117,7 @@ class Inquiries:
             "coordinator": self.coordinator_name(),
         }
 
-    def status(self, now: float) -> dict[str, Any]:
+    def status(self, now: float, *, for_teacher: bool = False) -> dict[str, Any]:
         replica, members = self._replica, self.members()
         return {
             "role": replica.role.value if replica.is_voter else "learner",
@@ -139,30 +140,35 @@ class Inquiries:
             "quorum": replica.is_live(now),
             "no_quorum": replica.lacks_quorum(now),
             "uptime": now - self.started_at,
-            "moderation": in_force(self._chat.tables),
+            "moderation": in_force(self._chat.tables, for_teacher=for_teacher),
+            **({"older_forms": True} if self._has_older_forms else {}),
             **self._copies(now),
             **self._berkeley.status(now),
         }
 
     def _copies(self, now: float) -> dict[str, Any]:
         """Return the name of every other voter, the number of entries that it lacks, and the seconds since its last
-        answer. Return nothing unless this server is the coordinator."""
+        answer. `silences` has those seconds for the learners too. Return nothing unless this server is the
+        coordinator."""
         tenure = self._replica.tenure
         if tenure is None or not tenure.established:
             return {}
         copies = tenure.copies(now).items()
-        return {"copies": [[self._log.name_of(peer), behind, silent] for peer, (behind, silent) in copies]}
+        return {
+            "copies": [[self._log.name_of(peer), behind, silent] for peer, (behind, silent) in copies],
+            "silences": [now - tenure.answered_at(peer) for peer in tenure.matches()],
+        }
 
     # Kinds of requests.
 
-    def _data(self, request: AnyRequest | Refused, origin: Origin, now: float) -> dict[str, Any] | None:
-        match request:
+    def _data(self, incoming: Incoming, origin: Origin, now: float) -> dict[str, Any] | None:
+        match request := incoming.request:
             case Clock():
                 return self._clock_data(request, origin, now)
             case ElectionRequest():
                 return self._election_data(origin, now)
             case Status():
-                return self.status(now)
+                return self.status(now, for_teacher=incoming.source == TEACHER)
             case Members():
                 return {"status": "OK", **self.members()}
             case _:

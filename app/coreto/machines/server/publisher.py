@@ -36,6 +36,7 @@ class Publisher:
         self._chat = chat
         self._outbox = context.outbox
         self._catalogue = context.catalogue
+        self._publishes_changes = not context.settings.older_forms
 
     def publish(self, executed: Sequence[Executed]) -> None:
         """Publish all stored messages that have not been published yet. `executed`: the entries that were just
@@ -59,7 +60,7 @@ class Publisher:
         assert isinstance(command, Command)
         if command.kind in _MESSAGES:
             self._publish_message(index, seq, command.target, entry)
-        elif isinstance(command, ChannelCommand) and command.change != "create":
+        elif isinstance(command, ChannelCommand) and command.change != "create" and self._publishes_changes:
             self._publish_change(index, entry, command)
 
     def _publish_message(self, index: int, seq: int, topic: str, entry: Entry) -> None:

@@ -58,6 +58,8 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
     session.arrivals.own_topic = channel, text
     reply = session.chat.change_channel(user, channel, topic=text)
     action = " ".join(["*", user, _("changed the topic to: {topic}", topic=text)])
+    if _has_older_forms(session):
+        session.chat.publish(user, channel, action)
     spoken = Spoken(channel, user, action, time.time(), own=True, index=reply.get("index", 0))
     return Sent(_("The topic of {channel} is: {topic}", channel=channel, topic=text), spoken, None, follows=False)
 
@@ -67,6 +69,9 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
     former, user = _open_channel(session), session.require_user()
     if name in [*session.chat.channels(), *session.chat.users()]:
         raise ChatError(_("The name {name} is taken: choose another name.", name=name))
+    if _has_older_forms(session):  # older windows stay with the former name, so they must get this first
+        told = _("renames this channel to {name}: type /join {name}", name=name)
+        session.chat.publish(user, former, f"* {user} {told}")
     session.chat.change_channel(user, former, rename=name)
     session.chat.unsubscribe(former)
     session.arrivals.drop(former)
@@ -85,6 +90,11 @@ def _delete(session: ChatSession, channel: str) -> Done:
     session.chat.unsubscribe(channel)
     session.arrivals.drop(channel)
     return Done(_("The channel {channel} was removed.", channel=channel))
+
+
+def _has_older_forms(session: ChatSession) -> bool:
+    """Whether the cluster serves windows of 048bf916, which learn of a change only through a message."""
+    return session.chat.status().get("older_forms") is True
 
 
 def _open_channel(session: ChatSession) -> str:
