@@ -14,8 +14,9 @@ from coreto.capture.formats.schema import Schema
 from coreto.capture.hosts import Hosts
 from coreto.capture.journaling import OUTSIDE, Journaling
 from coreto.capture.lookups import Lookups
-from coreto.capture.meaning.coordinator import Announcement, Coordinators
+from coreto.capture.meaning.coordinator import Announcement
 from coreto.capture.meaning.lamport import Lamport
+from coreto.capture.meaning.reading import Meaning
 from coreto.capture.message import Host, WireMessage
 from coreto.capture.summary import (
     AnnouncementSummary,
@@ -63,7 +64,9 @@ class Tap:
         self._corrections = corrections = corrections or Corrections()
         self._hosts: Hosts = after._hosts if after else Hosts(corrections)
         self._lamport: Lamport = after._lamport if after else Lamport(corrections.lamport)
+        self.meaning: Meaning = after.meaning if after else Meaning(self._hosts, self._lamport, corrections)
         if after:
+            self.meaning.infer(is_last=True)
             self._hosts.rewind()
             self._lamport.infer()
             self._lamport.skip, self._lamport.offered = self._lamport.offered, 0
@@ -75,7 +78,6 @@ class Tap:
         self._connections = Connections(self._conversations)
         self._network = Network(self._connections.take, self._on_lookup, self._unread)
         self._sources: dict[Hashable, Packets] = {}
-        self._coordinators = Coordinators(self._hosts, corrections)
         self._announcements: deque[Announcement] = deque(maxlen=ANNOUNCEMENTS_MAX)
         self._findings = Findings(self._on_finding)
         self._watch = Watch(self._findings, self._hosts, self._has_unread)
@@ -189,6 +191,7 @@ class Tap:
         if message.pattern != "subscription":
             self.messages += 1
             self._hosts.count(message)
+            self.meaning.add(message)
             if message.origin is None:
                 found = self._on_own_message(message, side)
             elif self._journal:
@@ -198,7 +201,7 @@ class Tap:
             self._update(message.time)
         if self._journal:
             self._journal.message(message, found)
-        if message.topic == self._coordinators.topic and message.pattern == "publication" and message.origin is None:
+        if message.topic == self.meaning.topic and message.pattern == "publication" and message.origin is None:
             self._on_election_topic(message)
         if self._on_message:
             self._on_message(message)
@@ -236,7 +239,7 @@ class Tap:
         return found
 
     def _on_election_topic(self, message: WireMessage) -> None:
-        announcement = self._coordinators.read(message)
+        announcement = self.meaning.announcement(message)
         last = self._announcements[-1] if self._announcements else None
         # A publisher without a proxy sends one copy to each subscriber.
         is_copy = last is not None and announcement is not None and last[2:] == announcement[2:]
@@ -280,6 +283,7 @@ class Tap:
     def _update(self, time: float) -> None:
         if self._hosts.is_stale:
             self._hosts.infer()
+            self.meaning.note_roles()
             if self._journal:
                 for host in self._hosts.all:
                     self._journal.host(host, time)

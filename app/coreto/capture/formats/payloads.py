@@ -17,6 +17,7 @@ from coreto.capture.formats.messagepack import MessagePack
 from coreto.capture.formats.pickled import Pickle
 from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.formats.text import Text, as_printable
+from coreto.capture.meaning.words import DIRECTIONS, KIND_KEYS
 from coreto.wire.codec import UndecodableError
 
 FORMATS: dict[str, Format] = {
@@ -36,12 +37,7 @@ WORD_MAX = 64
 TIME_MIN = 10**9
 """An integer from here on may be a time: Unix seconds passed it in 2001."""
 
-_KIND_KEYS = ("service", "type", "action", "op", "operation", "cmd", "command", "method", "kind", "event", "func",
-              "function", "msg_type", "message_type", "tipo", "acao", "servico", "operacao", "comando",
-              "funcao")  # fmt: skip
-_KIND_SET = frozenset(_KIND_KEYS)
-_DIRECTIONS = frozenset(("request", "req", "response", "reply", "rep", "res", "requisicao", "pedido", "resposta"))
-"""Words that say only which way a message goes. Another key may say what it is for."""
+_KIND_SET = frozenset(KIND_KEYS)
 _WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
 _NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
 _WITHOUT_SCHEMA = tuple(one for one in FORMATS.values() if not isinstance(one, Protobuf))
@@ -53,7 +49,7 @@ _BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
 class Payload:
     """A decoded body. Every hop of a message has the same one."""
 
-    __slots__ = ("_numbers", "codec", "failed", "format", "kind", "stamp", "value", "way")
+    __slots__ = ("_numbers", "codec", "content", "failed", "format", "kind", "stamp", "value", "way")
 
     def __init__(self, form: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
         self.format = form
@@ -69,6 +65,8 @@ class Payload:
         """Its Lamport value by what was inferred when it was sent, or 0."""
         self.way = ""
         """The socket and port over which it was first sent. A field's number means the same only on the same way."""
+        self.content: Any = None
+        """Its values as `meaning.said` lists them, once they have been asked for."""
         self._numbers: dict[str, int] | None = None
 
     @property
@@ -220,9 +218,9 @@ def _key(key: object) -> str:
 def _kind(value: object) -> str:
     direction = ""
     if type(value) is dict and not _KIND_SET.isdisjoint(value):
-        for key in _KIND_KEYS:
+        for key in KIND_KEYS:
             if key in value and type(kind := value[key]) is str:
-                if kind.lower() not in _DIRECTIONS:
+                if kind.lower() not in DIRECTIONS:
                     return kind[:WORD_MAX]
                 direction = direction or kind
     return direction

@@ -1,25 +1,32 @@
-"""Infers from the publications on the topic `servers` who coordinates."""
+"""Infers what servers say to the reference and to each other, and who coordinates.
+
+Theory of operation. A server's name is what only it tells the reference. It begins by asking for its *rank*; a
+*heartbeat* is what it then repeats, with its name. Between servers, a *copy* has the clients' data. A request for the
+*time* is answered with one time more than other requests are. A call to an *election* is followed by an announcement.
+An *announcement* is a publication on the topic `servers` that has no data of clients, names one server, and does not
+keep changing its mind.
+"""
 
 from __future__ import annotations
 
-import re
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
-from coreto.capture.corrections import Corrections, key_of
-from coreto.capture.formats.payloads import WORD_MAX, is_numbered, leaves
-from coreto.capture.hosts import Hosts
+from coreto.capture.formats.payloads import WORD_MAX
+from coreto.capture.meaning.kinds import Exchange, Form, Groups, Shape
+from coreto.capture.meaning.said import Content, Leaf, is_identifier, words_in
+from coreto.capture.meaning.words import says
 from coreto.capture.message import Host, WireMessage
 
-_FIELD = re.compile(
-    r"(?i)(new|novo|current)?_?(coord(inator|enador)?|leader|l[ií]der|elected|eleito|winner)_?(id|name|nome)?"
-)
-_ANNOUNCES = re.compile(r"(?i)coord|leader|l[ií]der|announce|an[uú]nci|elected|eleito|victory|winner")
-_OTHER_BUSINESS = re.compile(
-    r"(?i)sync|clock|rel[oó]gio|berkeley|heart|replic|request|start|(?<![a-z])(ok|ack|answer)\b"
-)
-_ELECTION = re.compile(r"(?i)elect|elei[cç]")
-_CANDIDATE = re.compile(r"(?i)from|to|candidat\w*")
-_WORDS = re.compile(r"[\w.-]+")
+REPEATS_MIN = 3
+ANNOUNCED_SECONDS = 5.0
+"""An announcement follows the calls of its election within this time."""
+WAVERING_MIN = 6
+"""Publications that name another server most of this many times are signs of life, and no announcements."""
+SEARCHED_MAX = 20
+"""How many of the clients' names are looked for inside a long text."""
 
 
 class Announcement(NamedTuple):
@@ -45,50 +52,213 @@ class Announcement(NamedTuple):
         return self.coordinator is self.sender
 
 
-class Coordinators:
-    """Tells announcements from the other messages that servers publish on the same topic."""
+def server_names(hosts: Iterable[Host], upward: Sequence[Exchange]) -> dict[str, Host]:
+    """Return the server for each name that it has in messages. `upward` are the requests to the reference."""
+    servers = [host for host in hosts if host.role == "server"]
+    users: dict[str, Counter[Host]] = defaultdict(Counter)
+    for one in upward:
+        for leaf in one.content.leaves:
+            if type(leaf.value) is str and leaf not in one.content.times and not says("coordinator", leaf.key):
+                users[leaf.value][one.wire.sender] += 1
+    firsts = {one.wire.sender: one for one in reversed(upward)}
+    found = {
+        text: server
+        for server, first in firsts.items()
+        for text in first.content.texts
+        if len(firsts) > 1 and list(users[text]) == [server] and (users[text][server] > 1 or not is_identifier(text))
+    }
+    aliases = Counter(host.alias for host in servers)
+    found |= {host.alias: host for host in servers if aliases[host.alias] == 1}
+    found |= {name: host for host in servers for name in (host.address, host.name)}
+    return {name: host for name, host in found.items() if name and host.role == "server"}
 
-    def __init__(self, hosts: Hosts, corrections: Corrections) -> None:
-        self.topic = corrections.election_topic
-        self._hosts = hosts
-        self._key = key_of(corrections.coordinator_field)
-        self._has_field = bool(self._key)
-        """Whether announcements have a field for the coordinator; then a message without it is no announcement."""
 
-    def read(self, message: WireMessage) -> Announcement | None:
-        """Return what a publication on the topic announces, if anything."""
-        fields = [(key, value) for key, value in leaves(message.value) if type(value) in (str, int, type(None))]
-        for key, value in fields:
-            if key == self._key if self._key else _FIELD.fullmatch(key):
-                self._has_field = True
-                return None if value in ("", None) else self._named(message, str(value)[:WORD_MAX])
-        texts = [value for _key, value in fields if isinstance(value, str)]
-        if isinstance(message.value, str):
-            texts = _WORDS.findall(message.value[: WORD_MAX * 8])
-        if self._has_field or not self._may_announce(message, fields, texts):
-            return None
-        named = {host for text in texts if (host := self._hosts.find(text, message.sender)) and host.role == "server"}
-        others = named - {message.sender}
-        if len(others) > 1:
-            return None  # a list of servers
-        return Announcement(message.time, message.id, message.sender, *_one(others or named, message.sender))
+class Cluster:
+    """The forms of the servers' messages."""
 
-    def _named(self, message: WireMessage, name: str) -> Announcement:
-        return Announcement(
-            message.time, message.id, message.sender, self._hosts.find(name, message.sender) or name, "named"
+    def __init__(self, groups: Groups, names: dict[str, Host], data: Collection[str], times: int, key: str) -> None:
+        """`data` are the clients' names and texts, `times` is the number of times in an ordinary reply, and `key` is
+        the field that the user has named for the coordinator."""
+        self.forms: dict[Shape, Form] = {}
+        self.names = names
+        self._data = set(data) - set(names)
+        self._searched = [text for text in sorted(self._data) if len(text) > 3][:SEARCHED_MAX]
+        self._groups, self._key = groups, key
+        self._find_upward([shape for shape in groups if shape[0] == "reference"])
+        self._find_announcements([shape for shape in groups if shape[0] == "topic"])
+        self._find_sideways([shape for shape in groups if shape[0] == "peer"], times)
+
+    # Single messages.
+
+    def servers_in(self, content: Content) -> set[Host]:
+        """Return the servers that a message names, other than as the coordinator."""
+        leaves = [leaf for leaf in content.leaves if not says("coordinator", leaf.key)]
+        texts = [leaf.value for leaf in leaves if type(leaf.value) is str]
+        words = [word for text in texts if text not in self.names for word in words_in(text)]
+        keys = [key for leaf in leaves for key in leaf.path]
+        return {self.names[text] for text in (*texts, *words, *keys) if text in self.names}
+
+    def has_data(self, content: Content, kind: str = "") -> bool:
+        return any(
+            (text in self._data and text != kind)
+            or (len(text) > WORD_MAX and any(one in text for one in self._searched))
+            for text in content.texts
         )
 
-    def _may_announce(self, message: WireMessage, fields: list[tuple[str, object]], texts: list[str]) -> bool:
-        words = [text for text in texts if len(text) <= WORD_MAX and self._hosts.find(text, message.sender) is None]
-        if any(map(_OTHER_BUSINESS.search, words)):
-            return False
-        if any(map(_ANNOUNCES.search, words)):
-            return True
-        if message.kind and message.format != "text" and not _ELECTION.search(message.kind):
-            return False
-        is_call = any(_CANDIDATE.fullmatch(key) for key, _value in fields if not is_numbered(key))
-        return not (is_call and message.kind) and message.sender.role not in ("client", "reference")
+    def keyed(self, content: Content) -> Leaf | None:
+        """Return the field whose key says that it names the coordinator; one with a server's name, if there is any."""
+        plain = [leaf for leaf in content.leaves if not leaf.is_listed and type(leaf.value) in (str, int, type(None))]
+        if self._key:
+            return next((leaf for leaf in plain if self._key in (leaf.key, ".".join(leaf.path))), None)
+        keyed = [leaf for leaf in plain if says("coordinator", leaf.key) and not says("former", leaf.key)]
+        keyed = [leaf for leaf in keyed if leaf not in content.times and not says("logical clock", leaf.key)]
+        return max(keyed, key=lambda leaf: (str(leaf.value) in self.names, type(leaf.value) is str), default=None)
+
+    def announced(self, wire: WireMessage, content: Content) -> tuple[Host | str, str] | None:
+        """Return whom an announcement names, and how; None if it names nobody, or is a list of servers."""
+        if (leaf := self.keyed(content)) is not None:
+            if leaf.value in ("", None):
+                return None
+            name = str(leaf.value)[:WORD_MAX]
+            return (wire.sender if name == wire.sender.alias else self.names.get(name, name)), "named"
+        named = self.servers_in(content)
+        others = named - {wire.sender}
+        if len(others) > 1 or (others and any(leaf.is_listed for leaf in content.leaves) and len(named) > 1):
+            return None
+        return (next(iter(others or named)), "named") if named else (wire.sender, "sender")
+
+    # The reference.
+
+    def _find_upward(self, shapes: list[Shape]) -> None:
+        everything = sorted((one for shape in shapes for one in self._groups[shape]), key=lambda one: -one.wire.number)
+        firsts = set({one.wire.sender: one for one in everything}.values())
+        beats = {}
+        for shape in shapes:
+            group = self._groups[shape]
+            is_first, lists = not firsts.isdisjoint(group), any(map(self._is_listing, group))
+            is_for_list = group[0].is_called("list")
+            if is_first and not is_for_list:
+                self.forms[shape] = Form("rank", "first")
+            elif group[0].is_called("rank") and not is_for_list:
+                self.forms[shape] = Form("rank", "named")
+            elif lists or is_for_list:
+                self.forms[shape] = Form("servers", "lists" if lists else "named")
+            repeats = max(Counter(one.wire.sender for one in group).values())
+            has_name = any(one.wire.sender in self.servers_in(one.content) for one in group[:REPEATS_MIN])
+            is_other = shape in self.forms or group[0].is_called("time request")
+            if group[0].is_called("heartbeat"):
+                beats[shape] = (2, True, repeats)
+            elif (
+                (has_name or (group[0].names and not is_other))
+                and not is_for_list
+                and repeats >= (REPEATS_MIN if is_other else 1)
+            ):
+                beats[shape] = (1, not is_other, repeats)
+        if beats:
+            best = max(beats, key=beats.__getitem__)
+            for shape in (shape for shape in beats if shape == best or beats[shape][0] == 2):
+                self.forms[shape] = Form("heartbeat", "repeats" if beats[shape][2] >= REPEATS_MIN else "named")
+        for shape in shapes:
+            if shape not in self.forms and self._groups[shape][0].is_called("time request"):
+                self.forms[shape] = Form("time", "named")
+
+    def _is_listing(self, one: Exchange) -> bool:
+        answer = one.answer
+        named = self.servers_in(answer) if answer else set()
+        is_list = answer is not None and any(leaf.is_listed for leaf in answer.leaves)
+        return bool(named - {one.wire.sender}) or (bool(named) and is_list)
+
+    # The topic of elections.
+
+    def _find_announcements(self, shapes: list[Shape]) -> None:
+        ranks = {}
+        for shape in shapes:
+            group = self._groups[shape]
+            if any(self.has_data(one.content, one.kind) for one in group):
+                self.forms[shape] = Form("copy", "has data")
+            elif self.keyed(group[0].content) is not None:
+                ranks[shape] = 3
+            elif (other := self._other_business(group)) is not None:
+                self.forms[shape] = other
+            elif not self._key and group[0].wire.sender.role not in ("client", "reference"):
+                ranks[shape] = 2 if any(says("announcement", word) for word in self._words(group[0])) else 1
+        best = [shape for shape in ranks if ranks[shape] == max(ranks.values())]
+        if len(best) > 1 and ranks[best[0]] == 1:  # the calls of an election come first, and its result last
+            last = max(best, key=lambda shape: self._groups[shape][-1].wire.number)
+            best = [shape for shape in best if self._groups[shape][0].kind == self._groups[last][0].kind]
+        for shape, rank in ranks.items():
+            reason = "names a server" if rank == 1 else "named"
+            self.forms[shape] = Form("announcement", reason) if shape in best else Form("election", "left")
+
+    def _words(self, one: Exchange) -> list[str]:
+        texts = [word for leaf in one.content.names for word in words_in(str(leaf.value))]
+        return [one.kind, *(text for text in texts if len(text) <= WORD_MAX and text not in self.names)]
+
+    def _other_business(self, group: list[Exchange]) -> Form | None:
+        first, words = group[0], self._words(group[0])
+        named = [self.announced(one.wire, one.content) for one in group]
+        changes = sum(one != other for one, other in pairwise(named))
+        is_announcement = any(says("announcement", word) for word in words)
+        if not any(named):
+            return Form("servers", "lists")
+        if len(group) >= WAVERING_MIN and 2 * changes > len(group) and not is_announcement:
+            is_time, is_call = (any(says(one, word) for word in words) for one in ("time request", "election"))
+            return Form("time" if is_time else "election" if is_call else "heartbeat", "repeats")
+        for form, concepts in _BY_WORD:
+            if any(says(concept, word) for concept in concepts for word in words):
+                return form
+        if is_announcement:
+            return None
+        if first.is_called("election"):
+            return (
+                Form("election", "named") if any(says("candidate", leaf.key) for leaf in first.content.leaves) else None
+            )
+        is_chat = any(first.is_called(concept) for concept in ("publish", "login", "create", "list", "rank"))
+        return Form("", "named") if is_chat else None
+
+    # Between servers.
+
+    def _find_sideways(self, shapes: list[Shape], times: int) -> None:
+        announced = [
+            one.wire.time
+            for shape, form in self.forms.items()
+            if form.act == "announcement"
+            for one in self._groups[shape]
+        ]
+        recurring = {}
+        for shape in shapes:
+            group = self._groups[shape]
+            first, answers = group[0], [answer for one in group if (answer := one.answer) is not None]
+            told = max((sum(not leaf.is_listed for leaf in answer.times) for answer in answers), default=0)
+            followed = sum(any(0 <= time - one.wire.time < ANNOUNCED_SECONDS for time in announced) for one in group)
+            has_data = any(
+                self.has_data(content, first.kind) for content in (*(one.content for one in group), *answers)
+            )
+            if has_data and not first.is_called("time request"):
+                self.forms[shape] = Form("copy", "has data")
+            elif first.is_called("time request"):
+                self.forms[shape] = Form("time", "tells a time" if told > times else "named")
+            elif first.is_called("election") or first.is_called("announcement"):
+                self.forms[shape] = Form("election", "named")
+            elif first.is_called("copy") or any(leaf.value == [] for answer in answers for leaf in answer.leaves):
+                self.forms[shape] = Form("copy", "named")
+            elif told > times:
+                self.forms[shape] = Form("time", "tells a time")
+            elif first.is_called("heartbeat"):
+                self.forms[shape] = Form("heartbeat", "named")
+            elif told and first.is_called("synchronise"):
+                self.forms[shape] = Form("time", "named")
+            elif 3 * followed > 2 * len(group):
+                self.forms[shape] = Form("election", "is announced")
+            elif told and len(group) > 1:
+                recurring[shape] = len(group)
+        if recurring and all(self.forms[shape].act != "time" for shape in shapes if shape in self.forms):
+            self.forms[max(recurring, key=recurring.__getitem__)] = Form("time", "repeats")
 
 
-def _one(named: set[Host], sender: Host) -> tuple[Host, str]:
-    return (next(iter(named)), "named") if named else (sender, "sender")
+_BY_WORD = (
+    (Form("time", "named"), ("time request", "synchronise")),
+    (Form("heartbeat", "named"), ("heartbeat",)),
+    (Form("copy", "named"), ("copy",)),
+    (Form("election", "named"), ("step of an election",)),
+)

@@ -12,13 +12,13 @@ So for numbers the choice is made for each way (`Payload.way`).
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict
 from itertools import pairwise
 from typing import NamedTuple
 
 from coreto.capture.corrections import key_of
 from coreto.capture.formats.payloads import WORD_MAX, Payload, is_numbered, path_to
+from coreto.capture.meaning.words import names_logical_clock, says
 
 SAMPLE_MAX, SAMPLE_OF_A_WAY_MAX = 4000, 500
 """Maximum messages from which the field is inferred."""
@@ -31,10 +31,6 @@ OVERTAKEN_MAX = 5
 """A thread may send its message when the clock of its host is this much further on."""
 STEP_MAX = 200
 """A field that usually rises by more than this from message to message is a time or an amount."""
-
-_CLOCK = re.compile(r"(?i)lamport|logic|l[oó]gico|clock|rel[oó]gio|^lc$")
-_NO_CLOCK = re.compile(r"(?i)offset|diff|adjust|ajuste|delta|f[ií]sic|physical|wall|_ms$")
-_TIME = re.compile(r"(?i)time|tempo|hora|^ts$")
 
 Choice = dict[str, tuple[str, ...]]
 """The keys to try for each way. A name holds on all ways, and is listed under the empty string."""
@@ -118,10 +114,6 @@ def _short(numbers: dict[str, int]) -> dict[str, int]:
     return {key: value for key, value in numbers.items() if len(key) <= WORD_MAX}
 
 
-def _is_clock(key: str) -> bool:
-    return bool(_CLOCK.search(key)) and not _NO_CLOCK.search(key)
-
-
 def _rising(rows: list[_Row]) -> list[tuple[str, str]]:
     """Return the ways and keys of the fields that rise, the most frequent first."""
     values: dict[tuple[str, str], dict[object, list[int]]] = defaultdict(lambda: defaultdict(list))
@@ -132,10 +124,10 @@ def _rising(rows: list[_Row]) -> list[tuple[str, str]]:
     for (way, key), senders in values.items():
         steps = [later - earlier for sent in senders.values() for earlier, later in pairwise(sent)]
         rises, falls = sorted(step for step in steps if step > 0), sum(step < 0 for step in steps)
-        if _is_clock(key):
+        if names_logical_clock(key):
             fits = len(rises) > falls or not steps
         else:
-            fits = bool(rises) and len(rises) >= RISING_SHARE * len(steps) and not _TIME.search(key)
+            fits = bool(rises) and len(rises) >= RISING_SHARE * len(steps) and not says("timestamp", key)
             fits = fits and rises[len(rises) // 2] <= STEP_MAX
         if fits:
             found[way, key] = sum(map(len, senders.values()))
@@ -168,11 +160,13 @@ def _support(rows: list[_Row], choice: Choice) -> int:
 
 
 def _by_name(rows: list[_Row], rising: list[tuple[str, str]]) -> tuple[Choice, str] | None:
-    keys = sorted((key for way, key in rising if not way), key=lambda key: not _is_clock(key))[:CANDIDATES_MAX]
+    keys = sorted((key for way, key in rising if not way), key=lambda key: not names_logical_clock(key))[
+        :CANDIDATES_MAX
+    ]
     for key in keys:
         if _support(rows, {"": (key,)}) >= FOLLOWED_MIN:
             return {"": (key,)}, "follows"
-    return ({"": (keys[0],)}, "named") if keys and _is_clock(keys[0]) else None
+    return ({"": (keys[0],)}, "named") if keys and names_logical_clock(keys[0]) else None
 
 
 def _by_number(rows: list[_Row], rising: list[tuple[str, str]]) -> tuple[Choice, str] | None:

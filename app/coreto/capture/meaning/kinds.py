@@ -1,0 +1,105 @@
+"""Infers which field says what a message is for, and sorts messages into shapes.
+
+Theory of operation. The kind is a field that nearly all messages on a way have, with few values, which are neither the
+name of the sender nor a count, and which predict what other fields there are. Messages without such a field, as with a
+`oneof`, differ in the fields that they have.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from coreto.capture.formats.payloads import WORD_MAX
+from coreto.capture.meaning.said import Content, Leaf, Path, content_of
+from coreto.capture.meaning.words import names_logical_clock, says
+from coreto.capture.message import WireMessage
+
+KINDS_MAX, NUMBER_MAX = 24, 1000
+"""A field with more values, or with greater numbers, is no kind."""
+
+Lane = Literal["client", "reference", "peer", "topic", "post", ""]
+"""Where a message goes: from a client, to the reference, between servers, to the topic of elections, to any other."""
+Act = Literal[
+    "login", "users", "list", "create", "publish", "direct", "rank", "servers", "heartbeat", "time", "election", "copy",
+    "post", "announcement", "",
+]  # fmt: skip
+Shape = tuple[Lane, Hashable]
+"""Equal for messages of the same kind."""
+
+
+@dataclass(eq=False, slots=True)
+class Exchange:
+    """A message of the sample as its author sent it, and the reply, if any."""
+
+    wire: WireMessage
+    content: Content
+    reply: WireMessage | None = None
+    kind: str = ""
+    names: list[Leaf] = field(default_factory=list)
+    """Its texts, other than its kind."""
+
+    @property
+    def answer(self) -> Content | None:
+        return content_of(self.reply) if self.reply else None
+
+    def is_called(self, concept: str) -> bool:
+        return says(concept, self.kind) or says(concept, self.wire.payload.kind)
+
+
+@dataclass(slots=True)
+class Form:
+    """What the messages of one shape are for, and where they have their values."""
+
+    act: Act = ""
+    reason: str = ""
+    """`named` if only a word says so; otherwise the behaviour that shows it."""
+    channel: Path | None = None
+    text: Path | None = None
+    user: Path | None = None
+
+
+Groups = dict[Shape, list[Exchange]]
+
+
+def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | None:
+    """Return the field that holds the kind, or None. `names` are texts that are known to be something else."""
+    values: dict[Path, list[tuple[Exchange, object]]] = defaultdict(list)
+    for one in sample:
+        for leaf in (*one.content.names, *one.content.counters):
+            values[leaf.path].append((one, leaf.value))
+    structures = {one.content.structure for one in sample}
+    scores = {}
+    for path, rows in values.items():
+        distinct, covered = {value for _one, value in rows}, {one.content.structure for one, _value in rows}
+        is_named = bool(path) and says("kind", path[-1])
+        is_number = not isinstance(rows[0][1], str)
+        # Protobuf leaves out the first value of an enum.
+        if len(distinct) > KINDS_MAX or len(covered) < max(len(structures) - is_number, min(len(structures), 2)):
+            continue
+        if len({(one.wire.sender, value) for one, value in rows}) == len({one.wire.sender for one, _value in rows}):
+            continue  # the name or the rank of the sender
+        if is_named or _could_be_kinds(path, distinct, len(rows), names):
+            pairs = {(one.content.structure, value) for one, value in rows}
+            scores[path] = len(covered), is_named, len(distinct) - len(pairs), -len(distinct)
+    return max(scores, key=scores.__getitem__, default=None)
+
+
+def _could_be_kinds(path: Path, values: set[object], count: int, names: Collection[str]) -> bool:
+    if all(isinstance(value, str) for value in values):
+        return all(len(str(value)) <= WORD_MAX and value not in names for value in values)
+    is_small = all(isinstance(value, int) and value < NUMBER_MAX for value in values)
+    return is_small and 2 * len(values) <= count and not (path and names_logical_clock(path[-1]))
+
+
+def kind_of(wire: WireMessage, path: Path | None) -> str:
+    value = None if path is None else content_of(wire).fields.get(path)
+    return str(value)[:WORD_MAX] if type(value) in (str, int) and value != "" else wire.payload.kind
+
+
+def shape_of(lane: Lane, kind: str, content: Content) -> Shape:
+    """Calls and announcements on the topic of elections often have the same kind."""
+    is_telling = kind and lane != "topic" and not says("direction", kind)
+    return lane, kind if is_telling else (kind, content.structure)
