@@ -6,7 +6,7 @@ from coreto.output.results import Leave
 from coreto.prompt.command import Argument, Command
 from coreto.prompt.commands import BY_NAME
 from coreto.prompt.completion import is_offered, suggest
-from coreto.prompt.session import Known
+from coreto.prompt.ports import Known
 
 KNOWN = Known(
     users=("bia", "Bruno", "ana maria", "evil\u202ename", "b\x1b[2J", 'b"x'),

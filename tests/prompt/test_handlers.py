@@ -1,5 +1,7 @@
 """Commands change the session and the chat, and return values."""
 
+import csv
+import html
 import json
 import time
 from datetime import UTC, datetime
@@ -511,6 +513,26 @@ def test_export_writes_every_message_once_and_never_overwrites_a_file(run, chat,
     assert text.read_text("utf-8") == "my thesis"
     with pytest.raises(ChatError, match="cannot be written"):
         run(f"/export {tmp_path}/nowhere/a.txt geral")
+
+
+def test_export_writes_a_table_or_a_page_if_the_name_says_so(run, chat, message, tmp_path, monkeypatch):
+    monkeypatch.setattr("coreto.prompt.messages.HISTORY_ROWS_MAX", 2)
+    texts = ['ação, "sim"', "=1+1", "<script>x</script> & y"]
+    chat.rooms["geral"] = [message("geral", "bia", text, n, index=n) for n, text in enumerate(texts, 1)]
+    run("/login ana")
+    run(f"/export {tmp_path}/a.CSV geral")
+    rows = list(csv.DictReader((tmp_path / "a.CSV").read_text("utf-8-sig").splitlines()))
+    assert [(row["user"], row["message"]) for row in rows] == [("bia", texts[0]), ("bia", "'=1+1"), ("bia", texts[2])]
+    run(f"/export {tmp_path}/a.html geral")
+    page = (tmp_path / "a.html").read_text("utf-8")
+    assert (page.startswith("<!doctype html>"), page.count("<p>"), "<script" in page) == (True, 3, False)
+    assert all(text in html.unescape(page) for text in texts)
+
+
+def test_one_exported_message_is_told_in_the_singular(run, chat, message, tmp_path):
+    chat.rooms["geral"] = [message("geral", "bia", "oi", 1, index=1)]
+    run("/login ana")
+    assert run(f"/export {tmp_path}/a.txt geral").startswith("One message from geral was saved")
 
 
 def test_a_conversation_is_exported_page_by_page(run, chat, tmp_path, monkeypatch):

@@ -158,7 +158,7 @@ def _table(figures: Sequence[Figure]) -> Rows:
     heads = [*figures[0].case, *names, f"{first} min", f"{first} max", "sync_ms", "load", "steal"]
     rows = tuple(_row(figure, names, first) for figure in figures)
     title = _(
-        "Medians of {runs} runs; rates are per second, latencies p50 to max in milliseconds.", runs=_runs(figures)
+        "Runs for each median: {runs}. Rates are per second, latencies p50 to max in milliseconds.", runs=_runs(figures)
     )
     return Rows(title, tuple(Column(head, head) for head in heads), rows)
 

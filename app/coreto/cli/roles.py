@@ -47,7 +47,7 @@ from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.roles.view import ViewRole
 from coreto.store.files import make_folder
 from coreto.store.server import Birth, read_birth
-from coreto.texts import Catalogue, _
+from coreto.texts import N_, Catalogue, _, plural
 from coreto.wire.dialect import PLAIN
 from coreto.wire.names import clean_name
 from coreto.wire.refusal import RefusalError
@@ -300,6 +300,10 @@ def _server_bound(
     others = options.genesis - 1
     if is_new and others > 0:
         sentences.append(
-            _("The new cluster forms when {others} other servers have started the same way.", others=others)
+            plural(
+                others,
+                N_("The new cluster forms when one other server has started the same way."),
+                N_("The new cluster forms when {count} other servers have started the same way."),
+            )
         )
     return " ".join(sentences)

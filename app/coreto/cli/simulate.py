@@ -18,7 +18,7 @@ from coreto.output.visible import write_lines
 from coreto.simulator.campaign import Campaign, keep, run_seeds, summarise
 from coreto.simulator.run import SeedReport
 from coreto.simulator.shrink import replay
-from coreto.texts import _
+from coreto.texts import N_, _, plural
 from coreto.texts.written import UnreadableError
 from coreto.wire.codec import MALFORMED
 
@@ -72,7 +72,8 @@ class _Output:
         campaign, started = self._campaign, time.monotonic()
         if not self._as_data:
             numbers = {"first": campaign.first, "last": campaign.last, "servers": campaign.servers}
-            _print(_("seeds {first} to {last}, {servers} servers", **numbers))
+            one, other = N_("seeds {first} to {last}, one server"), N_("seeds {first} to {last}, {servers} servers")
+            _print(plural(campaign.servers, one, other, **numbers))
         try:
             for report in self._run_counted():
                 if report.violation:

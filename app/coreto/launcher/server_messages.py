@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from coreto.journal.words import write_span
-from coreto.texts import _
+from coreto.texts import N_, _, plural
 
 PATIENCE_SECONDS = 5.0
 """Seconds without a coordinator, or without the other servers of a new cluster, until this is reported."""
@@ -121,7 +121,9 @@ class ServerMessages:
                 )
             ]
         if votes:
-            return [_("{name} is one of {total} voters.", name=self._name, total=total)]
+            return [
+                plural(total, N_("{name} is the only voter."), N_("{name} is one of {count} voters."), name=self._name)
+            ]
         return [
             _(
                 "{name} is a learner: it copies everything and answers reads. You can stop it at any time.",

@@ -5,6 +5,7 @@ Each continuation line begins with a mark. Without it, the rest of a long messag
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from coreto.output.visible import width
@@ -19,6 +20,7 @@ INDENT = "    "
 """Begins each continuation line of our own sentences."""
 COLUMNS_MIN = 20
 """Minimum width for wrapping lines, in columns."""
+_COMMAND = re.compile(r"((?<!\S)`[^`]+`\S* ?)")
 
 
 def fold_line(line: Line, columns: int, sign: str = CONTINUATION) -> list[Line]:
@@ -27,7 +29,7 @@ def fold_line(line: Line, columns: int, sign: str = CONTINUATION) -> list[Line]:
         return [line]
     lines: list[Line] = [[]]
     taken = 0
-    for style, piece in _pieces(line, columns - width(sign)):
+    for style, piece in _pieces(line, columns - width(sign), keeps_commands=sign == INDENT):
         if taken and taken + width(piece.rstrip()) > columns:
             lines.append([("note" if sign.strip() else "", sign)])
             taken = width(sign)
@@ -36,10 +38,13 @@ def fold_line(line: Line, columns: int, sign: str = CONTINUATION) -> list[Line]:
     return lines
 
 
-def _pieces(line: Line, most: int) -> Iterator[Fragment]:
+def _pieces(line: Line, most: int, *, keeps_commands: bool) -> Iterator[Fragment]:
+    """With `keeps_commands`, a command in backticks counts as one word if it fits into a line."""
     for style, text in line:
-        for word in _words(text):
-            yield from ((style, part) for part in _cut(word, most))
+        for span in _COMMAND.split(text) if keeps_commands else [text]:
+            is_whole = keeps_commands and _COMMAND.fullmatch(span) and width(span) <= most
+            for word in [span] if is_whole else _words(span):
+                yield from ((style, part) for part in _cut(word, most))
 
 
 def _words(text: str) -> Iterator[str]:

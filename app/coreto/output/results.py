@@ -51,6 +51,8 @@ class Fact(msgspec.Struct, frozen=True):
     key: str
     label: str
     value: object
+    is_copied: bool = False
+    """Whether people copy the value. It stays in one line, because a line break would end a command."""
 
 
 class Facts(msgspec.Struct, frozen=True):

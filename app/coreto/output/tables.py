@@ -13,7 +13,7 @@ from coreto.texts import _
 
 GAP = "  "
 COLUMNS_MIN = 20
-"""Minimum width of the last column; if there is less room, each row is written as running text."""
+"""Minimum width of the last column; if there is less room, the cells of a row follow each other."""
 WORDS_MIN = 3
 """A value with at least this many words is read without the heading of its column."""
 
@@ -33,6 +33,8 @@ def table_lines(table: Rows, columns: int) -> list[str]:
         return [padded(row, widths) for row in shown]
     if room >= COLUMNS_MIN:
         return [line for row in shown for line in _folded(row, widths, room)]
+    if len(heading) == 2:
+        return [line for row in shown for line in _stacked(row, columns)]
     return [line for row in cells for line in _row_as_text(row, heading, columns)]
 
 
@@ -56,12 +58,15 @@ def spoken_lines(result: Rows | Facts | Drawing) -> list[str]:
 
 def _sentence(row: list[str], heading: list[str]) -> str:
     first, *values = row
-    said = [
-        value if sum(map(str.isalpha, value.split())) >= WORDS_MIN else f"{label} {value}".strip()
-        for label, value in zip(heading[1:], values, strict=True)
-        if value != "-"
-    ]
+    said = [_labelled(label, value) for label, value in zip(heading[1:], values, strict=True) if value.strip(" -")]
     return f"{first}: {', '.join(said)}." if said else first
+
+
+def _labelled(label: str, value: str) -> str:
+    """Put the heading before a value that is no phrase. A long heading gets a colon, to keep the two apart."""
+    if sum(map(str.isalpha, value.split())) >= WORDS_MIN:
+        return value
+    return f"{label}: {value}" if len(label.split()) >= WORDS_MIN else f"{label} {value}".strip()
 
 
 def fact_lines(facts: Facts, columns: int) -> list[str]:
@@ -72,7 +77,11 @@ def fact_lines(facts: Facts, columns: int) -> list[str]:
     pairs = [[label, cell(fact.value)] for label, fact in zip(labels, facts.facts, strict=True)]
     if not columns or room < COLUMNS_MIN:
         return [padded(pair, [widest, 0]) for pair in pairs]
-    return [line for pair in pairs for line in _folded(pair, [widest, 0], room)]
+    return [
+        line
+        for pair, fact in zip(pairs, facts.facts, strict=True)
+        for line in ([padded(pair, [widest, 0])] if fact.is_copied else _folded(pair, [widest, 0], room))
+    ]
 
 
 def drawing_lines(drawing: Drawing, columns: int) -> list[str]:
@@ -140,9 +149,20 @@ def _folded(row: list[str], widths: list[int], room: int) -> Iterator[str]:
         yield padded([*([""] * (len(row) - 1)), other], [*widths[:-1], 0])
 
 
+def _stacked(row: list[str], columns: int) -> Iterator[str]:
+    """Write two cells side by side; a first cell that takes more than two fifths of the width has lines of its own."""
+    first, second = row
+    wide = columns * 2 // 5 if columns >= 3 * COLUMNS_MIN else 0
+    if width(first) > wide:
+        yield from (GAP + line for line in folded(first, columns - len(GAP)))
+        first = ""
+    if first or second.strip():
+        yield from _folded([first, second], [wide, 0], columns - wide - 2 * len(GAP))
+
+
 def _row_as_text(row: list[str], heading: list[str], columns: int) -> Iterator[str]:
     first, *values = row
-    words = ", ".join(f"{label} {value}" for label, value in zip(heading[1:], values, strict=True))
+    words = ", ".join(_labelled(label, value) for label, value in zip(heading[1:], values, strict=True))
     lines = folded(f"{first}: {words}", columns - 2 * len(GAP))
     yield GAP + next(lines)
     yield from (GAP * 2 + line for line in lines)

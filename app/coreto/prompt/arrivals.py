@@ -4,24 +4,52 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable
+from typing import Any, Protocol
 
 import msgspec
 
 from coreto.client.inbox import ChannelChange
+from coreto.output.render import View
 from coreto.output.results import Spoken
-from coreto.prompt.ports import Received
+from coreto.prompt.notices import Notices
+from coreto.prompt.own import OwnMessages
+from coreto.prompt.people import People
+from coreto.prompt.places import Places
+from coreto.prompt.ports import Chat, Known, Received
+from coreto.prompt.sharing import Sharing
 from coreto.texts import _
 from coreto.wire.names import mentions
 
-if TYPE_CHECKING:
-    from coreto.prompt.session import ChatSession
+
+class Receiver(Protocol):
+    """The part of a prompt's state that arrivals read and change; `ChatSession` explains each member."""
+
+    chat: Chat
+    user: str
+    place: str
+    known: Known
+    view: View
+    ignored: tuple[str, ...]
+    places: Places
+    sharing: Sharing
+    people: People
+    notices: Notices
+    own: OwnMessages
+    seen: deque[Spoken]
+    last_sent: Spoken | None
+
+    def follows(self, topic: str, *, direct: bool) -> bool: ...
+
+    def forget(self, place: str) -> None: ...
+
+    def remember(self, *, users: Iterable[str] = ()) -> None: ...
 
 
 class Arrivals:
     """Decides which received messages are shown and which are unread, and keeps the session's names current."""
 
-    def __init__(self, session: ChatSession) -> None:
+    def __init__(self, session: Receiver) -> None:
         self._session = session
         self.entering = ""
         """The conversation that is being entered. What arrives for it waits until its history has been shown."""

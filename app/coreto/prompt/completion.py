@@ -11,7 +11,7 @@ from coreto.output.visible import is_plain
 from coreto.prompt.command import GROUPS, Argument
 from coreto.prompt.commands import COMMANDS, command_named
 from coreto.prompt.parse import is_command
-from coreto.prompt.session import Known
+from coreto.prompt.ports import Known
 from coreto.texts import _
 from coreto.wire.names import comparable
 

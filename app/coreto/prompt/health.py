@@ -11,7 +11,7 @@ from coreto.journal.words import write_span
 from coreto.output.results import Column, Rows
 from coreto.prompt.cluster_view import PARTS, STANDINGS, ClusterView, Standing
 from coreto.prompt.session import ChatSession
-from coreto.texts import N_, _
+from coreto.texts import N_, _, plural
 
 COPY_TIMEOUT = 5.0
 """A server that has not answered the coordinator for this many seconds counts as not copying the log."""
@@ -75,7 +75,12 @@ def verdict(health: Health) -> str:
             "{count} of {total} servers are working; the newest log entries are still being copied to {names}."
         )
         return _(sentence, count=total, total=total, names=", ".join(behind))
-    return _("{count} of {total} servers have the whole log.", count=total, total=total)
+    return plural(
+        total,
+        N_("The only server has the whole log."),
+        N_("{count} of {total} servers have the whole log."),
+        total=total,
+    )
 
 
 def _copies(report: SurveyedServer | None) -> dict[str, tuple[int, float]]:

@@ -278,3 +278,14 @@ class Chat(PlaceKeeper, Protocol):
 
     def close(self) -> None:
         """Release sockets and threads."""
+
+
+class Known(msgspec.Struct, frozen=True):
+    """Names for completion, the most recent ones first."""
+
+    users: tuple[str, ...] = ()
+    channels: tuple[str, ...] = ()
+    joined: tuple[str, ...] = ()
+    """The joined conversations: channels, and users with @ in front."""
+    roles: tuple[str, ...] = ()
+    """Roles into which faults can be injected at this prompt."""

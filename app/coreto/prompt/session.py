@@ -23,7 +23,7 @@ from coreto.prompt.notices import Notices
 from coreto.prompt.own import OwnMessages
 from coreto.prompt.people import People
 from coreto.prompt.places import Places
-from coreto.prompt.ports import Chat, HistoryRow, Memory, Remembered
+from coreto.prompt.ports import Chat, HistoryRow, Known, Memory, Remembered
 from coreto.prompt.sharing import Sharing
 from coreto.texts import _
 
@@ -36,17 +36,6 @@ NAMES_KEPT = 1_000
 """Maximum names kept for completion."""
 LEAVING_SECONDS = 1.0
 """Maximum wait for the servers when the user logs out or closes the prompt."""
-
-
-class Known(msgspec.Struct, frozen=True):
-    """Names for completion, the most recent ones first."""
-
-    users: tuple[str, ...] = ()
-    channels: tuple[str, ...] = ()
-    joined: tuple[str, ...] = ()
-    """The joined conversations: channels, and users with @ in front."""
-    roles: tuple[str, ...] = ()
-    """Roles into which faults can be injected at this prompt."""
 
 
 class ChatSession:

@@ -13,7 +13,7 @@ from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 import msgspec
 
@@ -52,10 +52,6 @@ from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.log import Batch, Config
 from coreto.wire.peer import PeerMessage, write_peer
 from coreto.wire.services import Request
-
-if TYPE_CHECKING:
-    from coreto.simulator.broker import Broker
-    from coreto.simulator.reference import Reference
 
 BROKER, REFERENCE, STREAM = "broker", "reference", "stream"
 """The senders and receivers that are not servers or clients."""
@@ -118,6 +114,38 @@ class Client(Protocol):
 
     def on_broken(self) -> None:
         """Handle a broken connection to the broker. Unanswered requests will get no reply."""
+
+
+class BrokerPort(Protocol):
+    """What the network and the faults need of the broker (`simulator.broker`)."""
+
+    @property
+    def is_up(self) -> bool: ...
+
+    def start(self) -> None: ...
+
+    def crash(self) -> None: ...
+
+    def on_request(self, route: Route, raw: bytes) -> None: ...
+
+    def on_message(self, link: bytes, message: BackendMessage) -> None: ...
+
+    def on_unsent(self, link: bytes, message: BackendMessage) -> None: ...
+
+
+class ReferencePort(Protocol):
+    """What the network and the faults need of the reference (`simulator.reference`)."""
+
+    @property
+    def is_up(self) -> bool: ...
+
+    def start(self) -> None: ...
+
+    def crash(self, *, forgets: bool) -> None: ...
+
+    def on_request(self, source: str, raw: bytes) -> None: ...
+
+    def listed(self) -> list[str]: ...
 
 
 class VirtualRole(ABC):
@@ -518,8 +546,8 @@ class Cluster(ABC):
         self.servers: dict[str, Server] = {}
         self.slept = 0.0
         """Seconds for which the computers have slept."""
-        self.broker: Broker | None = None
-        self.reference: Reference | None = None
+        self.broker: BrokerPort | None = None
+        self.reference: ReferencePort | None = None
         self.stream: list[tuple[Batch, ...]] = []
         """The messages of the stream that holds the log; empty if the servers keep the log on their disks."""
         self._clients: dict[bytes, Client] = {}

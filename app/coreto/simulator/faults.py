@@ -15,9 +15,7 @@ import msgspec
 
 from coreto.machines.consensus.replica import Role
 from coreto.machines.server.node import Node
-from coreto.simulator.broker import Broker
-from coreto.simulator.cluster import BROKER, Asked, Server
-from coreto.simulator.reference import Reference
+from coreto.simulator.cluster import BROKER, Asked, BrokerPort, ReferencePort, Server
 from coreto.simulator.seeded import SeededCluster
 from coreto.wire.envelope import write_request
 from coreto.wire.log import Config
@@ -192,7 +190,7 @@ class Faults:
         self._world.after(self._random.uniform(0.1, PAUSE_HIGH), victim.resume)
 
 
-def _start_if_down(role: Server | Broker | Reference) -> None:
+def _start_if_down(role: Server | BrokerPort | ReferencePort) -> None:
     if not role.is_up:
         role.start()
 

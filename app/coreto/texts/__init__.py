@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from coreto.texts.catalogue import Catalogue, ExplainedError, _, activate, language, speaking
+from coreto.texts.catalogue import Catalogue, ExplainedError, _, activate, language, plural, speaking
 from coreto.texts.languages import LANGUAGES, choose_language
 from coreto.texts.marker import N_
 from coreto.texts.sentences import SENTENCES
@@ -22,6 +22,7 @@ __all__ = [
     "activate",
     "choose_language",
     "language",
+    "plural",
     "speaking",
 ]
 

@@ -62,6 +62,11 @@ def _(message: str, /, **fields: object) -> str:
     return (_reader.get() or _active).text(message, **fields)
 
 
+def plural(count: int, one: str, other: str, /, **fields: object) -> str:
+    """Like `_`, with the message `one` if `count` is 1, else `other`. Mark both with `N_`; both may use `{count}`."""
+    return _(one if count == 1 else other, count=count, **fields)
+
+
 def _load(lang: str) -> gettext.NullTranslations:
     compiled = Path(__file__).parent / "locale" / lang / "LC_MESSAGES" / "coreto.mo"
     try:

@@ -339,6 +339,8 @@ def _clock_round(event: ev.ClockRound) -> str:
         )
     if out:
         return _("{who} compared {count} clocks in round {number}, and left out {names}", **fields)
+    if len(event.clocks) == 1:
+        return _("{who} had no other clock to compare in round {number}", **fields)
     return _("{who} compared {count} clocks in round {number}", **fields)
 
 

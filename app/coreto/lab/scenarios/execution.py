@@ -23,7 +23,7 @@ from coreto.lab.scenarios.stage import Deadline, Stage, StallMeter, State
 from coreto.lab.scenarios.workload import Listener, Reader, Writer
 from coreto.net.sockets import end_context, make_context
 from coreto.store.database import DiskError, StoreError
-from coreto.texts import _
+from coreto.texts import N_, _, plural
 
 LOOK_SECONDS = 0.02
 """Seconds between two checks of a condition."""
@@ -150,7 +150,7 @@ class ScenarioRun:
         return True
 
     def _words_acknowledged(self, step: Step) -> str:
-        return _("{count} more messages acknowledged", count=step.acknowledged)
+        return plural(step.acknowledged, N_("one more message acknowledged"), N_("{count} more messages acknowledged"))
 
     def _wait(self, number: int, what: str, seconds: float, pause: float, condition: Callable[[], bool]) -> bool:
         deadline = self._meter.deadline(seconds)

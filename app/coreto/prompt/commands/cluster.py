@@ -37,7 +37,7 @@ from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.files import write_file
 from coreto.prompt.health import check_health, health_table
 from coreto.prompt.session import ChatSession
-from coreto.texts import N_, _
+from coreto.texts import N_, _, plural
 from coreto.views.picture.choice import AROUND, LAST_EVENTS
 from coreto.views.picture.text import write_text
 from coreto.views.why import why_clock, why_coordinator, why_down, why_order
@@ -262,14 +262,16 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
     left_out = steps[CAUSES_TOLD:-OUTCOMES_TOLD]
     if len(left_out) < 2:
         return steps
-    gap = left_out[0][0], _("… {count} more steps are not shown", count=len(left_out))
+    more = plural(len(left_out), N_("… one more step is not shown"), N_("… {count} more steps are not shown"))
+    gap = left_out[0][0], more
     return [*steps[:CAUSES_TOLD], gap, *steps[-OUTCOMES_TOLD:]]
 
 
 @command("/trace [NUMBER] [messages]", N_("show the last events"), "/trace 20 messages", also="rastro")
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
     events = session.need_journal().events(int(count or TRACE_DEFAULT), traffic=bool(what))
-    return _told(_("The last {count} events:", count=len(events)), ((event, say(event)) for event in events))
+    title = plural(len(events), N_("The last event:"), N_("The last {count} events:"))
+    return _told(title, ((event, say(event)) for event in events))
 
 
 def _told(title: str, steps: Iterable[tuple[Event, str]]) -> Rows:

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 from coreto.client.errors import RefusedError
-from coreto.output.data import message_data
-from coreto.output.moments import with_zone
 from coreto.output.results import Done, Messages, Sent, Spoken
-from coreto.output.visible import visible
 from coreto.prompt.command import command
 from coreto.prompt.entering import join
 from coreto.prompt.errors import ChatError
+from coreto.prompt.exports import form_of
 from coreto.prompt.files import write_parts
 from coreto.prompt.messages import all_pages, as_spoken
 from coreto.prompt.session import ChatSession
-from coreto.texts import N_, _
+from coreto.texts import N_, _, plural
 
 
 @command("/channel CHANNEL", N_("create a channel"), "/channel geral", "/channel estudo", also="create canal criar")
@@ -113,32 +110,30 @@ def _read(session: ChatSession, place: str = "") -> Done:
 
 @command(
     "/export FILE [CHANNEL|@USER]",
-    N_("save all messages in a new file"),
+    N_("save messages as .txt, .csv, .html or .jsonl"),
     "/export geral.txt geral",
     also="save exportar salvar",
 )
 def _export(session: ChatSession, file: str, place: str = "") -> Done:
     """Save the whole conversation, or nothing. Only one page of it is in memory at a time."""
     path, place = Path(file).expanduser(), place or session.require_place()
-    write = _as_json if path.suffix in (".json", ".jsonl") else _as_text
+    form = form_of(path)
     count = 0
 
-    def lines() -> Iterator[str]:
+    def parts() -> Iterator[str]:
         nonlocal count
+        yield form.begin(place)
         for rows, share in all_pages(session, place):
-            yield "".join(f"{write(spoken)}\n" for spoken in as_spoken(session, place, rows))
+            yield form.page(as_spoken(session, place, rows))
             count += len(rows)
-            session.progress = _("exporting: {count} messages ({percent} %)", count=count, percent=int(share * 100))
+            session.progress = _("messages exported: {count} ({percent} %)", count=count, percent=int(share * 100))
 
-    told = write_parts(path, lines())
-    return Done(
-        " ".join([*told, _("{count} messages from {place} were saved in {file}.", count=count, place=place, file=path)])
+    told = write_parts(path, filter(None, parts()))
+    saved = plural(
+        count,
+        N_("One message from {place} was saved in {file}."),
+        N_("{count} messages from {place} were saved in {file}."),
+        place=place,
+        file=path,
     )
-
-
-def _as_json(spoken: Spoken) -> str:
-    return json.dumps(message_data(spoken), ensure_ascii=not spoken.message.isprintable())
-
-
-def _as_text(spoken: Spoken) -> str:
-    return f"{with_zone(spoken.time)} {visible(spoken.user)}: {visible(spoken.message)}"
+    return Done(" ".join([*told, saved]))

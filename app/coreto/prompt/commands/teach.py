@@ -85,7 +85,8 @@ def _invite(session: ChatSession, what: str = "chat") -> Facts:
         screens = control.ask(ShowPage(share=True))["screens"]
         return Facts(_("To watch on another screen, without breaking anything"), (Fact("page", _("open"), screens),))
     if what == "chat":
-        terminal = [Fact("terminal", _("in a terminal"), _joining_command("chat", broker))] if is_open(broker) else []
+        line = _joining_command("chat", broker) if is_open(broker) else ""
+        terminal = [Fact("terminal", _("in a terminal"), line, is_copied=True)] if line else []
         try:
             phones = [Fact("phone", _("on a phone"), control.ask(ShowPage(share=True))["phones"])]
         except RefusedError:
@@ -98,9 +99,10 @@ def _invite(session: ChatSession, what: str = "chat") -> Facts:
         raise ChatError(
             _("To run servers of this cluster on other machines, start it with `coreto up --listen ADDRESS`.")
         )
+    line = _joining_command("server", broker, "--join", key.code, "--name", "NAME")
     return Facts(
         _("To run a server. Do not show this on a projector: anybody with this code can also disrupt the cluster"),
-        (Fact("server", _("in a terminal"), _joining_command("server", broker, "--join", key.code, "--name", "NAME")),),
+        (Fact("server", _("in a terminal"), line, is_copied=True),),
     )
 
 

@@ -14,7 +14,7 @@ from coreto.journal.events import Halted, Heard, RoleEnded
 from coreto.journal.stored import StoredEvents, enough_for, state_events, time_span
 from coreto.journal.tapped import is_tapped
 from coreto.journal.traffic import Applied, Message, Received, Sent, Snapshot, Traffic
-from coreto.texts import N_, ExplainedError, _
+from coreto.texts import N_, ExplainedError, _, plural
 from coreto.views.picture.history import History, counted_by_the_book, make_history, subset
 from coreto.views.picture.panels import STORIES
 from coreto.views.tapped import changes_of_coordinator, findings_of, sort_of_message
@@ -405,7 +405,8 @@ def usual(events: Sequence[Event]) -> Window:
 def latest(events: Sequence[Event], count: int) -> Window:
     """Return the time span of the last `count` events."""
     everything = whole(events)
-    return Window(everything.since, everything.until, _("the last {count} events", count=count), last=count)
+    title = plural(count, N_("the last event"), N_("the last {count} events"))
+    return Window(everything.since, everything.until, title, last=count)
 
 
 _NO_KILL = N_("According to this journal, no program was killed and none crashed.")

@@ -1,0 +1,68 @@
+"""The forms in which `/export` writes a conversation. The extension of the file chooses one."""
+
+from __future__ import annotations
+
+import html
+import json
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.output.data import message_data
+from coreto.output.moments import with_zone
+from coreto.output.results import Spoken
+from coreto.output.visible import visible, visible_lines
+
+_PAGE = """<!doctype html>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>{place}</title>
+<style>
+body {{ font: 1rem/1.4 system-ui, sans-serif; max-width: 50rem; margin: 2rem auto; padding: 0 1rem }}
+time {{ color: #666; font-size: .85em }}
+p {{ overflow-wrap: anywhere; white-space: pre-wrap }}
+</style>
+<h1>{place}</h1>
+"""
+
+
+class ExportForm(NamedTuple):
+    """Writes a file in parts, so that only one page of messages is in memory."""
+
+    page: Callable[[Iterable[Spoken]], str]
+    begin: Callable[[str], str] = lambda _place: ""
+
+
+def form_of(path: Path) -> ExportForm:
+    match path.suffix.lower():
+        case ".json" | ".jsonl":
+            return ExportForm(_lines(_as_json))
+        case ".csv":  # without the byte order mark, Excel garbles accents
+            return ExportForm(_as_csv, lambda _place: "\ufefftime,place,user,message\n")
+        case ".html" | ".htm":
+            return ExportForm(_lines(_as_html), lambda place: _PAGE.format(place=html.escape(visible(place))))
+        case _:
+            return ExportForm(_lines(_as_text))
+
+
+def _lines(write: Callable[[Spoken], str]) -> Callable[[Iterable[Spoken]], str]:
+    return lambda messages: "".join(f"{write(spoken)}\n" for spoken in messages)
+
+
+def _as_json(spoken: Spoken) -> str:
+    return json.dumps(message_data(spoken), ensure_ascii=not spoken.message.isprintable())
+
+
+def _as_text(spoken: Spoken) -> str:
+    return f"{with_zone(spoken.time)} {visible(spoken.user)}: {visible(spoken.message)}"
+
+
+def _as_html(spoken: Spoken) -> str:
+    user, text = html.escape(visible(spoken.user)), html.escape("\n".join(visible_lines(spoken.message)))
+    return f"<p><time>{with_zone(spoken.time)}</time> <b>{user}</b>\n{text}</p>"
+
+
+def _as_csv(messages: Iterable[Spoken]) -> str:
+    from coreto.check.reports.formats import table_csv  # the prompt starts faster without the checker
+
+    return table_csv((with_zone(each.time), each.place, each.user, visible(each.message)) for each in messages)
