@@ -15,6 +15,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 from unittest import mock
 
@@ -75,9 +76,9 @@ def measure(words: list[str], path: Path, code: str) -> str:
         assert child.stderr is not None
         said = child.stderr.readline().decode()
         if words[0] == "open":
-            first = f" (its address after {cpu_seconds(child.pid):.1f} s)"
             try:
-                _read_frames(said)
+                times = [cpu_seconds(child.pid) for _picture in _pictures(said, path.stem)]
+                first = f" (its first picture after {times[0]:.1f} s)"
             finally:
                 child.kill()
         _pid, status, usage = os.wait4(child.pid, 0)
@@ -85,17 +86,20 @@ def measure(words: list[str], path: Path, code: str) -> str:
     return f"{usage.ru_utime + usage.ru_stime:.1f} s{first}, {usage.ru_maxrss * 1024 / 1e6:.0f} MB"
 
 
-def _read_frames(said: str) -> None:
-    """Read the stream like a browser, up to the frame that has the end of the journal."""
+def _pictures(said: str, title: str) -> Iterator[None]:
+    """Read the stream like a browser. Yield when the page has all frames of the beginning, and of the whole journal."""
     address, key = said.rsplit(maxsplit=1)[-1].split("#k=")
     request = urllib.request.Request(f"{address}live", headers={KEY_HEADER: key, TAB_HEADER: "0123456789abcdef"})
-    with urllib.request.urlopen(request) as stream:
-        last = None
-        for line in stream:
-            if line.startswith(b'{"recording"'):
-                last = b'{"number":%d,' % json.loads(line)["recording"]["frames"]
-            elif line.startswith(last or b'{"number"'):  # a release without chapters has made all frames by now
-                return
+    while True:
+        with urllib.request.urlopen(request) as stream:
+            about = {"frames": 1, "title": title}  # a release without chapters has made all frames by now
+            for line in stream:
+                if line.startswith(b'{"recording"'):
+                    about = json.loads(line)["recording"]
+                elif line.startswith(f'{{"number":{about["frames"]},'.encode()):
+                    yield
+                    if about["title"] == title:
+                        return
 
 
 def main() -> None:

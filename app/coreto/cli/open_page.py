@@ -5,11 +5,19 @@ from __future__ import annotations
 import argparse
 import gc
 import sys
-import threading
+import time
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from coreto.cli.statuses import DONE
 from coreto.texts import _
+
+if TYPE_CHECKING:
+    from coreto.journal.event import Event
+
+HEAD_START_SECONDS = 1.0
+"""Maximum wait for a browser before the rest of a large journal is read, which slows the web server down."""
 
 
 def run_open(options: argparse.Namespace) -> int:
@@ -35,32 +43,55 @@ def _serve_cluster(folder: Path) -> int:
 
 
 def _serve_journal(path: Path, options: argparse.Namespace) -> int:
-    from coreto.capture.files import is_capture
+    """Of a large journal the page first shows the beginning, and then the whole."""
     from coreto.cli.printing import fail, say
-    from coreto.cli.tap import journal_of
-    from coreto.journal.file import JournalError, open_journal
+    from coreto.journal.file import JournalError, read_beginning
     from coreto.net.reach import LOOPBACK
     from coreto.page.browser import open_browser
-    from coreto.page.recording import say_what_is_missing, serve_recording
+    from coreto.page.recording import replace_recording, say_what_is_missing, serve_recording
 
+    beginning = read_beginning(path)
     try:
-        _header, events = journal_of([path], options) if is_capture(path) else open_journal(path)
+        events = beginning or _read(path, options)
     except JournalError as error:
-        if not error.events:
-            return fail(str(error))
-        say(_("{reason} All events before that line are shown.", reason=error))
-        events = error.events
+        return fail(str(error))
     gc.freeze()  # what exists now stays to the end
-    server, address = serve_recording(events, LOOPBACK, 0, path.stem)
-    say(_("See it in your browser: {address}", address=address))
-    say_what_is_missing(events, say)
-    say(_("Press Ctrl-C to stop."))
-    if not options.no_browser:
-        open_browser(address)
+    title = _("Still reading… This is the beginning of {name}", name=path.stem) if beginning else path.stem
+    server, address = serve_recording(events, LOOPBACK, 0, title)
     try:
+        say(_("See it in your browser: {address}", address=address))
+        say(_("Press Ctrl-C to stop."))
+        if not options.no_browser:
+            open_browser(address)
+        if beginning:
+            until = time.monotonic() + HEAD_START_SECONDS
+            while not server.streams and time.monotonic() < until:
+                time.sleep(0.02)
+            events = _read(path, options)
+            gc.freeze()
+            replace_recording(server, events, path.stem)
+        say_what_is_missing(events, say)
         while True:  # in slices, so that every system delivers signals
-            threading.Event().wait(1.0)
+            time.sleep(1.0)
+    except JournalError as error:  # the file has changed meanwhile
+        return fail(str(error))
     except KeyboardInterrupt:
         return DONE
     finally:
         server.stop()
+
+
+def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
+    """Raise `JournalError` only if nothing can be shown."""
+    from coreto.capture.files import is_capture
+    from coreto.cli.printing import say
+    from coreto.cli.tap import journal_of
+    from coreto.journal.file import JournalError, open_journal
+
+    try:
+        return (journal_of([path], options) if is_capture(path) else open_journal(path))[1]
+    except JournalError as error:
+        if not error.events:
+            raise
+        say(_("{reason} All events before that line are shown.", reason=error))
+        return error.events

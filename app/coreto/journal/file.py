@@ -36,6 +36,8 @@ READ_BYTES_MAX = FILE_BYTES_MAX + FILE_BYTES_MAX // 16
 """Maximum size of a journal that is read. The margin is for the last lines, and for line endings of Windows."""
 BLOCK_BYTES = 256 * 1024
 """Lines are decoded together, about this many bytes at a time."""
+LARGE_BYTES = 4 << 20
+"""A larger journal takes so long to read that people should see its beginning meanwhile."""
 IN_MEMORY_BYTES_MAX = 512 * 1024
 """Size of the largest journal that `open_journal` reads without a temporary file."""
 IN_MEMORY_EVENTS_MAX, LINE_BYTES_USUAL = 32_768, 256
@@ -149,6 +151,19 @@ def open_journal(path: Path) -> tuple[Header, Sequence[Event]]:
     header = _read(path, events, events.add)
     is_short = len(events) <= IN_MEMORY_EVENTS_MAX and events.size <= IN_MEMORY_EVENTS_MAX * LINE_BYTES_USUAL
     return header, list(events) if is_short else events
+
+
+def read_beginning(path: Path) -> list[Event]:
+    """Return the first events of a large journal, and none of a small one or a pipe. Raise nothing: whatever is wrong
+    with the file, `open_journal` reports it."""
+    events: list[Event] = []
+    with contextlib.suppress(OSError, UnicodeDecodeError, JournalError):
+        if path.is_file() and path.stat().st_size > LARGE_BYTES:
+            with open_as_utf8(path) as file:
+                _read_header(file.readline(LINE_BYTES_MAX), path)
+                lines = file.read(BLOCK_BYTES) + file.readline(LINE_BYTES_MAX)
+                _read_lines(lines, path, 2, events, lambda _lines, more: events.extend(more))
+    return events
 
 
 def fan_out(*sinks: Sink) -> Sink:

@@ -33,6 +33,11 @@ def serve_recording(events: Sequence[Event], host: str, port: int, title: str = 
     return server, f"http://{host}:{server.start(listen(host, port))}/#k={keys.key('watch')}"
 
 
+def replace_recording(server: PageServer, events: Sequence[Event], title: str) -> None:
+    """Show another journal in the browsers, once its frames are made."""
+    server.show(RecordedFeed(events, title), [_details(events)])
+
+
 def write_page(events: Sequence[Event], title: str = "") -> str:
     """Return an HTML document that shows a journal without a running program."""
     return "".join(page_parts(events, title))

@@ -7,7 +7,6 @@ has its messages, and the time before it has its state events.
 from __future__ import annotations
 
 import math
-import threading
 import zlib
 from collections.abc import Iterator, Sequence
 from itertools import chain
@@ -66,32 +65,20 @@ def _shown(events: Sequence[Event]) -> Iterator[Event]:
 
 
 class RecordedFeed(Feed):
-    """The frames of a finished journal; every browser gets all of them, after the journal's title and chapters.
-
-    Those of a large journal are created by another thread, while the browser starts.
-    """
+    """The frames of a finished journal; every browser gets all of them, after the journal's title and chapters."""
 
     def __init__(self, events: Sequence[Event], title: str = "") -> None:
         super().__init__()
         self._events = retimed(events)
-        self._replay: Replay | None = None
-        if isinstance(self._events, StoredEvents):
-            threading.Thread(target=self._create, args=(title,), name="replay", daemon=True).start()
-        else:
-            self._create(title)
+        self._replay = Replay(self._events, title)
 
     def events(self, since: float, until: float) -> Sequence[Event]:
         """Return the whole journal."""
         return self._events
 
     def read(self, *, has_all: bool = False) -> Iterator[bytes]:
-        while self._replay is None:
-            yield b""
         if self._replay.about.frames:
             yield line({"recording": self._replay.about})
         yield from self._replay.blocks()
         while True:
             yield b""
-
-    def _create(self, title: str) -> None:
-        self._replay = Replay(self._events, title)

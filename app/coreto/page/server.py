@@ -124,6 +124,13 @@ class PageServer:
         self._thread.start()
         return int(port)
 
+    def show(self, feed: Feed, parts: Iterable[Part]) -> None:
+        """Replace a recording, and its parts without routes; browsers connect again. May be called from any thread."""
+        self._parts = [self._shown, *parts, self._invitation]
+        former, self._feed = self._feed, feed
+        self._shown.show(feed)
+        former.close()
+
     def allow(self, names: Iterable[str]) -> None:
         """Answer browsers that reach the page under these host names too."""
         self._names.update(name.lower() for name in names)

@@ -45,6 +45,9 @@ class Shown(Part):
         """The frames that the page shows now."""
         return self._feed if self.scenario is None else self.scenario.feed
 
+    def show(self, feed: Feed) -> None:
+        self._feed = feed
+
     def routes(self) -> Iterator[Route]:
         yield Route("GET", "/", None, lambda _call: _file("index.html"))
         yield Route("GET", "/phone", None, lambda _call: _file("phone.html"))
