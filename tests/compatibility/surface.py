@@ -1,13 +1,17 @@
 """Lists everything that programs of users can rely on, one name on each line.
 
 At a release, `python -m tests.compatibility.surface > tests/compatibility/files/surface-COMMIT.txt` records the list.
-Later versions may only add to it.
+Later versions may only add to it, so a file may leave out the lines of the earlier ones. The reports of `coreto check`
+are in `test_check_reports`.
 """
 
 import argparse
+import contextlib
 import importlib
 import inspect
 import json
+import shutil
+import tempfile
 from pathlib import Path
 
 import msgspec
@@ -29,11 +33,24 @@ LISTS = ("scenario list", "play --all", "dialects", "guide --lang en", "guide --
 LINES = (
     "/channel geral", "/join geral", "/publish geral oi", "/message ana oi", "/users", "/channels", "/history geral",
     "/search oi", "/servers", "/status", "/top", "/members", "/election", "/faults", "/help", "/help publish", "/show",
-    "/class", "/diagram 20", "/nonsense",
+    "/class", "/diagram 20", "/nonsense", "/why coordinator", "/help chat",
 )  # fmt: skip
 BY_PORT = ("admin list", "members", "promote s9", "bot --rate 20 --messages 1")
 BY_FOLDER = ("status", "wait --coordinator")
 ALONE = ("check list", "scenario list", "play", "guide first-chat", "dialects", "simulate --seeds 0", "up --nonsense")
+FILES = Path(__file__).with_name("files")
+IN_TURN = (
+    "learn", "guide", "play --all", "check list C6", "check list C99", "dialects wide", "dialects nonsense",
+    "tap run.pcap.gz", "tap missing.pcap", "diagram run.pcap.gz", "diagram missing.jsonl",
+    "scenario check scenario.toml", "scenario check missing.toml",
+    "status --data data", "exec servers --data data", "wait --timeout 0.1 --data data",
+    "key --data data", "backup copy --data data", "backup copy --data data", "restore copy --data new",
+    "restore copy --new-cluster --data new", "erase nowhere --yes --data new", "erase ofensa --yes --data new",
+    "move-log --to disk --data new", "recover --new-cluster --yes --data new", "reset s2 --yes --data new",
+    "reset --data new", "nonsense",
+)  # fmt: skip
+"""Commands that run one after the other in a folder with files of 4b4d2ac1."""
+BENCH = "bench publish --servers 1 --runs 1 --seconds 2 --warmup 0.1 --clients 1 --window 1 --csv"
 JOURNAL = Path(__file__).parents[2] / "docs/pictures/kill-3.jsonl"
 COUNTERS = ("answers", "faults")
 """Keys whose own keys depend on the run."""
@@ -42,11 +59,13 @@ COUNTERS = ("answers", "faults")
 def declared():
     """Yield the names that the code declares."""
     from coreto.cli import statuses
+    from coreto.client import errors
     from coreto.prompt.commands import BY_NAME
 
     yield from flags(build()[0], "coreto")
     yield from (f"prompt /{name}" for name in BY_NAME)
     yield from (f"status {name} {value}" for name, value in vars(statuses).items() if type(value) is int)
+    yield from (f"status {name} {error.status}" for name, error in vars(errors).items() if hasattr(error, "status"))
     for module in MODULES:
         yield from api(module, importlib.import_module(module).__all__)
     yield from api(*DRAWING)
@@ -114,6 +133,21 @@ def observed():
         yield from paths(documents(command, JOURNAL)[-1], f"json {command}: ")
 
 
+def on_files():
+    """Yield exit statuses and JSON keys of commands that need no running cluster, and the places of CSV columns."""
+    with tempfile.TemporaryDirectory() as name, contextlib.chdir(name):
+        shutil.unpack_archive(FILES / "data-4b4d2ac1.tar.xz", "data", filter="data")
+        shutil.copy(FILES / "capture-4b4d2ac1.pcap.gz", "run.pcap.gz")
+        shutil.copy(FILES / "scenario.toml", "scenario.toml")
+        for number, command in enumerate(IN_TURN):
+            finished = run(*command.split(), "--json")
+            label = f"files {command}{' again' * (command in IN_TURN[:number])}: "
+            yield f"{label}exit status {finished.returncode}"
+            yield from paths(json.loads(finished.stdout.splitlines()[-1]), label)
+    heads = run(*BENCH.split()).stdout.splitlines()[0].split(",")
+    yield from (f"files bench --csv: column {place} {head}" for place, head in enumerate(heads, 1))
+
+
 def documents(*arguments):
     return [json.loads(line) for line in run(*arguments, "--json").stdout.splitlines()]
 
@@ -130,4 +164,4 @@ def paths(value, path):
 
 
 if __name__ == "__main__":
-    print("\n".join(sorted({*declared(), *observed()})))
+    print("\n".join(sorted({*declared(), *observed(), *on_files()})))

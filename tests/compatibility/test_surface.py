@@ -9,7 +9,7 @@ import pytest
 
 from coreto.cli.parser import parse
 from coreto.net.security import make_key
-from tests.compatibility.surface import declared, observed
+from tests.compatibility.surface import declared, observed, on_files
 from tests.support.pages import ANSWER_SECONDS, headers_of, shown_cluster
 
 RELEASED = {
@@ -25,7 +25,7 @@ ROUTES = (
 
 
 def test_every_released_name_is_still_declared():
-    released = {line for line in RELEASED if not line.startswith("json ")}
+    released = {line for line in RELEASED if not line.startswith(("json ", "files "))}
     assert len(released) > 1000
     assert sorted(released - set(declared())) == []
 
@@ -35,6 +35,13 @@ def test_every_released_json_key_is_still_printed():
     released = {line for line in RELEASED if line.startswith("json ")}
     assert len(released) > 100
     assert sorted(released - set(observed())) == []
+
+
+@pytest.mark.long
+def test_every_released_exit_status_column_and_key_of_commands_on_files_is_the_same():
+    released = {line for line in RELEASED if line.startswith("files ")}
+    assert len(released) > 100
+    assert sorted(released - set(on_files())) == []
 
 
 def test_every_released_route_still_exists():
