@@ -211,7 +211,7 @@ def test_name_that_never_resolves_is_reported_once(system, answered):
     for _again in range(3):
         for name in ("pubsub.lab.example", "pubsub", "late", "broker"):
             system.wire.dns(SERVERS["alfa"], name, answered=answered)
-        system.wire.wait(6)
+        system.chat(29)
     system.wire.dns(SERVERS["alfa"], "late", "10.0.0.99")
     assert findings(system) == ["alfa looks for the host name “pubsub”, which does not resolve."]
 
@@ -234,7 +234,7 @@ def test_port_that_refuses_connections_for_long_until_it_accepts_one(system):
             near, far = system.wire.ends(SERVERS["alfa"], PROXY, 5600)
             near.write(flags=SYN)
             far.write(flags=RST | ACK)
-            system.wire.wait(1)
+            system.chat(5)
         return findings(system)
 
     assert try_for(5) == []

@@ -186,7 +186,8 @@ def test_rotated_files_are_one_capture(ran, capture, tmp_path):
     packets = story()
     for name, part in (("a.pcap", packets[:100]), ("b.pcap", packets[100:])):
         (tmp_path / name).write_bytes(pcap(part))
-    assert ran("diagram", tmp_path / "a.pcap", tmp_path / "b.pcap") == ran("diagram", capture)
+    for word in ("diagram", "tap"):
+        assert ran(word, tmp_path / "a.pcap", tmp_path / "b.pcap") == ran(word, capture)
 
 
 def test_capture_with_more_messages_than_a_picture_gets_says_so(ran, capture, monkeypatch):

@@ -17,10 +17,10 @@ from typing import Protocol
 
 from coreto.capture.formats.payloads import Payload, is_word, read_payload, split_topic, write_word
 from coreto.capture.formats.protobuf import Protobuf
-from coreto.capture.hosts import Hosts
 from coreto.capture.message import Host, Link, Turns, WireMessage
 from coreto.capture.wire.network import Way, write_address
 from coreto.capture.wire.tcp import Stream, trouble_of
+from coreto.capture.wire.zmtp import fit
 
 OPEN_MAX, OPEN_BYTES_MAX = 10_000, 8 << 20
 """Maximum requests that wait for a reply; beyond this, the oldest are forgotten."""
@@ -51,7 +51,21 @@ class Observer(Protocol):
 
     def on_connection(self, side: Side) -> None: ...
 
-    def on_refused(self, host: Host, peer: Host, port: int) -> None: ...
+    def on_closed(self, side: Side) -> None: ...
+
+    def on_refused(self, way: Way) -> None: ...
+
+    def on_broken_off(self, asking: Stream) -> None:
+        """Get the direction from the end that connects, of a connection whose handshake did not succeed."""
+
+
+class Hosts(Protocol):
+    """Knows who is at the end of a connection."""
+
+    def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
+        """`connection` is its number, or 0 for the end that listens."""
+
+    def link(self, host: Host, link: Link) -> None: ...
 
 
 class Side:
@@ -78,11 +92,10 @@ class Side:
     def __init__(self, stream: Stream, hosts: Hosts) -> None:
         source, source_port, target, target_port = stream.way
         self.stream = stream
-        self.sender = hosts.at(write_address(source), source_port)
-        self.receiver = hosts.at(write_address(target), target_port)
         self.socket = stream.zmtp.socket
-        # Without the SYN: systems take the ports of outgoing connections from the top of the range.
-        self.listens = source_port < target_port if stream.connects is None else not stream.connects
+        self.listens = _listens(stream)
+        self.sender = hosts.at(write_address(source), source_port, 0 if self.listens else stream.number)
+        self.receiver = hosts.at(write_address(target), target_port, stream.number if self.listens else 0)
         self.port = source_port if self.listens else target_port
         self.way = f"{self.socket}:{self.port}"
         self.open: dict[tuple[bytes, ...], deque[WireMessage]] = {}
@@ -131,7 +144,10 @@ class Conversations:
 
     def on_socket(self, stream: Stream) -> None:
         if stream.back.zmtp.socket and stream not in self._sides:
-            self._open(stream)
+            if stream.is_late or fit(stream.zmtp.socket, stream.back.zmtp.socket):
+                self._open(stream)
+            else:
+                self._observer.on_broken_off(stream.back if _listens(stream) else stream)
 
     def on_message(self, stream: Stream, frames: list[bytes], size: int) -> None:
         side = self._sides.get(stream)
@@ -145,14 +161,17 @@ class Conversations:
             self._open(stream)
 
     def on_refused(self, way: Way) -> None:
-        host, peer = self._hosts.known(write_address(way[0])), self._hosts.known(write_address(way[2]))
-        if host is not None and peer is not None:
-            self._observer.on_refused(host, peer, way[3])
+        self._observer.on_refused(way)
 
     def on_end(self, stream: Stream) -> None:
         if side := self._sides.get(stream):
             side.sender.connections -= 1
             side.receiver.connections -= 1
+            self._observer.on_closed(side)
+        elif stream.is_ended and not (stream.zmtp.socket and stream.back.zmtp.socket):
+            asking = stream.back if _listens(stream) else stream
+            if asking.zmtp.has_begun:
+                self._observer.on_broken_off(asking)
 
     def on_forgotten(self, stream: Stream, trouble: str) -> None:
         if stream in self._early or stream.back in self._early:
@@ -175,7 +194,8 @@ class Conversations:
             one.sender.connections += not stream.is_ended
             one.sender.first_time = one.sender.first_time or self._now()
             if one.socket:
-                self._hosts.link(one.sender, Link(one.socket, one.listens, one.port, one.receiver, one.back.socket))
+                link = Link(one.socket, one.listens, one.port, one.receiver, one.back.socket, stream.is_late)
+                self._hosts.link(one.sender, link)
         self._observer.on_connection(side)
         for one in (side, back):
             for time, frames, size in self._early.pop(one.stream, ()):
@@ -358,6 +378,11 @@ class Conversations:
         self._recent_bytes += len(content) + min(message.size, RECENT_BYTES_MAX)
         if len(self._recent) > RECENT_MAX or self._recent_bytes > RECENT_BYTES_MAX * 2:
             self._older, self._recent, self._recent_bytes = self._recent, {}, 0
+
+
+def _listens(stream: Stream) -> bool:
+    """Without the SYN: systems take the ports of outgoing connections from the top of the range."""
+    return stream.way[1] < stream.way[3] if stream.connects is None else not stream.connects
 
 
 def _is_work(message: WireMessage, origin: WireMessage, side: Side) -> bool:

@@ -5,18 +5,21 @@ from __future__ import annotations
 import gzip
 import os
 import re
+import tempfile
 import zlib
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from io import BufferedIOBase
 from pathlib import Path
 
 import msgspec
 
 from coreto.capture.corrections import Corrections
+from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.formats.schema import Schema, SchemaError
+from coreto.capture.layout import Layout
 from coreto.capture.message import WireMessage
+from coreto.capture.survey.late import find_late
 from coreto.capture.tap import Tap
 from coreto.capture.wire.packets import begins_capture
 from coreto.journal.sink import Sink
@@ -67,22 +70,31 @@ def read_capture(
 ) -> Tap:
     """Read a capture, or the consecutive files of one; return the finished tap. A file may be compressed with gzip, or
     be a pipe. `progress` gets the number of messages so far. Raise `CaptureError` if a file cannot be read at all."""
-    pieces = _all_pieces([paths] if isinstance(paths, Path) else paths)
-    preview, begin, size = Tap(None, None, names, protos, corrections), deque[tuple[bytes, int]](), 0
-    for piece in pieces:
-        begin.append(piece)
-        preview.feed(*piece)
-        size += len(piece[0])
-        if preview.messages >= PREVIEW_MESSAGES or size >= PREVIEW_BYTES:
-            break
-    tap = Tap(sink, on_message, None, protos, corrections, after=preview)
-    del preview
-    while begin:
-        tap.feed(*begin.popleft())
-    for piece in pieces:
-        tap.feed(*piece)
-        if progress:
-            progress(tap.messages)
+    told = corrections or Corrections()
+    with ExitStack() as stack:
+        capture, layout = _Capture([paths] if isinstance(paths, Path) else paths, stack), Layout()
+
+        def preview() -> Tap:
+            tap, size = Tap(None, None, names, protos, told, layout=layout), 0
+            for piece in capture.pieces():
+                tap.feed(*piece)
+                size += len(piece[0])
+                if tap.messages >= PREVIEW_MESSAGES or size >= PREVIEW_BYTES:
+                    break
+            return tap
+
+        first = preview()
+        if first.is_late and (late := find_late(capture.pieces())):
+            layout.late = late
+            first = preview()
+        if first.sharing.survey(capture.pieces(), layout, Protobuf(protos), told, names or {}):
+            first = preview()
+        tap = Tap(sink, on_message, None, protos, told, after=first)
+        del first
+        for piece in capture.pieces(is_last=True):
+            tap.feed(*piece)
+            if progress:
+                progress(tap.messages)
     tap.finish()
     return tap
 
@@ -91,7 +103,7 @@ def read_protos(places: Iterable[Path]) -> Schema:
     """Read `.proto` files, and all of them in folders. What cannot be read is listed in the schema's `problems`."""
     schema = Schema()
     for place in places:
-        for path in _protos_in(place) if place.is_dir() else [place]:
+        for path in find_protos(place) if place.is_dir() else [place]:
             try:
                 with path.open("rb") as file:
                     raw = file.read(TEXT_BYTES_MAX)
@@ -122,6 +134,29 @@ def read_corrections(place: Path) -> Corrections:
 
 class _CheckFile(msgspec.Struct):
     tap: Corrections = Corrections()
+
+
+class _Capture:
+    """Files that can be read several times. What comes from a pipe is kept in a temporary file until the last time."""
+
+    def __init__(self, paths: Sequence[Path], stack: ExitStack) -> None:
+        self._paths = paths
+        self._unread = None if all(path.is_file() for path in paths) else _all_pieces(paths)
+        self._copy = stack.enter_context(tempfile.SpooledTemporaryFile(PREVIEW_BYTES))  # noqa: SIM115 -- the stack closes it
+        self._copied: list[tuple[int, int]] = []
+
+    def pieces(self, *, is_last: bool = False) -> Iterator[tuple[bytes, int]]:
+        if self._unread is None:
+            yield from _all_pieces(self._paths)
+            return
+        self._copy.seek(0)
+        for size, number in self._copied:
+            yield self._copy.read(size), number
+        for data, number in self._unread:
+            if not is_last:
+                self._copy.write(data)
+                self._copied.append((len(data), number))
+            yield data, number
 
 
 @contextmanager
@@ -165,8 +200,8 @@ def _refuse_other_files(path: Path, begin: bytes) -> None:
         )  # fmt: skip
 
 
-def _protos_in(folder: Path) -> list[Path]:
-    """Links are not followed, because they may lead out of a stranger's project."""
+def find_protos(folder: Path) -> list[Path]:
+    """Return the `.proto` files below a folder. Links are not followed, because they may lead out of it."""
     found: list[Path] = []
     for count, (parent, folders, names) in enumerate(os.walk(folder)):
         folders[:] = sorted(name for name in folders if name not in _NOT_THE_PROJECT and not name.startswith("."))

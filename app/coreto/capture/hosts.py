@@ -14,7 +14,10 @@ from collections.abc import Iterator
 
 from coreto.capture.corrections import Corrections
 from coreto.capture.formats.payloads import WORD_MAX, is_numbered, is_word, leaves
+from coreto.capture.layout import Layout, Program, write_place
+from coreto.capture.meaning.words import says
 from coreto.capture.message import Host, Link, WireMessage
+from coreto.capture.wire.zmtp import UNKNOWN_SOCKET
 
 HOSTS_MAX = 256
 """Maximum hosts; all further ones count as one."""
@@ -23,13 +26,12 @@ LINKS_MAX = 256
 NAMES_MAX = 4096
 FIRST_REQUESTS_MAX = 8
 """Maximum hosts for which the first request of a host is kept."""
+SAME_START_SECONDS = 0.05
 OTHERS = "…"
 LOOPBACK = ("127.0.0.1", "::1")
 
 _ASKING, _ANSWERING = ("REQ", "DEALER"), ("REP", "ROUTER")
 _RELAYING = {"SUB": "in", "XSUB": "in", "PUB": "out", "XPUB": "out"}
-_OWN_NAME = re.compile(r"(?i)(server|servidor|user|usuario|bot|client|node|sender)?_?(name|nome|id)?|from|origem")
-_REFERENCE_WORDS = re.compile(r"(?i)rank|heart")
 _REPLICA = re.compile(r"[-_]\d+$")
 
 Guess = tuple[str, str]
@@ -39,27 +41,55 @@ Guess = tuple[str, str]
 class Hosts:
     """The hosts, by address and by name."""
 
-    def __init__(self, corrections: Corrections) -> None:
+    def __init__(self, corrections: Corrections, layout: Layout) -> None:
+        self.layout = layout
         self.all: list[Host] = []
+        self.vantage: Host | None = None
+        """A host that is at one end of every connection, and itself connects: the capture may show only its part."""
         self.is_stale = False
         """Whether something was learnt since the roles were inferred."""
         self._corrections = corrections
         self._names = dict(corrections.names)
         self._by_place: dict[str, Host] = {}
         self._by_name: dict[str, Host] = {}
+        self._programs: dict[Program, Host] = {}
+        self._stand_ins: dict[str, Host] = {}
         self._lost: dict[str, tuple[float, float]] = {}
         """The start and the end of each container that exited before its address was known."""
 
-    def at(self, address: str, port: int = 0) -> Host:
-        """Return the host that has an address now."""
+    @property
+    def is_partial(self) -> bool:
+        return self.vantage is not None
+
+    def at(self, address: str, port: int = 0, connection: int = 0) -> Host:
+        """Return the host that has an address now. `connection` is its number, or 0 for the end that listens."""
+        if (machine := self.layout.machines.get(address)) is not None:
+            program = self.layout.programs.get((machine, port, connection))
+            return self._of_program(program) if program else self.somebody_at(machine)
         is_socket = address in LOOPBACK and bool(port)
-        place = (f"[{address}]:{port}" if ":" in address else f"{address}:{port}") if is_socket else address
+        place = write_place(address, port) if is_socket else address
         host = self._by_place.get(place)
         if host is None:
             host = self.called(self._names.get(place, place), is_named=place in self._names)
             if host.name != OTHERS:
                 host.address, host.is_socket, self._by_place[place] = place, is_socket, host
         return host
+
+    def is_shared(self, address: str) -> bool:
+        return address in self.layout.machines or address in LOOPBACK
+
+    def somebody_at(self, address: str, time: float = 0.0) -> Host:
+        """Return the program on a shared address that started at `time`, or else a stand-in for any of them."""
+        machine = self.layout.machines.get(address, address)
+        started = {
+            program for place, program in self.layout.programs.items()
+            if time and place[0] == machine and abs(program.began - time) < SAME_START_SECONDS
+        }  # fmt: skip
+        if len(started) == 1:
+            return self._of_program(started.pop())
+        if machine not in self._stand_ins:
+            self._stand_ins[machine] = Host(machine, "", is_socket=True)
+        return self._stand_ins[machine]
 
     def known(self, address: str) -> Host | None:
         return self._by_place.get(address)
@@ -79,7 +109,7 @@ class Hosts:
         if not name or address in self._corrections.names or len(self._names) >= NAMES_MAX:
             return
         if is_hint and (
-            address in self._names or address in LOOPBACK or name in {*self._names.values(), *self._by_name}
+            address in self._names or self.is_shared(address) or name in {*self._names.values(), *self._by_name}
         ):
             return
         self._names[address] = name
@@ -87,7 +117,7 @@ class Hosts:
         if host is not None and not host.is_named and name not in self._by_name:
             self._rename(host, name)
             host.is_named = True
-        if not is_hint or host is not None:
+        if (not is_hint or host is not None) and not self.is_shared(address):
             self.at(address)
         self.is_stale = True
 
@@ -108,6 +138,8 @@ class Hosts:
         sender.sent += 1
         if sender.sent == 1:
             self.is_stale = True
+        elif message.time - sender.last_time > sender.longest_pause:
+            sender.longest_pause = message.time - sender.last_time
         receiver.received += 1
         sender.last_time = message.time
         if message.origin is not None:
@@ -117,6 +149,8 @@ class Hosts:
             if message.pattern == "request" and not receiver.works and sender.passes:
                 receiver.works = self.is_stale = True
             return
+        form = message.payload.format
+        sender.formats[form] = sender.formats.get(form, 0) + 1
         if sender.passes and sender.passed * 4 < sender.sent:
             sender.passes, self.is_stale = "", True
         if message.pattern == "reply":
@@ -135,6 +169,7 @@ class Hosts:
         """Bring roles and aliases up to date."""
         self._find_strays()
         self.is_stale = False
+        self.vantage = _vantage(self.all)
         roles = _Roles(self.all).guesses
         for host in self.all:
             host.role, host.reason = roles[host]
@@ -156,19 +191,36 @@ class Hosts:
     def rewind(self) -> None:
         """Prepare to read the same capture again, and give the hosts that have only an address a better name."""
         self.infer()
-        roles = Counter(host.role for host in self.all)
+        listening = [host for host in self.all if any(link.listens for link in host.links)]
+        roles, aliases = Counter(host.role for host in listening), Counter(host.alias for host in self.all)
         for host in self.all:
-            is_only = host.role in ("broker", "proxy", "reference") and roles[host.role] == 1
-            name = host.role if is_only else host.alias if is_word(host.alias) else ""
+            is_only = host.role in ("broker", "proxy", "reference") and roles[host.role] == 1 and host in listening
+            name = host.role if is_only else host.alias if is_word(host.alias) and aliases[host.alias] == 1 else ""
+            if not name and host.addresses and host.role != "unknown":
+                name = f"{host.role}:{host.address.rpartition(':')[2]}"
             if name and not host.is_named and name not in self._by_name:
                 self._rename(host, name)
             host.sent = host.received = host.passed = host.replies = host.connections = 0
-            host.first_time = host.last_time = 0.0
+            host.first_time = host.last_time = host.longest_pause = 0.0
+            host.formats = {}
         self.is_stale = True
 
     def unused_corrections(self) -> list[str]:
         known = {name for host in self.all for name in names_of(host)}
         return [name for name in self._corrections.roles if name not in known]
+
+    def _of_program(self, program: Program) -> Host:
+        if (host := self._programs.get(program)) is None:
+            given = next((self._names[one] for one in program.addresses if one in self._names), "")
+            label = program.addresses[0] if program.label in self._by_name else program.label
+            host = self._programs[program] = self.called(given or label, is_named=bool(given))
+            if host.name != OTHERS:
+                host.address, host.addresses, host.is_socket = (
+                    program.addresses[0],
+                    program.addresses,
+                    program.is_socket,
+                )
+        return host
 
     def _find_strays(self) -> None:
         """Give a container without an address the one nameless host that first connected during its life."""
@@ -192,12 +244,29 @@ class Hosts:
 
 def names_of(host: Host) -> list[str]:
     """Return the names by which a correction or another host may mean a host, the most specific first."""
-    return [name for name in (host.name, host.address, host.alias, _REPLICA.sub("", host.name)) if name]
+    names = (host.name, host.address, *host.addresses, host.alias, _REPLICA.sub("", host.name))
+    return [name for name in names if name]
+
+
+def is_own_name(key: str) -> bool:
+    """Whether a field of this name usually holds the name of the sender."""
+    return key.lower() not in ("", "id") and says("own name", key)
+
+
+def _vantage(hosts: list[Host]) -> Host | None:
+    linked = [host for host in hosts if host.links]
+    common = set(linked)
+    for host in linked:
+        for link in host.links:
+            common &= {host, link.peer}
+    asking = [host for host in linked if host in common and not all(link.listens for link in host.links)]
+    # The programs of one machine are captured together or not at all.
+    return next((host for host in asking if not (host.addresses or host.is_socket)), None)
 
 
 def _words(message: WireMessage) -> Iterator[tuple[str, str]]:
     for key, value in leaves(message.value):
-        if is_word(value) or (type(value) is int and abs(value) < 1 << 64 and key and _OWN_NAME.fullmatch(key)):
+        if is_word(value) or (type(value) is int and abs(value) < 1 << 64 and key and says("own name", key)):
             yield key, str(value)
 
 
@@ -208,7 +277,7 @@ def _alias(host: Host, hosts: list[Host]) -> str:
             continue
         others = [other.first_words[receiver] for other in hosts if receiver in other.first_words and other is not host]
         common = {word for word in words if others and all(word in theirs for theirs in others)}
-        named = [(key, word) for key, word in words if key and _OWN_NAME.fullmatch(key) and key.lower() != "id"]
+        named = [(key, word) for key, word in words if is_own_name(key)]
         if named:
             return min(named, key=lambda word: word in common)[1]
         own = {word for key, word in words if is_numbered(key) and (key, word) not in common}
@@ -252,7 +321,7 @@ class _Roles:
             return ("unknown", "several") if _is_also_an_end(host) else ("broker", "passes_requests")
         # A program that publishes its own messages may use an XPUB too; an XSUB is of no use but in a proxy.
         is_own = host.sent > host.passed * 2 and not host.only_relays
-        is_proxy = "XSUB" in listening or ("XPUB" in listening and not is_own) or (host.only_relays and only_listens)
+        is_proxy = _has(host, "XSUB") or ("XPUB" in listening and not is_own) or (host.only_relays and only_listens)
         if (host.passes == "publication" or is_proxy) and not _has(host, *_ANSWERING, "REQ"):
             return "proxy", "passes_publications"
         return None
@@ -280,12 +349,16 @@ class _Roles:
             return ("server", "answers_clients") if others == [host] and not has_broker else ("unknown", "unclear")
         if servers and not _asked(host) and (len(servers) == len(askers) or has_broker or _is_asked_for_ranks(host)):
             return "reference", "answers_servers"
+        is_inner = has_broker or all(_has(asker, "PUB") for asker in askers)
+        if is_inner and host.answers and not _asked(host) and _is_asked_for_ranks(host):
+            return "reference", "answers_servers"
         if len(servers) < len(askers) and (host.answers or _has(host, "REP")):
             return "server", "answers_clients"
         return None
 
     def _like_servers(self, host: Host) -> Guess | None:
-        if _has(host, "REP", "ROUTER", "PUB") and any(self._role(peer) == "reference" for peer in _asked(host)):
+        serves = _has(host, "REP", "ROUTER", "PUB") or any(link.listens for link in host.links)
+        if serves and any(self._role(peer) == "reference" for peer in _asked(host)):
             return "server", "like_servers"
         return None
 
@@ -298,14 +371,15 @@ class _Roles:
         return (roles.pop(), "like_replicas") if len(roles) == 1 else None
 
     def _asking(self, host: Host) -> Guess:
-        is_doubtful = host.is_socket and _has(host, "DEALER")
-        if not (is_doubtful or _has(host, *_ANSWERING)) and any(
-            self._role(peer) in ("broker", "server") for peer in _asked(host)
-        ):
+        is_doubtful = (host.is_socket and _has(host, "DEALER")) or _has(host, UNKNOWN_SOCKET)
+        # Behind a broker, a loose socket that asks a server is likely to be that of another server.
+        is_inner = host.is_socket and any(guess[0] == "broker" for guess in self.guesses.values())
+        serving = ("broker",) if is_inner else ("broker", "server")
+        if not (is_doubtful or _has(host, *_ANSWERING)) and any(self._role(peer) in serving for peer in _asked(host)):
             return "client", "only_asks"
         if not host.is_socket and all(link.socket == "SUB" for link in host.links):
             return "client", "only_subscribes"
-        return "unknown", "unclear"
+        return "unknown", "unjoined" if host.is_socket else "unclear"
 
 
 def _has(host: Host, *sockets: str) -> bool:
@@ -336,4 +410,4 @@ def _is_also_an_end(host: Host) -> bool:
 
 def _is_asked_for_ranks(host: Host) -> bool:
     words = (word for link in host.links for _key, word in link.peer.first_words.get(host, ()))
-    return any(_REFERENCE_WORDS.search(word) for word in words)
+    return any(says("asks the reference", word) for word in words)

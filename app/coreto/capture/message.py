@@ -20,6 +20,8 @@ class Link(NamedTuple):
     """The port of the end that listens."""
     peer: Host
     peer_socket: str
+    is_inferred: bool = False
+    """Whether the handshake, which names the two types, came before the capture began."""
 
 
 @dataclass(slots=True)
@@ -36,13 +38,16 @@ class Turns:
 
 @dataclass(eq=False, slots=True)
 class Host:
-    """A container or a machine. On the loopback address, where all programs look alike, it is one socket."""
+    """A container, a machine, or one of the programs that share an address."""
 
     name: str
     address: str
     is_named: bool = False
     """Whether its name was given, and not made from its address or its messages."""
     is_socket: bool = False
+    """Whether it is a socket on a shared address, whose program is unknown."""
+    addresses: tuple[str, ...] = ()
+    """On a shared address: the address and port of each of its sockets."""
     role: str = "unknown"
     reason: str = "silent"
     alias: str = ""
@@ -70,12 +75,18 @@ class Host:
     first_time: float = 0.0
     last_time: float = 0.0
     """When it first connected, and when it last sent a message."""
+    longest_pause: float = 0.0
+    """The longest time between two of its messages."""
+    formats: dict[str, int] = field(default_factory=dict)
+    """How many of its own messages had each format."""
     connections: int = 0
     """Number of its open connections."""
 
     @property
     def sockets(self) -> tuple[str, ...]:
-        return tuple(sorted({f"{link.socket} :{link.port}" if link.listens else link.socket for link in self.links}))
+        written = {link: f"{link.socket} :{link.port}" if link.listens else link.socket for link in self.links}
+        certain = {text for link, text in written.items() if not link.is_inferred}
+        return tuple(text if text in certain else f"≈{text}" for text in sorted(set(written.values())))
 
 
 @dataclass(eq=False, slots=True)

@@ -11,8 +11,8 @@ from coreto.texts import N_, _
 
 UNREAD = {
     "midstream": N_(
-        "Connections that were open before the capture began, and cannot be read: {count}. Start the capture before "
-        "the programs."
+        "Connections that were open before the capture began, and do not look like ZeroMQ: {count}. If they are, "
+        "start the capture before the programs."
     ),
     "gap": N_("Connections with packets missing from the capture, read only up to the gap: {count}."),
     "unfinished": N_("Connections that end in the middle of a message: {count}."),
@@ -63,6 +63,7 @@ class FindingSummary(msgspec.Struct, frozen=True):
     message: str
     inferred: bool
     lines: tuple[str, ...]
+    cure: str = ""
 
 
 class Summary(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,6 +83,8 @@ class Summary(msgspec.Struct, frozen=True, kw_only=True):
     findings: list[FindingSummary]
     unread: dict[str, int]
     problems: list[str]
+    examined: dict[str, int] = {}
+    unexamined: list[str] = []
 
 
 def describe_unread(unread: Counter[str]) -> list[str]:

@@ -7,13 +7,16 @@ from collections.abc import Callable, Hashable, Mapping
 
 from coreto.capture.conversations import Conversations, Side
 from coreto.capture.corrections import Corrections
-from coreto.capture.findings import Findings, Watch
+from coreto.capture.coverage import describe_unexamined, examined
+from coreto.capture.findings.listing import Findings
+from coreto.capture.findings.lookups import Lookups
+from coreto.capture.findings.watch import Watch
 from coreto.capture.formats.census import Census
 from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.formats.schema import Schema
 from coreto.capture.hosts import Hosts
 from coreto.capture.journaling import OUTSIDE, Journaling
-from coreto.capture.lookups import Lookups
+from coreto.capture.layout import Layout
 from coreto.capture.meaning.coordinator import Announcement
 from coreto.capture.meaning.lamport import Lamport
 from coreto.capture.meaning.reading import Meaning
@@ -26,14 +29,15 @@ from coreto.capture.summary import (
     describe_trouble,
     describe_unread,
 )
+from coreto.capture.survey.sharing import Sharing
 from coreto.capture.wire.dns import read_lookup
-from coreto.capture.wire.network import Network, write_address
+from coreto.capture.wire.network import Network, Way, write_address
 from coreto.capture.wire.packets import Packets
-from coreto.capture.wire.tcp import Connections, trouble_of
+from coreto.capture.wire.tcp import Connections, Stream, trouble_of
 from coreto.journal.event import Event
 from coreto.journal.events import CoordinatorNamed, Found, Logged, RoleEnded, RoleStarted
+from coreto.journal.finding_words import describe_cure, describe_finding
 from coreto.journal.sink import Sink
-from coreto.journal.tapped_words import describe_finding
 from coreto.texts import _
 
 LOOK_SECONDS = 0.5
@@ -57,12 +61,13 @@ class Tap:
         corrections: Corrections | None = None,
         *,
         after: Tap | None = None,
+        layout: Layout | None = None,
     ) -> None:
         """`sink` gets the events of a journal. `names` are by address. `after` is a tap that has read the beginning of
         the same capture; what it has inferred holds from the first message on."""
         self.messages = 0
         self._corrections = corrections = corrections or Corrections()
-        self._hosts: Hosts = after._hosts if after else Hosts(corrections)
+        self._hosts: Hosts = after._hosts if after else Hosts(corrections, layout or Layout())
         self._lamport: Lamport = after._lamport if after else Lamport(corrections.lamport)
         self.meaning: Meaning = after.meaning if after else Meaning(self._hosts, self._lamport, corrections)
         if after:
@@ -75,18 +80,21 @@ class Tap:
         self._problems = list(protos.problems) if protos else []
         self._unread: Counter[str] = Counter()
         self._conversations = Conversations(self._hosts, Protobuf(protos), corrections.format, self, self._packet_time)
-        self._connections = Connections(self._conversations)
+        self._connections = Connections(self._conversations, self._hosts.layout.late.get)
         self._network = Network(self._connections.take, self._on_lookup, self._unread)
         self._sources: dict[Hashable, Packets] = {}
         self._announcements: deque[Announcement] = deque(maxlen=ANNOUNCEMENTS_MAX)
         self._findings = Findings(self._on_finding)
-        self._watch = Watch(self._findings, self._hosts, self._has_unread)
+        self._watch = Watch(self._findings, self._hosts, self._has_unread, self.meaning)
         self._formats = Census()
         self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
         self._down: set[str] = set()
         self._starts: dict[str, float] = {}
         self._lookups = Lookups(self._findings, self._hosts)
+        self._sharing = Sharing()
         self._with_unread: set[Host] | None = None
+        self._stamped = 0
+        self._first_start = 0.0
         self._looked = 0.0
         self._now = 0.0
         self._is_over = False
@@ -113,7 +121,7 @@ class Tap:
     def started(self, name: str, time: float) -> None:
         self._hosts.called(name)
         self._lookups.is_live = self._findings.is_live = True
-        self._starts[name] = time
+        self._starts[name], self._first_start = time, self._first_start or time
         self._update(time)
         if name in self._down:
             self._down.remove(name)
@@ -130,8 +138,9 @@ class Tap:
         """Note the end of a container; `killed`: on purpose."""
         host = self._hosts.called(name)
         self._down.add(name)
+        self._first_start = self._first_start or time
         self._hosts.lose(host, self._starts.get(name, time), time)
-        self._watch.on_exit(host)
+        self._watch.rivals.on_exit(host)
         reason = "killed" if killed else "crashed" if status else "exited"
         detail = f"exit status {status}" if reason == "crashed" else ""
         self._note(RoleEnded(role=OUTSIDE, name=name, reason=reason, detail=detail), OUTSIDE, time)
@@ -155,6 +164,15 @@ class Tap:
 
     # Output.
 
+    @property
+    def is_late(self) -> bool:
+        """Whether connections that are older than the capture could be read with a survey."""
+        return self._connections.may_resume
+
+    @property
+    def sharing(self) -> Sharing:
+        return self._sharing
+
     def stamp_of(self, message: WireMessage) -> int | None:
         """Return the Lamport value of a message, by the latest inference."""
         found = self._lamport.read(message.payload)
@@ -167,11 +185,14 @@ class Tap:
         announcements = [
             AnnouncementSummary(one.time, one.sender.name, one.name, one.message) for one in self._announcements
         ]
+        began = self._network.began or self._first_start
+        counts = examined(self._watch, self._stamped, len(announcements))
+        waiting = [request for request, _side in self._conversations.waiting.values()] if self._is_over else []
         return Summary(
             messages=self.messages,
             packets=sum(packets.count for packets in self._sources.values()),
-            began=self._network.began,
-            seconds=round(max(self._network.now - self._network.began, 0.0), 6),
+            began=began,
+            seconds=round(max(self._network.now - began, 0.0), 6),
             formats=self._formats.names,
             lamport=self._lamport.field,
             lamport_fields=self._lamport.fields,
@@ -182,6 +203,8 @@ class Tap:
             findings=[_finding_summary(found) for found in self._findings.current()],
             unread=dict(unread),
             problems=self._all_problems(unread),
+            examined=counts,
+            unexamined=describe_unexamined(counts, self._watch, self._hosts, waiting, began, self._now),
         )
 
     # What the conversations report.
@@ -196,7 +219,9 @@ class Tap:
                 found = self._on_own_message(message, side)
             elif self._journal:
                 found = self._lamport.read(message.payload)
-            self._watch.on_message(message)
+            self._watch.on_message(message, side)
+        else:
+            self._watch.subscribing.on_subscription(message, side)
         if self._hosts.is_stale and len(self._hosts.all) <= EAGER_HOSTS:
             self._update(message.time)
         if self._journal:
@@ -210,14 +235,23 @@ class Tap:
 
     def on_connection(self, side: Side) -> None:
         self._watch.on_connection(side)
+        self._sharing.on_connection(side)
         for host in (side.sender, side.receiver):
             if self._journal and host.connections <= 1 and host.sent:
                 self._journal.restart(host)
         if self._journal and len(self._hosts.all) <= EAGER_HOSTS:
             self._update(self._connections.now)
 
-    def on_refused(self, host: Host, peer: Host, port: int) -> None:
-        self._watch.on_refused(host, peer, port, self._connections.now)
+    def on_closed(self, side: Side) -> None:
+        self._sharing.on_closed(side)
+        self._watch.programs.on_closed(side, self._connections.now)
+
+    def on_broken_off(self, asking: Stream) -> None:
+        self._sharing.on_attempt(asking.way)
+        self._watch.connecting.on_broken_off(asking, self._connections.now)
+
+    def on_refused(self, way: Way) -> None:
+        self._watch.connecting.on_refused(way, self._connections.now)
 
     def _on_own_message(self, message: WireMessage, side: Side) -> tuple[str, int] | None:
         payload = message.payload
@@ -231,6 +265,7 @@ class Tap:
         found = self._lamport.read(payload)
         if found and found[1]:
             stamp = payload.stamp = found[1]
+            self._stamped += 1
             last, side.last_stamped = side.last_stamped, payload
             if last and last.stamp > stamp and self._lamport.is_above(last, payload, found):
                 self._watch.on_lower_stamp("clock_fell", message, last.stamp, stamp)
@@ -246,7 +281,7 @@ class Tap:
         if announcement is None or (is_copy and last is not None and message.time - last.time < 0.01):
             return
         self._announcements.append(announcement)
-        self._watch.on_announcement(announcement)
+        self._watch.rivals.on_announcement(announcement)
         named = CoordinatorNamed(
             role=message.sender.role, name=message.sender.name, coordinator=announcement.name, how=announcement.how,
             topic=message.topic, message=message.id,
@@ -274,7 +309,9 @@ class Tap:
         if self._is_over:
             self._lamport.infer()
         self._update(now)
-        self._watch.look(now, self._conversations.waiting.values(), is_over=self._is_over)
+        self._watch.look(
+            now, self._conversations.waiting.values(), self._connections.calling.values(), is_over=self._is_over
+        )
         if self._journal:
             self._journal.guess("lamport", self._lamport.field or "", self._lamport_reason(), now)
             reason = "corrected" if self._corrections.format else "decoded"
@@ -290,11 +327,14 @@ class Tap:
 
     def _has_unread(self, host: Host) -> bool:
         if self._with_unread is None:
-            streams = [stream for stream in self._connections.streams() if trouble_of(stream) not in ("", "other")]
+            # An old connection that has no whole frames is that of a browser or a terminal.
+            is_read = self._hosts.layout.late or not self.is_late
+            harmless = ("", "other", "midstream") if is_read else ("", "other")
+            streams = [stream for stream in self._connections.streams() if trouble_of(stream) not in harmless]
             ends = [end for stream in streams for end in (stream.way[0], stream.way[2])]
             self._with_unread = {known for end in ends if (known := self._hosts.known(write_address(end)))}
-            if streams:
-                self._with_unread |= {other for other in self._hosts.all if other.is_socket}
+            if any(self._hosts.is_shared(write_address(end)) for end in ends):
+                self._with_unread |= {other for other in self._hosts.all if other.is_socket or other.addresses}
         return host in self._with_unread
 
     def _lamport_reason(self) -> str:
@@ -304,7 +344,12 @@ class Tap:
         problems = [describe_trouble(packets) for packets in self._sources.values() if packets.trouble]
         problems += [*describe_unread(unread), *self._formats.problems(), *self._problems]
         if self._findings.left_out:
-            problems.append(_("Further findings that are not listed: {count}.", count=self._findings.left_out))
+            problems.append(_("Further findings that are not listed: {count}.", count=len(self._findings.left_out)))
+        for earlier, later in self._watch.rivals.undecided():
+            problems.append(
+                _("{earlier} announced itself as coordinator, and then {later} did. The traffic does not show whether "
+                  "{earlier} gave way.", earlier=earlier, later=later)
+            )  # fmt: skip
         if self._is_over and self.messages:
             for name in self._hosts.unused_corrections():
                 problems.append(_("check.toml gives a role to {name}, but there is no such host.", name=name))
@@ -341,5 +386,13 @@ def _host_summary(host: Host) -> HostSummary:
 def _finding_summary(found: Found) -> FindingSummary:
     text = describe_finding(found)
     return FindingSummary(
-        found.finding, text, found.at, found.names, found.count, found.message, found.inferred, found.lines
+        found.finding,
+        text,
+        found.at,
+        found.names,
+        found.count,
+        found.message,
+        found.inferred,
+        found.lines,
+        describe_cure(found),
     )

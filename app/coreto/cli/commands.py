@@ -423,6 +423,7 @@ _PICTURE = (
 JOURNAL_COMMANDS = (
     Command("tap", N_("see any ZeroMQ system from its traffic: who is who, and what stands out"), "tap:run_tap", (
         value("place", "FOLDER|FILE", None, N_("a project with a compose file, or a capture (pcap or pcapng)")),
+        value("more", "FILE", None, N_("the further files of a capture in several parts"), nargs="*"),
         *_CAPTURE, JSON,
         value("--file", "FILE", None, N_("for a project: its compose file, if it has several")),
         value("--profile", "NAME", None, N_("for a project: also start the services of this profile"), action="append"),

@@ -28,10 +28,14 @@ COMPOSE_ENDINGS = (".yml", ".yaml")
 
 def run_tap(options: argparse.Namespace) -> int:
     if Path(options.place).is_dir() or Path(options.place).suffix in COMPOSE_ENDINGS:
+        if options.more:
+            raise CommandError(_("Give one project, or the files of one capture."), USAGE)
         from coreto.cli import tap_project  # it loads the page and the prompt
 
         return tap_project.run(options)
-    print_summary(read_captures([Path(options.place)], options).summary(), options.json)
+    print_summary(
+        read_captures([Path(place) for place in (options.place, *options.more)], options).summary(), options.json
+    )
     return DONE
 
 

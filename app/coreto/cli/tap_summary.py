@@ -7,8 +7,9 @@ from collections.abc import Iterator
 
 import msgspec
 
+from coreto.capture.coverage import EXAMINED
 from coreto.capture.formats.payloads import FORMATS
-from coreto.capture.summary import Summary
+from coreto.capture.summary import HostSummary, Summary
 from coreto.cli.printing import columns, show_data
 from coreto.journal.tapped_words import GUESSES, ROLE_NAMES
 from coreto.journal.words import in_words, write_span
@@ -17,7 +18,7 @@ from coreto.output.results import Column, Rows
 from coreto.output.visible import visible, write_lines
 from coreto.texts import _
 
-ANNOUNCEMENTS_SHOWN = 10
+ANNOUNCEMENTS_SHOWN, HOSTS_OF_A_ROLE = 10, 12
 FORMAT_NAMES = {name: one.title for name, one in FORMATS.items()}
 INFERRED = "≈"
 
@@ -35,7 +36,10 @@ def _lines(summary: Summary) -> Iterator[str]:
     else:
         yield _("Messages: {count}, in {time}.", count=summary.messages, time=write_span(summary.seconds))
     if summary.hosts:
-        yield from render(_hosts(summary), columns(sys.stdout))
+        shown = _busiest(summary.hosts)
+        yield from render(_hosts(shown), columns(sys.stdout))
+        if len(shown) < len(summary.hosts):
+            yield _("Further hosts, which --json lists: {count}.", count=len(summary.hosts) - len(shown))
     if summary.messages:
         yield ""
         yield from _guesses(summary)
@@ -43,15 +47,20 @@ def _lines(summary: Summary) -> Iterator[str]:
     if summary.messages or summary.findings:
         yield ""
         yield from _findings(summary)
-    if summary.problems:
+    if summary.hosts or summary.problems:
         yield ""
-        yield from summary.problems
+        yield from _coverage(summary)
     if summary.messages:
         yield ""
         yield _("{sign} is inferred from the traffic. The table [tap] in check.toml corrects it.", sign=INFERRED)
 
 
-def _hosts(summary: Summary) -> Rows:
+def _busiest(hosts: list[HostSummary]) -> list[HostSummary]:
+    by_traffic = sorted(hosts, key=lambda host: -host.sent - host.received)
+    return [host for role in ROLE_NAMES for host in [one for one in by_traffic if one.role == role][:HOSTS_OF_A_ROLE]]
+
+
+def _hosts(hosts: list[HostSummary]) -> Rows:
     labels = {
         "name": _("host"), "address": _("address"), "role": _("role"), "sockets": _("sockets"), "sent": _("sent"),
         "received": _("received"),
@@ -62,7 +71,7 @@ def _hosts(summary: Summary) -> Rows:
             host.name, host.address, _marked(in_words(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
             ", ".join(host.sockets), host.sent, host.received,
         )
-        for host in sorted(summary.hosts, key=lambda host: (order.index(host.role), host.name))
+        for host in sorted(hosts, key=lambda host: (order.index(host.role), host.name))
     )  # fmt: skip
     return Rows("", tuple(Column(*column) for column in labels.items()), rows)
 
@@ -101,10 +110,26 @@ def _announcements(summary: Summary) -> Iterator[str]:
 
 
 def _findings(summary: Summary) -> Iterator[str]:
-    yield _("Findings: {count}", count=len(summary.findings)) if summary.findings else _("Nothing stands out.")
+    if summary.findings:
+        yield _("Findings: {count}. Begin with the first, since it may cause the others.", count=len(summary.findings))
+    else:
+        yield _("Nothing stands out in what was examined.")
+    cured = set()
     for finding in summary.findings:
         yield f"  {_moment(finding.time, summary)}  {_marked(finding.text, not finding.inferred)}"
         yield from (f"      │ {line}" for line in finding.lines)
+        if finding.cure and finding.code not in cured:
+            cured.add(finding.code)
+            yield f"{'':12}→ {finding.cure}"
+
+
+def _coverage(summary: Summary) -> Iterator[str]:
+    counts = [f"{_(EXAMINED[code])} {count}" for code, count in summary.examined.items() if count]
+    if counts:
+        yield _("Examined: {counts}.", counts=", ".join(counts))
+    if summary.unexamined or summary.problems:
+        yield _("Not examined, or not certain:")
+    yield from (f"  {sentence}" for sentence in (*summary.unexamined, *summary.problems))
 
 
 def _moment(time: float, summary: Summary) -> str:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from coreto.journal.tapped import Found
-from coreto.texts import N_, _
+from coreto.texts import N_
 
 ROLE_NAMES = {
     "client": N_("client"),
@@ -25,6 +24,7 @@ ROLE_GUESSES = {
     "only_subscribes": N_("it only subscribes"),
     "several": N_("its sockets belong to several roles"),
     "unclear": N_("its sockets fit no role"),
+    "unjoined": N_("it is a socket on a shared address, and nothing shows to which program it belongs"),
     "silent": N_("no ZeroMQ connection of it was seen"),
     "corrected": N_("check.toml says so"),
 }
@@ -36,34 +36,3 @@ GUESSES = {
     "decoded": N_("the messages can be read in this format"),
     "corrected": N_("check.toml says so"),
 }
-FINDINGS = {
-    "unanswered": N_("{host} got no reply from {peer} to its request “{kind}”."),
-    "unheard": N_("{host} published on “{topic}”, and {peer} passed it on to no subscriber."),
-    "clock_fell": N_("The Lamport value of {host} fell from {before} to {after}, in messages to {peer}."),
-    "clock_ignored": N_(
-        "{host} seems to ignore the Lamport values that it receives: it got {before} from {peer}, and then sent "
-        "{after}."
-    ),
-    "two_coordinators": N_(
-        "Two servers announce themselves as coordinator: {peer} did so while {host} was still running, and {host} was "
-        "not seen to give way."
-    ),
-    "no_heartbeat": N_("{host} never sent a heartbeat to {peer}."),
-    "unresolved": N_("{host} looks for the host name “{wanted}”, which does not resolve."),
-    "refused": N_("{host} tries to connect to port {port} of {peer}, where nothing listens."),
-    "exited": N_("{host} exited with status {status}."),
-}
-_CLOSED = N_("{host} got no reply to its request “{kind}”: {peer} went down or closed the connection.")
-_PLACEHOLDERS = ("host", "peer", "kind", "topic", "before", "after", "wanted", "port", "status")
-
-
-def describe_finding(found: Found) -> str:
-    """Return the sentence for a finding. An unknown code is returned unchanged."""
-    if found.finding not in FINDINGS:
-        return found.finding
-    fields = found.fields | dict(zip(("host", "peer"), found.names, strict=False))
-    text = _CLOSED if fields.get("cause") == "closed" else FINDINGS[found.finding]
-    sentence = _(text, **{name: fields.get(name, "?") for name in _PLACEHOLDERS})
-    if found.count > 1:
-        sentence = _("{finding} ({count} times)", finding=sentence.removesuffix("."), count=found.count) + "."
-    return sentence if found.on else _("No longer true: {finding}", finding=sentence)

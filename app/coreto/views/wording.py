@@ -7,7 +7,8 @@ from typing import Any
 from coreto.faults.in_force import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.journal.tapped_words import GUESSES, ROLE_GUESSES, ROLE_NAMES, describe_finding
+from coreto.journal.finding_words import describe_finding
+from coreto.journal.tapped_words import GUESSES, ROLE_GUESSES, ROLE_NAMES
 from coreto.journal.traffic import Message
 from coreto.journal.words import (
     CALL_REASONS,

@@ -1,7 +1,8 @@
 """Puts the segments of TCP connections in order (RFC 9293), and feeds each direction to its ZMTP reader.
 
 Theory of operation. A direction begins at its SYN; if that was not captured, at a segment that begins with ZeroMQ's
-greeting. Segments that come early are held until the bytes before them arrive. Bytes that come twice are dropped. A
+greeting, or, in a connection that is older than the capture and whose sockets somebody has named, at a segment of whole
+frames. Segments that come early are held until the bytes before them arrive. Bytes that come twice are dropped. A
 connection stays in the table after its end, so that late copies of its segments are recognised.
 """
 
@@ -9,10 +10,11 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter, OrderedDict
-from typing import Protocol
+from collections.abc import Callable
+from typing import NamedTuple, Protocol
 
 from coreto.capture.wire.network import ACK, FIN, RST, SYN, Way
-from coreto.capture.wire.zmtp import Zmtp, begins_greeting
+from coreto.capture.wire.zmtp import Zmtp, begins_greeting, is_whole_frames
 
 CONNECTIONS_MAX = 10_000
 """Maximum connections in the table."""
@@ -29,6 +31,13 @@ SEGMENT_BYTES = 120
 
 _ACK_OR_RST, _ENDS = ACK | RST, FIN | RST
 _WRAP, _HALF = 0xFFFF_FFFF, 0x8000_0000
+
+
+class Resumed(NamedTuple):
+    """What the handshake would have told about the sender of one direction."""
+
+    socket: str
+    connects: bool | None
 
 
 class Listener(Protocol):
@@ -48,8 +57,8 @@ class Listener(Protocol):
 class Stream:
     """One direction of a connection."""
 
-    __slots__ = ("_held", "_held_bytes", "_next", "acknowledged", "back", "closes", "connects", "first", "is_ended",
-                 "kept", "number", "way", "zmtp")  # fmt: skip
+    __slots__ = ("_held", "_held_bytes", "_next", "acknowledged", "back", "began", "closes", "connects", "first",
+                 "is_ended", "is_late", "kept", "number", "way", "zmtp")  # fmt: skip
     back: Stream
     """The other direction."""
 
@@ -62,6 +71,9 @@ class Stream:
         self.closes = False
         """Whether the sender was the first to close the connection."""
         self.is_ended = False
+        self.began = 0.0
+        self.is_late = False
+        """Whether the connection is older than the capture, and is read all the same."""
         self.first: int | None = None
         """The sequence number of the first byte."""
         self.acknowledged: int | None = None
@@ -98,6 +110,10 @@ class Stream:
             for sequence, data in held:
                 self.add(sequence, data)
 
+    def resume(self, first: int) -> None:
+        """Begin in the middle, and drop the rest of a message that came before."""
+        self.first, self._held, self._held_bytes = first, [], 0
+
     def add(self, sequence: int, data: bytes) -> bool:
         """Take a segment; return whether bytes may wait in memory now."""
         if self.first is not None and sequence == (self.first + self._next) & _WRAP and not self._held:
@@ -111,7 +127,7 @@ class Stream:
             return
         if self.first is None:
             self._hold(sequence, data, UNPLACED_BYTES_MAX)
-            if begins_greeting(data):
+            if begins_greeting(data) and not self.is_late:
                 self.begin(sequence)
             return
         ahead = (sequence - self.first - self._next + _HALF & _WRAP) - _HALF
@@ -148,9 +164,14 @@ class Stream:
 class Connections:
     """The table of connections."""
 
-    def __init__(self, listener: Listener) -> None:
+    def __init__(self, listener: Listener, late: Callable[[Way], Resumed | None] = lambda _way: None) -> None:
         self.now = 0.0
         """The time of the latest segment."""
+        self.may_resume = False
+        """Whether a connection that is older than the capture looks like ZeroMQ, and is not read."""
+        self.calling: dict[int, Stream] = {}
+        """The connections whose SYN has had no answer."""
+        self._late = late
         self._listener = listener
         self._streams: dict[Way, Stream] = {}
         self._open: OrderedDict[int, Stream] = OrderedDict()
@@ -169,6 +190,8 @@ class Connections:
             if not data:
                 return
             stream = self._new(way)
+        if stream.first is None and data:
+            self._try_to_resume(stream, sequence, data)
         if flags & _ACK_OR_RST == ACK:
             stream.back.acknowledged = acknowledged
         if data and not flags & RST and (stream.add(sequence, data) or stream.kept):
@@ -192,13 +215,32 @@ class Connections:
         del found[""]
         return found
 
+    def _try_to_resume(self, stream: Stream, sequence: int, data: bytes) -> None:
+        is_old = stream.is_late or (stream.connects is None and stream.back.first is None)
+        if not is_old or stream.zmtp.trouble or not is_whole_frames(data):
+            return
+        if not stream.is_late:
+            sender, receiver = self._late(stream.way), self._late(stream.back.way)
+            if sender is None or receiver is None:
+                self.may_resume = True
+                return
+            for one, (socket, connects) in ((stream, sender), (stream.back, receiver)):
+                one.zmtp.resume(socket)
+                one.connects, one.is_late = connects, True
+            self._listener.on_socket(stream)
+        stream.resume(sequence)
+
     def _synchronize(self, stream: Stream | None, way: Way, first: int, *, connects: bool) -> Stream:
-        if stream is not None and not stream.may_begin_at(first):
+        if stream is not None and (stream.is_late or not stream.may_begin_at(first)):
             self._forget(stream)  # a new connection between the same ports
             stream = None
         stream = stream or self._new(way)
         stream.connects, stream.back.connects = connects, not connects
         stream.begin(first)
+        if connects and stream.back.first is None and not stream.is_ended:
+            self.calling[stream.number] = stream
+        else:
+            self.calling.pop(stream.number, None)
         return stream
 
     def _new(self, way: Way) -> Stream:
@@ -208,6 +250,7 @@ class Connections:
         stream = Stream(way, self._count, self._listener)
         back = Stream((way[2], way[3], way[0], way[1]), self._count, self._listener)
         stream.back, back.back = back, stream
+        stream.began = back.began = self.now
         self._streams[back.way], self._streams[way] = back, stream
         self._open[stream.number] = stream
         return stream
@@ -224,6 +267,7 @@ class Connections:
 
     def _end(self, stream: Stream) -> None:
         stream.is_ended = stream.back.is_ended = True
+        self.calling.pop(stream.number, None)
         self._ended[stream.number] = self._open.pop(stream.number)
         self._listener.on_end(stream)
         if len(self._ended) > ENDED_MAX:
@@ -232,6 +276,7 @@ class Connections:
     def _forget(self, stream: Stream) -> None:
         trouble = trouble_of(stream, is_over=True)
         self._forgotten[trouble] += 1
+        self.calling.pop(stream.number, None)
         self._listener.on_forgotten(stream, trouble)
         (self._ended if stream.is_ended else self._open).pop(stream.number)
         for one in (stream, stream.back):

@@ -21,6 +21,14 @@ FRAMES_MAX = 256
 GREETING_BYTES = 64
 SOCKETS = frozenset({"REQ", "REP", "DEALER", "ROUTER", "PUB", "XPUB", "SUB", "XSUB", "PUSH", "PULL", "PAIR",
                      "CLIENT", "SERVER", "RADIO", "DISH", "SCATTER", "GATHER", "PEER", "CHANNEL"})  # fmt: skip
+UNKNOWN_SOCKET = "?"
+"""The type of a socket whose handshake was not captured, and whose messages do not tell."""
+FITTING = {
+    "REQ": ("REP", "ROUTER"), "REP": ("REQ", "DEALER"), "DEALER": ("REP", "DEALER", "ROUTER"),
+    "ROUTER": ("REQ", "DEALER", "ROUTER"), "PUB": ("SUB", "XSUB"), "XPUB": ("SUB", "XSUB"), "SUB": ("PUB", "XPUB"),
+    "XSUB": ("PUB", "XPUB"), "PUSH": ("PULL",), "PULL": ("PUSH",), "PAIR": ("PAIR",),
+}  # fmt: skip
+"""The types that each type may be connected to (RFC 23, "The Socket-Type Property")."""
 
 _MORE, _LONG, _COMMAND = 1, 2, 4
 _SUBSCRIPTIONS = {b"SUBSCRIBE": b"\x01", b"CANCEL": b"\x00"}
@@ -29,6 +37,22 @@ _SUBSCRIPTIONS = {b"SUBSCRIBE": b"\x01", b"CANCEL": b"\x00"}
 
 def begins_greeting(data: bytes) -> bool:
     return len(data) >= 10 and data[0] == 0xFF and data[9] == 0x7F
+
+
+def fit(socket: str, other: str) -> bool:
+    """Whether two sockets may be connected. A type that is unknown or a draft fits all."""
+    return socket not in FITTING or other not in FITTING or other in FITTING[socket]
+
+
+def is_whole_frames(data: bytes) -> bool:
+    """Whether the bytes are frames, and end with the end of a message."""
+    at, flags = 0, _MORE
+    while at + 2 <= len(data):
+        flags = data[at]
+        if flags > 6 or flags == _MORE | _COMMAND:
+            return False
+        at += 9 + int.from_bytes(data[at + 1 : at + 9]) if flags & _LONG else 2 + data[at + 1]
+    return at == len(data) and not flags & _MORE
 
 
 class Zmtp:
@@ -64,6 +88,19 @@ class Zmtp:
     @property
     def is_inside_message(self) -> bool:
         return self._is_greeted and bool(self._buffer or self._frames or self._skip)
+
+    @property
+    def is_greeted(self) -> bool:
+        return self._is_greeted
+
+    @property
+    def has_begun(self) -> bool:
+        """Whether at least the signature of the greeting has come."""
+        return self._is_greeted or begins_greeting(bytes(self._buffer[:10]))
+
+    def resume(self, socket: str) -> None:
+        """Go on as if greeting and handshake had been read."""
+        self._is_greeted, self.socket = True, socket
 
     def stop(self, trouble: str) -> None:
         self.trouble = trouble
@@ -173,7 +210,7 @@ class Zmtp:
                 self._on_socket()
             else:
                 self.stop("malformed")
-        elif name in _SUBSCRIPTIONS and self.socket in ("SUB", "XSUB"):
+        elif name in _SUBSCRIPTIONS and self.socket in ("SUB", "XSUB", UNKNOWN_SOCKET):
             self._on_message([_SUBSCRIPTIONS[name] + rest], 1 + len(rest))
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from coreto.capture.findings import Findings
+from coreto.capture.findings.listing import Findings
 from coreto.capture.hosts import NAMES_MAX, Hosts, names_of
 from coreto.capture.message import Host
 from coreto.capture.wire.dns import Lookup

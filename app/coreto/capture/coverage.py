@@ -1,0 +1,85 @@
+"""Says what the search for findings has examined, and what it could not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coreto.capture.findings.connecting import REFUSED_SECONDS
+from coreto.capture.findings.watch import REPLY_SECONDS, Watch
+from coreto.capture.hosts import Hosts
+from coreto.capture.message import WireMessage
+from coreto.texts import N_, _
+
+EXAMINED = {
+    "connections": N_("connections"),
+    "replies": N_("replies"),
+    "subscriptions": N_("subscriptions"),
+    "publications": N_("publications"),
+    "stamps": N_("Lamport values"),
+    "heartbeats": N_("heartbeats"),
+    "announcements": N_("announcements"),
+}
+NAMES_SHOWN = 5
+
+
+def examined(watch: Watch, stamps: int, announcements: int) -> dict[str, int]:
+    counts = (
+        watch.connecting.made, watch.replies, watch.subscribing.subscriptions, watch.publications, stamps,
+        watch.heartbeats, announcements,
+    )  # fmt: skip
+    return dict(zip(EXAMINED, counts, strict=True))
+
+
+def describe_unexamined(
+    counts: dict[str, int], watch: Watch, hosts: Hosts, waiting: list[WireMessage], began: float, now: float
+) -> list[str]:
+    """`waiting` are the requests that have no reply at the end of the capture."""
+    sentences = []
+    stuck = [
+        one for one in waiting if not one.passed and now - one.time < REPLY_SECONDS and not watch.has_reported(one)
+    ]
+    if stuck:
+        sentences.append(
+            _("The capture ends while {host} waits for {peer} to answer “{kind}”. If the programs ran on, this is "
+              "where "
+              "they got "
+              "stuck.", host=stuck[0].author.name, peer=stuck[0].receiver.name, kind=stuck[0].kind or stuck[0].id)
+        )  # fmt: skip
+    for address, port in watch.connecting.undecided(now)[:NAMES_SHOWN]:
+        sentences.append(
+            _("Port {port} of {peer} refuses connections at the end. Its program may only be slow to start.",
+              port=port, peer=known.name if (known := hosts.known(address)) else address)
+        )  # fmt: skip
+    if not counts["connections"]:
+        return sentences
+    if now - began < REFUSED_SECONDS:
+        sentences.append(
+            _(
+                "The traffic lasts less than {count} s, and several mistakes take that long to show.",
+                count=int(REFUSED_SECONDS),
+            )
+        )
+    if watch.connecting.one_sided:
+        sentences.append(_("Some connections were captured in one direction only, so no reply is missed on them."))
+    sentences += _limits(hosts)
+    if absent := [_(EXAMINED[code]) for code, count in counts.items() if not count]:
+        sentences.append(_("None of these was seen: {things}.", things=", ".join(absent)))
+    return sentences
+
+
+def _limits(hosts: Hosts) -> Iterator[str]:
+    if hosts.vantage is not None:
+        yield _(
+            "Every connection has {host} at one end. What the others say to each other is not in this capture.",
+            host=hosts.vantage.name,
+        )
+    if hosts.layout.late:
+        yield _(
+            "Connections that are older than the capture: {count}. Their socket types (≈) are inferred, and their "
+            "subscriptions are unknown. Idle ones are not seen at all.", count=len(hosts.layout.late) // 2
+        )  # fmt: skip
+    if any(host.addresses for host in hosts.all):
+        yield _("Programs share an address, so it is inferred which sockets belong together.")
+    if loose := [host.name for host in hosts.all if host.is_socket]:
+        names = ", ".join(loose[:NAMES_SHOWN]) + (" …" if len(loose) > NAMES_SHOWN else "")
+        yield _("Nothing shows to which program these sockets belong: {names}.", names=names)
