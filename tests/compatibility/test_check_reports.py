@@ -1,5 +1,6 @@
-"""The numbers of the rules, the JSON of a check, and its saved record, as 4b4d2ac1 released them."""
+"""The numbers of the rules, the JSON of a check, its saved record, the columns of a class and its decisions."""
 
+import csv
 import json
 import shutil
 import zlib
@@ -8,8 +9,13 @@ from pathlib import Path
 import msgpack
 import pytest
 
+from coreto.check.classes.decisions import read_decisions
+from coreto.check.classes.group import Group
 from coreto.check.programs.report import ALL_RULES, CheckReport
-from coreto.check.reports.formats import report_data
+from coreto.check.reports.formats import read_weights, report_data
+from coreto.check.reports.tables import folder_csv
+from coreto.check.rules.catalogue import EVERY_RULE
+from coreto.check.rules.rule import Verdict
 from coreto.check.rules.system.catalogue import SYSTEM_RULES
 from coreto.check.system.record import encode_record, read_record
 from coreto.cli import main
@@ -70,6 +76,38 @@ def test_released_record_is_judged_again_into_the_released_keys_and_files(tmp_pa
     results = {row["rule"]: row["result"] for row in data["rules"]}
     assert (results["P4"], results["P23"], results["P32"] == "ok") == ("ok", "wrong", False)
     assert {"system.record", "replay.jsonl", "report.html"} <= {path.name for path in tmp_path.iterdir()}
+
+
+def table(**how):
+    """Return the table of a group that follows every rule."""
+    verdicts = tuple(Verdict(rule=rule, result="ok") for rule in EVERY_RULE)
+    group = Group("g1", (CheckReport("client", 1, verdicts),))
+    return list(csv.reader(folder_csv([group], read_weights(None), **how).splitlines()))
+
+
+@pytest.mark.parametrize(
+    ("how", "counts", "points"),
+    [({}, {"C": 17, "S": 13, "R": 4, "P": 33}, len(EVERY_RULE)), ({"older": True}, {"C": 16, "S": 13, "R": 4}, None)],
+    ids=["4b4d2ac1", "048bf916"],
+)
+def test_columns_of_a_class_keep_their_places_and_new_ones_are_appended(how, counts, points):
+    rules = [f"{letter}{number + 1}" for letter, count in counts.items() for number in range(count)]
+    columns = ["group", *rules, "wrong", "fragile", "points", "note"]
+    columns += ["points_min", "points_max", "points_total", "open", "teacher"]
+    heads, row = table(**how)
+    assert heads[: len(columns)] == columns
+    assert sorted(heads[len(columns) :]) == sorted(set(EVERY_RULE) - set(rules))
+    assert row[heads.index("points")] == str(points or len(EVERY_RULE) - 1)  # the older form does not count C17
+
+
+def test_decisions_of_format_1_are_read():
+    decisions = read_decisions(FILES / "decisions-1.toml")
+    assert {
+        group: {rule: (one.result, one.remark) for rule, one in own.items()} for group, own in decisions.items()
+    } == {
+        "Grupo Ação": {"P28": ("ok", 'vi no log: "eleito"')},
+        "g2": {"C6": ("wrong", "")},
+    }
 
 
 def test_released_record_is_read_whole():

@@ -25,18 +25,18 @@ from coreto.page.link import listen
 from coreto.page.routes import Answer, Call, Content, Part, Route, StatusError
 from coreto.texts import _
 
-REQUEST_BYTES_MAX = 16 * 1024
+REQUEST_BYTES_MAX = 256 * 1024
+"""Enough for the longest remark on every rule of a group."""
 IDLE_SECONDS = 15.0
-RULES_MAX = 100
 
 
 class Decided(msgspec.Struct):
     """A click on the page."""
 
     group: str
-    rules: Annotated[list[str], msgspec.Meta(min_length=1, max_length=RULES_MAX)]
     result: Choice
-    remark: Annotated[str, msgspec.Meta(max_length=REMARK_MAX)] = ""
+    remarks: dict[str, Annotated[str, msgspec.Meta(max_length=REMARK_MAX)]]
+    """The rules that are decided, each with its remark."""
 
 
 class Grading(Part):
@@ -66,13 +66,13 @@ class Grading(Part):
     async def _decide(self, call: Call) -> Answer:
         decided = call.body(Decided)
         try:
-            self._book.decide(decided.group, decided.rules, decided.result, decided.remark)
+            self._book.decide(decided.group, decided.result, decided.remarks)
         except KeyError:
             raise StatusError(400) from None
         except DecisionsError as error:
             return {"parts": [], "notice": _("This decision was not saved. {reason}", reason=error)}
         notice = self._brought_up_to_date()
-        return {"parts": views.changed_parts(self._book, decided.group, decided.rules), "notice": notice}
+        return {"parts": views.changed_parts(self._book, decided.group, list(decided.remarks)), "notice": notice}
 
     def _brought_up_to_date(self) -> str:
         """Read the decisions, and write the tables and pages. Return why that failed, or an empty string."""

@@ -60,8 +60,8 @@ Decisions = dict[str, dict[str, Decision]]
 
 def one_line(text: str) -> str:
     """Return a name or a remark as it comes back from the file, whichever editor has saved that."""
-    words = " ".join(unicodedata.normalize("NFC", as_typed(text)).split())
-    return "".join(letter for letter in words if unicodedata.category(letter) not in ("Cc", "Cs"))
+    letters = (one for one in as_typed(text) if one.isspace() or unicodedata.category(one) not in ("Cc", "Cs"))
+    return unicodedata.normalize("NFC", " ".join("".join(letters).split()))
 
 
 def read_decisions(path: Path) -> Decisions:
@@ -87,8 +87,8 @@ def add_decisions(path: Path, decisions: Sequence[Decision]) -> None:
 
 
 def _entry(decision: Decision) -> str:
-    values = msgspec.structs.asdict(decision)
-    lines = (f"{key} = {json.dumps(one_line(value), ensure_ascii=False)}\n" for key, value in values.items() if value)
+    values = {key: value for key, value in msgspec.structs.asdict(decision).items() if value or key == "group"}
+    lines = (f"{key} = {json.dumps(one_line(value), ensure_ascii=False)}\n" for key, value in values.items())
     return "\n[[decision]]\n" + "".join(lines)
 
 

@@ -99,11 +99,7 @@ class ClassCheck:
             if others:
                 self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(others)))
             groups = self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
-        path = self._out / SAVED_CLASS
-        try:
-            path.write_bytes(msgspec.json.encode(_SavedClass(SAVED_FORMAT, groups)))
-        except OSError as error:
-            raise SubmissionError(_("{file} cannot be written: {reason}", file=path, reason=error.strerror)) from None
+        save_class(self._out, groups)
         return groups
 
     def _check_all(self, hand_ins: Sequence[HandIn], stamp: str, jobs: int) -> list[Group]:
@@ -216,6 +212,13 @@ def folder_name(group: str) -> str:
     """Return a name for a group's results that every file system takes, and that no other group gets."""
     plain = re.sub(r"[^\w-]+", "-", group).strip("-")[:40]
     return f"{plain or 'group'}-{hashlib.sha256(group.encode()).hexdigest()[:6]}"
+
+
+def save_class(folder: Path, groups: list[Group]) -> None:
+    try:
+        (folder / SAVED_CLASS).write_bytes(msgspec.json.encode(_SavedClass(SAVED_FORMAT, groups)))
+    except OSError as error:
+        raise SubmissionError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
 
 
 def read_class(folder: Path) -> list[Group]:

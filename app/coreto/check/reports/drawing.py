@@ -32,12 +32,13 @@ TRIP_SECONDS = 0.0002
 AROUND_SECONDS = 0.02
 """Seconds that a diagram shows before and after the messages of a failure."""
 EVENTS_MAX = 40
-CITED_MAX, NEIGHBOURS, KINDS_MAX = 4, 2, 6
+CITED_MAX, NEIGHBOURS, KINDS_MAX = 4, 3, 6
 """Maximum messages in the picture of a system: cited ones, others near them, and others if none is cited."""
 AFTER_SECONDS = 30.0
 """How long after its moment the picture of a verdict without messages looks for some."""
 ROUNDED_SECONDS = 0.1
 """The precision of a verdict's moment."""
+MARK = "►"
 _STORY = (HostSeen, CoordinatorNamed, FaultChanged, RoleEnded, RoleStarted)
 
 
@@ -71,29 +72,36 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], began: float) 
         return ""
     times = [message.time for message in shown.values()] + ([] if cited else [time - ROUNDED_SECONDS])
     window = Window(min(times), max(times) + AROUND_SECONDS)
-    mark = "►"
-    kept = [
-        replace(event, kind=f"{mark} {event.kind}") if isinstance(event, Traced) and event.message in cited else event
+    kept: list[Event] = [
+        _labelled(event, is_cited=event.message in cited) if isinstance(event, Traced) else event
         for event in events
         if (event.message in shown if isinstance(event, Traced) else isinstance(event, _STORY))
     ]
     kinds = tuple({event.kind for event in kept if isinstance(event, Traced)})
     picture = picture_of(kept, DiagramFilter(window=window, kinds=kinds), verdict.rule)
-    since, until = moment(window.since - began), moment(window.until - began)
-    subtitle = _("from {since} to {until}; other messages are left out", since=since, until=until)
-    footer = (_("{mark} marks the messages that the verdict cites.", mark=mark),) if cited else ()
-    return write_svg(place(replace(picture, subtitle=subtitle, footer=footer)))
+    subtitle = _("starting at {moment}; other messages are left out", moment=moment(window.since - began))
+    footer = (_("{mark} marks the messages that the verdict cites.", mark=MARK),) if cited else ()
+    arrows = tuple(replace(arrow, sort="other") if arrow.sort == "heartbeats" else arrow for arrow in picture.arrows)
+    return write_svg(place(replace(picture, subtitle=subtitle, footer=footer, arrows=arrows)))
+
+
+def _labelled(event: Traced, *, is_cited: bool) -> Traced:
+    """A broker has no clock of its own, but the value that it passes on may be the point of the verdict."""
+    clock = event.stamp if isinstance(event, Sent) else event.clock
+    return replace(event, clock=clock, kind=f"{MARK} {event.kind}" if is_cited else event.kind)
 
 
 def _messages_around(cited: Sequence[str], time: float, sent: Sequence[Sent]) -> dict[str, Sent]:
-    """Return the cited messages and their neighbours between the same programs. If nothing is cited, the verdict is
-    about something that did not happen: return what the servers did instead, each kind of message once."""
+    """Return the cited messages, what they caused, and their neighbours between the same programs. If nothing is cited,
+    the verdict is about something that did not happen: return what the servers did instead, each kind once."""
     own = [message for message in sent if message.message in cited]
     if own:
         ways = {frozenset((message.lane, message.peer)) for message in own}
         near = [one for one in sent if frozenset((one.lane, one.peer)) in ways and one.pattern != "subscription"]
         near.sort(key=lambda one: min(abs(one.time - message.time) for message in own))
-        return {message.message: message for message in (*own, *near[: len(own) + NEIGHBOURS])}
+        caused = [one for one in sent if one.cause in cited]
+        context = [one for one in (*caused, *near) if one.message not in cited]
+        return {message.message: message for message in (*own, *context[:NEIGHBOURS])}
     kinds: dict[tuple[str, ...], Sent] = {}
     for one in sent:
         if time <= one.time <= time + AFTER_SECONDS and one.role == "server" and one.pattern != "subscription":

@@ -44,12 +44,12 @@ class Gradebook:
         self._decisions = read_decisions(self.path)
         self.groups = [group.decided(self._decisions.get(one_line(group.name), {})) for group in self._checked]
 
-    def decide(self, name: str, rules: Sequence[str], result: Choice, remark: str) -> None:
-        """Save a decision about rules of a group. Raise `KeyError` if there is no such group or rule, and
+    def decide(self, name: str, result: Choice, remarks: Mapping[str, str]) -> None:
+        """Save a decision about the rules in `remarks`. Raise `KeyError` if there is no such group or rule, and
         `DecisionsError` if it cannot be saved."""
         group = {group.name: group for group in self._checked}[name]
         checked = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
-        add_decisions(self.path, [Decision(name, rule, result, remark, checked[rule]) for rule in rules])
+        add_decisions(self.path, [Decision(name, rule, result, remarks[rule], checked[rule]) for rule in remarks])
         self.read()
 
     def unused(self) -> Iterator[str]:

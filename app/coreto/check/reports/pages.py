@@ -88,14 +88,17 @@ def card(
     """Return a verdict with its cause, its evidence, its picture and its fix. `form` is HTML for its top, and `embed`
     turns an SVG document into HTML."""
     rule = EVERY_RULE[verdict.rule]
-    words = [tag("p", f"{decided(verdict)} {verdict.remark}".strip(), "teacher") if verdict.checked else ""]
+    words = [
+        tag("p", decided(verdict), "teacher"),
+        tag("p", verdict.remark and f"“{verdict.remark}”", "teacher remark"),
+    ]
     words += [tag("p", verdict.cause), tag("p", verdict.demand, "soft")]
     labelled = helps(verdict, report) if report else []
     if verdict.result in SHOWN and rule.why:
         labelled.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))
     words += [f"<p>{tag('b', label)} {escape(text)}</p>" for label, text in labelled]
     words += [block(rule.example.splitlines()) if verdict.result in SHOWN else ""]
-    if evidence := block(evidence_lines(verdict, with_bytes=True)):
+    if evidence := block(evidence_lines(verdict)):
         words += [tag("p", _("What the check saw:"), "soft"), evidence]
     picture = picture_of_verdict(verdict, report) if report else ""
     figure = f"<figure>{embed(picture)}</figure>" if picture else ""

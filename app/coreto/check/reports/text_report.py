@@ -97,8 +97,8 @@ def decided(verdict: AnyVerdict) -> str:
         return ""
     checked = _(RESULTS[verdict.checked])
     if verdict.result == "ok":
-        return _("The teacher decided: right. The check had said: {result}.", result=checked)
-    return _("The teacher decided: wrong. The check had said: {result}.", result=checked)
+        return _("The teacher decided: right. The result before: {result}.", result=checked)
+    return _("The teacher decided: wrong. The result before: {result}.", result=checked)
 
 
 def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
@@ -111,8 +111,9 @@ def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[
     return found
 
 
-def evidence_lines(verdict: AnyVerdict, *, with_bytes: bool = False) -> Iterator[str]:
-    """Yield the messages and other lines that show a verdict. A program's messages always come with their bytes."""
+def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
+    """Yield the messages and other lines that show a verdict. A system's messages come with their bytes only if
+    the rule is about those."""
     if verdict.messages and isinstance(verdict.messages[0], Message):
         yield from _field_lines(verdict)
     for message in verdict.messages:
@@ -120,7 +121,7 @@ def evidence_lines(verdict: AnyVerdict, *, with_bytes: bool = False) -> Iterator
             topic = f"[{message.topic}] " if message.topic else ""
             way = f"{moment(message.time)}  {message.sender} → {message.receiver}"
             yield f"{way}  {topic}{message.content or message.hex}"
-            if with_bytes and message.content:
+            if message.content and "format" in EVERY_RULE[verdict.rule].demands:
                 yield f"        {message.hex}"
     yield from verdict.lines
 

@@ -25,7 +25,7 @@ class Stop(msgspec.Struct, frozen=True):
     name: str
     text: str
     lines: tuple[str, ...] = ()
-    """The last lines of its log."""
+    """The last lines of its log, unless an earlier stop has the same."""
 
 
 def stops_in(seen: Seen) -> tuple[Stop, ...]:
@@ -34,6 +34,7 @@ def stops_in(seen: Seen) -> tuple[Stop, ...]:
     for time, name, text in sorted(_stopped(seen)):
         if name not in first:
             lines = tuple(printable(entry.text, LINE_MAX) for entry in seen.log(name, time + 1)[-LINES_SHOWN:])
+            lines = () if any(stop.lines == lines for stop in first.values()) else lines
             first[name] = Stop(round(time - seen.began, 1), name, f"{text} {_context(seen, time)}".strip(), lines)
     return tuple(first.values())[:STOPS_MAX]
 

@@ -23,12 +23,15 @@ async function ask(path, body) {
   return null;
 }
 
+/** @param {string} name */
+const partNamed = (name) => document.querySelector(`[data-part="${CSS.escape(name)}"]`);
+
 /** @param {string} html an element with `data-part`, which takes the place of the one with the same name */
 function replacePart(html) {
   const template = document.createElement("template");
   template.innerHTML = html;
   const fresh = /** @type {HTMLElement} */ (template.content.firstElementChild);
-  const old = document.querySelector(`[data-part="${CSS.escape(fresh.dataset.part ?? "")}"]`);
+  const old = partNamed(fresh.dataset.part ?? "");
   if (!old) return;
   const focused = old.contains(document.activeElement) ? document.activeElement : null;
   // The teacher may have gone on typing while the decision was on its way.
@@ -40,14 +43,16 @@ function replacePart(html) {
   if (focused && next instanceof HTMLElement) next.focus({ preventScroll: true });
 }
 
-/** @param {HTMLElement} row @param {string} result */
-function decide(row, result) {
-  const remark = row.querySelector("input")?.value ?? "";
-  const decision = { group: row.dataset.group, rules: row.dataset.rules?.split(" "), result, remark };
+/** @param {HTMLElement} row @param {string} result @param {boolean} isRedrawn */
+function decide(row, result, isRedrawn) {
+  const group = row.dataset.group;
+  /** @param {string} rule */
+  const remarkOn = (rule) => partNamed(`${group}/${rule}`)?.querySelector("input")?.value ?? "";
+  const remarks = Object.fromEntries((row.dataset.rules ?? "").split(" ").map((rule) => [rule, remarkOn(rule)]));
   sending = sending.then(async () => {
-    const answer = await (await ask("decide", decision))?.json();
+    const answer = await (await ask("decide", { group, result, remarks }))?.json();
     if (!answer) return;
-    answer.parts.forEach(replacePart);
+    if (isRedrawn) answer.parts.forEach(replacePart);
     showNotice(answer.notice);
   });
 }
@@ -80,13 +85,14 @@ document.addEventListener("click", (event) => {
   const [button, row] = [event.target, rowOf(event)];
   if (!(button instanceof HTMLButtonElement)) return;
   if (button.dataset.download) void download(button.dataset.download);
-  else if (row) decide(row, button.value);
+  else if (row) decide(row, button.value, true);
 });
-// A remark on something that is decided already is saved when the teacher leaves its field.
+// A remark on something that is decided already is saved when the teacher leaves its field. That may be the
+// beginning of a click, which would be lost if its button were drawn anew.
 document.addEventListener("change", (event) => {
   const row = rowOf(event);
   const pressed = row?.querySelector('[aria-pressed="true"]');
-  if (row && pressed instanceof HTMLButtonElement) decide(row, pressed.value);
+  if (row && pressed instanceof HTMLButtonElement) decide(row, pressed.value, false);
 });
 // The browser may bring back a page from before a decision.
 addEventListener("pageshow", (event) => event.persisted && void show());
