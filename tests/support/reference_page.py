@@ -131,6 +131,7 @@ LIMITS = (
     ("check.programs.submission:BYTES_MAX", "`check.toml`", "`check.toml`"),
     ("check.editions:BYTES_MAX", "an edition of the assignment", "uma edição do enunciado"),
     ("compose.plan:CONTAINERS_MAX", "containers of a project", "contêineres de um projeto"),
+    ("check.classes.decisions:BYTES_MAX", "`decisions.toml`", "`decisions.toml`"),
     ("compose.folders:BYTES_MAX", "the folder of a project", "a pasta de um projeto"),
 )  # fmt: skip
 FILES = (

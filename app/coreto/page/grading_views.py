@@ -69,9 +69,10 @@ def _head(book: Gradebook) -> str:
         open=sum(len(grade.open) for grade in grades),
     )
     name = escape(book.outputs.files["csv"].name if "csv" in book.outputs.files else TABLE)
+    title = escape(_("The class"))
     download = _button(_("Download the table (CSV)"), f'class="end" data-download="{name}"')
     return (
-        f'<div class="row" data-part="head"><h1><a href="./">{escape(_("The class"))}</a></h1>'
+        f'<div class="row" data-part="head"><h1><a href="./">{title}</a></h1>'
         f'<span role="status">{escape(progress)}</span>'
         f"{download}</div>"
     )

@@ -217,8 +217,9 @@ def _table(groups: Sequence[Group], rules: Sequence[str], weights: tables.Weight
         cells = "".join(f"<td>{number}" for number in numbers) or f'<td colspan="3" class="soft">{unjudged}'
         cells += "".join(_cell(verdicts.get(rule), address) for rule in rules)
         rows.append(f'<tr><th scope="row" title="{escape(group.name)}">{name}{cells}')
+    title = escape(_("The class"))
     table = f"<table><thead><tr>{''.join(heads)}<tbody>{''.join(rows)}</table>"
-    return f'<div class="wide" role="region" aria-label="{escape(_("The class"))}" tabindex="0">{table}</div>'
+    return f'<div class="wide" role="region" aria-label="{title}" tabindex="0">{table}</div>'
 
 
 def _cell(verdict: AnyVerdict | None, address: str) -> str:
