@@ -6,8 +6,9 @@ import tomllib
 import msgpack
 import pytest
 
-from coreto.check.dialects import name_keys, other_publications, propose
-from coreto.check.exchange import Act, Exchange
+from coreto.capture.meaning.words import says
+from coreto.check.dialects import name_keys, other_publications, outcome_of, propose
+from coreto.check.exchange import Act, Exchange, Message, body_of
 from coreto.wire.dialect import read_dialect
 from coreto.wire.publication import Publication
 from coreto.wire.services import READERS
@@ -49,3 +50,9 @@ def test_field_names_that_a_client_reads_are_inferred_from_its_output():
     understood = Act(time=1.0, name="understood", words={"dialect": json.dumps(found)})
     publications = tomllib.loads(propose(Exchange((understood,))))["publications"]
     assert publications == {"format": "json", "keys": {"message": "texto", "user": "autor"}}
+
+
+@pytest.mark.parametrize("status", ["denied", "refused", "negado", "NOT_FOUND", "rejected", "erro"])
+def test_status_that_the_tap_takes_for_a_refusal_is_one_for_a_program_too(status):
+    reply = Message(time=0, hop="broker", sent=True, frames=(msgpack.packb({"data": {"status": status}}),))
+    assert (says("refusal", status), outcome_of(body_of(reply))) == (True, False)

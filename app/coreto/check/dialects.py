@@ -16,6 +16,7 @@ from typing import Any
 
 import msgspec
 
+from coreto.capture.meaning.words import says
 from coreto.check.exchange import Act, Content, Exchange, Message, body_of, topic_of
 from coreto.launcher.dialects import dialect_names, find_dialect
 from coreto.wire.codec import Encoding, encode
@@ -48,25 +49,23 @@ REPLY_DIALECTS: tuple[Values, ...] = (
 JOINING: Values = {"replies": {"accepted": ["channel_exists"]}}
 """For a client that joins a channel with the request that creates it."""
 
-_OWN_SERVICE = "join|subscri|inscr|assin|leave|logout|sair|delet|remov|ping|heartbeat"
-"""Services that a group may add; they stand for none of the assignment's."""
 _SERVICES = {
-    "login": "log.?in|logar|entrar$|cadastr|regist|sign",
-    "history": "hist",
-    "users": "usu[aá]rios|users",
-    "channels": "canais|channels|salas|rooms",
-    "message": "priv|diret|direct|dm$",
-    "publish": "publi|post|envi|send|mensagem|message",
-    "channel": "canal|channel|sala|room",
+    "login": ("login", "sign up"),
+    "history": ("history",),
+    "users": ("users",),
+    "channels": ("channels",),
+    "message": ("private",),
+    "publish": ("send",),
+    "channel": ("room",),
 }
 _FIELDS = {
-    "user": "nom|nam|usu|user|nick|login|apelido|autor|author|remet|sender|from",
-    "src": "nom|nam|usu|user|nick|login|apelido|autor|author|remet|sender|from|origem",
-    "dst": "dest|para|to$|recip|receiver",
-    "channel": "canal|chan|sala|room|t[oó]pico|topic",
-    "message": "mens|mess|msg|text|cont|body|corpo",
+    "user": ("user", "author"),
+    "src": ("user", "author"),
+    "dst": ("recipient",),
+    "channel": ("channel", "room"),
+    "message": ("text",),
 }
-"""Patterns for the names that other programs give Coreto's services and fields; the first match counts."""
+"""Concepts of `WORDS` for what other programs call Coreto's services and fields; the first match counts."""
 SYNONYMS = {
     "message": ("content", "text", "texto", "conteudo", "mensagem", "msg", "body"),
     "user": ("username", "usuario", "autor", "author", "sender", "nome", "name"),
@@ -80,12 +79,12 @@ _REQUEST_SYNONYMS = {
     "dst": ("to", "recipient", "receiver", "dest", "destinatario"),
 }
 """Other names for the assignment's fields, which servers may look for in a request."""
-_REFUSAL = "err|fail|falh|inv|nok|recus|refus|neg|not|n[aã]o"
+_REFUSAL = ("refusal", "negation")
 _BARE = re.compile(r"[\w-]+", re.ASCII)
 
 
-def _fits(pattern: str, word: str) -> bool:
-    return re.search(pattern, word, re.IGNORECASE) is not None
+def _fits(concepts: tuple[str, ...], word: str) -> bool:
+    return any(says(concept, word) for concept in concepts)
 
 
 def outcome_of(reply: Content) -> bool | None:
@@ -99,7 +98,7 @@ def outcome_of(reply: Content) -> bool | None:
     )
     if flag is not None:
         return bool(flag)
-    return False if fields.get("error") or fields.get("erro") or _fits("err", reply.service) else None
+    return False if fields.get("error") or fields.get("erro") or says("refusal", reply.service) else None
 
 
 def listed_names(reply: Content) -> list[str] | None:
@@ -138,9 +137,9 @@ def coordinator_in(message: Message) -> str:
 
 def coreto_service(word: str) -> str:
     """Return Coreto's name for a program's service; return an ambiguous or unknown name unchanged."""
-    if word in READERS or _fits(_OWN_SERVICE, word):
+    if word in READERS or says("further service", word):
         return word
-    return next((ours for ours, pattern in _SERVICES.items() if _fits(pattern, word)), word)
+    return next((ours for ours, concepts in _SERVICES.items() if _fits(concepts, word)), word)
 
 
 def learn(words: Requests, asked: Content) -> Requests:
@@ -207,7 +206,7 @@ def _reply_words(exchange: Exchange) -> Values:
         service, data = body_of(call.asked).service, body_of(call.answer).data if call.answer else {}
         theirs = data.get("status")
         if isinstance(theirs, str) and service in STATUSES and theirs not in STATUSES[service]:
-            status["erro" if _fits("err|fail|falh|inv", theirs) else STATUSES[service][0]] = theirs
+            status["erro" if _fits(_REFUSAL, theirs) else STATUSES[service][0]] = theirs
         if service in ("users", "channels") and service not in data:
             keys.update((service, key) for key, value in data.items() if isinstance(value, list))
         fields = body_of(call.answer).fields if call.answer else {}

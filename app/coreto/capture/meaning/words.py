@@ -14,6 +14,7 @@ KIND_KEYS = ("service", "type", "action", "op", "operation", "cmd", "command", "
              "funcao")  # fmt: skip
 DIRECTIONS = ("request", "req", "response", "reply", "rep", "res", "requisicao", "pedido", "resposta")
 """Kinds that say only which way a message goes."""
+_PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"
 
 WORDS = {
     # Kinds of requests.
@@ -51,12 +52,53 @@ WORDS = {
     "succeeded": r"^(ok|success|sucesso|status)$",
     "error": r"^err",
     # Values, and lines of a log.
-    "refusal": r"err|fail|falh|nok|inv[aá]lid|denied|negad|reject|not.?found|recus",
+    "refusal": r"err|fail|falh|nok|inv[aá]lid|denied|negad|reject|not.?found|recus|refus",
     "down": r"down|dead|inactive|inativo|offline|unavailable|indispon",
     "trouble": r"err|exception|time.?out|timed out|traceback|panic|falh|^\s+at ",
     # Names of containers.
     "bot": r"bot|client",
     "server": r"serv(er|idor)|srv",
+    # For the check of a single program: its services and keys, beyond the words above.
+    "sign up": r"log.?in|entrar$|cadastr|regist|sign",
+    "history": r"hist",
+    "channels": r"canais|channels|salas|rooms",
+    "private": r"priv|diret|direct|dm$",
+    "send": r"publi|post|envi|send|mensagem|message",
+    "room": r"canal|channel|sala|room",
+    "further service": r"join|subscri|inscr|assin|leave|logout|sair|delet|remov|ping|heartbeat",
+    "author": r"nom|nam|login|apelido|autor|author|remet|sender|from|origem",
+    "recipient": r"dest|para|to$|recip|receiver",
+    "negation": r"inv|neg|not|n[aã]o",
+    # The hosts that it looks for.
+    "reference host": r"ref|coord|regist|rank",
+    "broker host": r"broker|balanc|serv",
+    "server host": r"serv|srv|node|replica",
+    # What it prints: complaints, options of a menu with the words that rule them out, and questions.
+    "complaint": r"\berr|fail|falh|recus|refus|reject|rejeit|inv[áa]lid|\bn[ãa]o |\bnot |can't|cannot|❌|✗",
+    "missing value": r"undefined|None|null|<nil>|\?|desconhecido|unknown|an[ôo]nimo",
+    "option login": r"log.?in|cadastr|sign|entrar$|registr",
+    "not option login": r"list|ver |canal|channel",
+    "option join": r"inscrev|assin|subscri|\bsub\b|join|seguir|entrar.*(canal|sala)|ouvir",
+    "not option join": r"desinscr|unsub|cancel",
+    "option write": r"publi(c|sh)|\bpub\b|post|(enviar|send|mensagem|message).*(canal|channel|sala)|^/?(enviar|send)",
+    "not option write": rf"hist|\bver\b|{_PRIVATE}",
+    "option direct": rf"(mensagem|message|enviar|send|msg).*({_PRIVATE})|({_PRIVATE}).*(mensagem|message)",
+    "not option direct": r"hist|\bver\b|list|canal|channel",
+    "option create": r"(cria|creat|nov[oa]|new|cadastr).*(canal|channel|sala|room)|^/?(channel|create) [<\[]",
+    "not option create": r"list",
+    "option users": r"(list|ver |show|mostrar).*(usu[áa]rios|users)|^/?users\b",
+    "not option users": r"hist",
+    "option channels": r"(list|ver |show|mostrar).*(canais|channels|salas|rooms)|^/?channels\b",
+    "not option channels": r"hist|inscrit",
+    "asks for other": r"destin|para (quem|qual|o? ?usu)|recipient|receiver|^\W*(para|to|dst)\W*$",
+    "asks for text": r"mensagem|message|texto|text|conte[úu]do|\bmsg",
+    "asks for channel": r"canal|channel|sala|room|t[óo]pico|topic",
+    "asks for user": r"nome|name|usu[áa]rio|user|nick|login|apelido",
+    "asks for a person": r"usu|user|nick",
+    "asks for oneself": r"\b(seu|your|remet|origem|sender)",
+    "asks for a choice": r"op[çc][ãa]o|option|choice|escolh|selecion|select|comando|command",
+    # Folders into which one group divides its work.
+    "piece of a project": r"^((parte?|pt)[-_ ]?\d+|cliente?|server|servidor|reference|refer[eê]ncia|src)$",
 }
 
 _PATTERNS = {concept: re.compile(pattern, re.IGNORECASE) for concept, pattern in WORDS.items()}
@@ -65,6 +107,11 @@ _PATTERNS = {concept: re.compile(pattern, re.IGNORECASE) for concept, pattern in
 def says(concept: str, text: str) -> bool:
     """Whether a text contains one of the words for a concept of `WORDS`."""
     return _says(concept, text[:LETTERS_MAX])
+
+
+def pattern(concept: str) -> re.Pattern[str]:
+    """Return the words for a concept, to find their place, or to search a long text."""
+    return _PATTERNS[concept]
 
 
 def names_logical_clock(key: str) -> bool:

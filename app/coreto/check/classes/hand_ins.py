@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import os
-import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from coreto.capture.meaning.words import says
 from coreto.check.classes.archives import ArchiveError, archive_ending, names_in, unpack
 from coreto.check.programs.submission import FILE, SubmissionError
 from coreto.compose.folders import (
@@ -30,9 +30,6 @@ NESTING_MAX = 2
 """Maximum archives inside each other."""
 ARCHIVES_MAX = 20
 """Maximum archives of one group in which a project is looked for."""
-
-_PIECE = re.compile(r"(parte?|pt)[-_ ]?\d+|client|cliente|server|servidor|reference|refer[eê]ncia|src", re.IGNORECASE)
-"""Names of the folders into which one group divides its work."""
 
 
 class HandIn(NamedTuple):
@@ -98,7 +95,7 @@ def _is_class(folder: Path) -> bool:
     """Whether several projects lie side by side, and are not the parts or the programs of one group."""
     if _has_project(files_in(folder, depth=0)):
         return False
-    others = (one for one in _hand_ins_or_none(folder) if not _PIECE.fullmatch(one.name))
+    others = (one for one in _hand_ins_or_none(folder) if not says("piece of a project", one.name))
     return sum(_promise(one.path) > 0 for one in others) > 1
 
 

@@ -23,6 +23,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Literal, NamedTuple
 
+from coreto.capture.meaning.words import WORDS, pattern
 from coreto.check.programs.enclosure import NETWORK, in_own_thread, leave_namespaces
 from coreto.check.programs.shell import system_environment
 from coreto.net.reach import LOOPBACK
@@ -35,11 +36,11 @@ FIRST_COPY = 10
 
 Role = Literal["broker", "reference"]
 _ROLES: dict[Role, tuple[int, re.Pattern[str]]] = {
-    "reference": (3, re.compile(r"ref|coord|regist|rank")),
-    "broker": (2, re.compile(r"broker|balanc|serv")),
+    "reference": (3, pattern("reference host")),
+    "broker": (2, pattern("broker host")),
 }
 """The last number of each role's address, and the names that programs give the role."""
-_COPY = re.compile(r"(?:serv|srv|node|replica)[a-z]*[-_.]?0*(\d)$")
+_COPY = re.compile(rf"(?:{WORDS['server host']})[a-z]*[-_.]?0*(\d)$")
 _SET_FLAGS, _UP = 0x8914, 0x41
 """SIOCSIFFLAGS, and the flags of a network interface that is up and running."""
 _ALL_PROTOCOLS, _IPV4, _OUTGOING, _SYN, _ACK = 3, 0x0800, 4, 2, 16
@@ -128,7 +129,7 @@ class Network:
             self.asked.add(name)
         if self.copies and (found := _COPY.search(name)):
             return [self.address_of_copy(int(found[1]))]
-        role = next((role for role, (_number, pattern) in _ROLES.items() if pattern.search(name)), None)
+        role = next((role for role, (_number, words) in _ROLES.items() if words.search(name)), None)
         if role == "broker" and self.copies and "serv" in name and "broker" not in name:
             return [self.address_of_copy(number) for number in range(1, self.copies + 1)]
         return [self.address(role) if role else f"{self._prefix}1"]

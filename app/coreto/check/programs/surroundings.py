@@ -13,6 +13,7 @@ from typing import Any
 
 import zmq
 
+from coreto.capture.meaning.words import WORDS
 from coreto.check.dialects import server_name
 from coreto.check.exchange import Exchange, Message, content_of, number_at
 from coreto.check.programs.asker import Asker
@@ -33,8 +34,8 @@ PACKETS_MAX = 2000
 _CLOCK = re.compile(rb'service(\xa5|": ?")clock\b')
 """Matches the assignment's request for the time, or its reply, in MessagePack or JSON."""
 _TIME = re.compile(
-    rb'(service|type|action|event|[\xa2-\xbf"_](?:op\w*|cmd))(?:[\xa0-\xbf]|": ?")[\w-]*(clock|time|berk|relog|hora)'
-    rb'|\xa4time|"time"',
+    rb'(service|type|action|event|[\xa2-\xbf"_](?:op\w*|cmd))(?:[\xa0-\xbf]|": ?")[\w-]*(%b)'
+    rb'|\xa4time|"time"' % WORDS["time request"].encode(),
     re.I,
 )
 """Matches other messages that may be about the time. A short key must begin a word."""

@@ -10,35 +10,20 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
+from coreto.capture.meaning.words import pattern, says
+
 Goal = Literal["login", "join", "write", "direct", "create", "users", "channels"]
 
 _OPTION = re.compile(r"^\W*(\d{1,2}|[a-z])(?!:\d)\W*[-\u2013.:)\]]\W*(\w.*)$", re.IGNORECASE)
 """A line of a menu: a number or letter, punctuation, and words. A time of day is none."""
 _COMMAND = re.compile(r"^[\s*•-]*(/[a-z_]+|[a-z_]+(?= [<\[]| {2,}-))((?: [<\[][^>\]]+[>\]])*)(.*)$", re.IGNORECASE)
 """A line in a list of commands: the command, its arguments in brackets, and a description."""
-_PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"
-_GOALS: dict[Goal, tuple[str, str]] = {
-    "login": (r"log.?in|cadastr|sign|entrar$|registr", r"list|ver |canal|channel"),
-    "join": (r"inscrev|assin|subscri|\bsub\b|join|seguir|entrar.*(canal|sala)|ouvir", r"desinscr|unsub|cancel"),
-    "write": (r"public|publish|\bpub\b|post|(enviar|send|mensagem|message).*(canal|channel|sala)|^/?(enviar|send)",
-              rf"hist|\bver\b|{_PRIVATE}"),
-    "direct": (rf"(mensagem|message|enviar|send|msg).*({_PRIVATE})|({_PRIVATE}).*(mensagem|message)",
-               r"hist|\bver\b|list|canal|channel"),
-    "create": (r"(cria|creat|nov[oa]|new|cadastr).*(canal|channel|sala|room)|^/?(channel|create) [<\[]", r"list"),
-    "users": (r"(list|ver |show|mostrar).*(usu[áa]rios|users)|^/?users\b", r"hist"),
-    "channels": (r"(list|ver |show|mostrar).*(canais|channels|salas|rooms)|^/?channels\b", r"hist|inscrit"),
-}  # fmt: skip
-"""For each goal: the words of an option that reaches it, and words that such an option does not have."""
-_QUESTIONS: dict[str, re.Pattern[str]] = {
-    "{other}": re.compile(r"destin|para (quem|qual|o? ?usu)|recipient|receiver|^\W*(para|to|dst)\W*$", re.IGNORECASE),
-    "{text}": re.compile(r"mensagem|message|texto|text|conte[úu]do|\bmsg", re.IGNORECASE),
-    "{channel}": re.compile(r"canal|channel|sala|room|t[óo]pico|topic", re.IGNORECASE),
-    "{user}": re.compile(r"nome|name|usu[áa]rio|user|nick|login|apelido", re.IGNORECASE),
-}
+_GOALS: tuple[Goal, ...] = ("login", "join", "write", "direct", "create", "users", "channels")
+"""The goals that an option of a menu can reach."""
+_QUESTIONS = {f"{{{name}}}": pattern(f"asks for {name}") for name in ("other", "text", "channel", "user")}
 """Patterns for what a question asks for. The earliest match counts, but `{user}` counts only if nothing else
 matches."""
-_OWN = re.compile(r"\b(seu|your|remet|origem|sender)", re.IGNORECASE)
-_CHOICE = re.compile(r"op[çc][ãa]o|option|choice|escolh|selecion|select|comando|command", re.IGNORECASE)
+_OWN, _CHOICE = pattern("asks for oneself"), pattern("asks for a choice")
 _PROMPT = re.compile(r"^.{0,100}[:?>$»]$")
 _OPEN_PROMPT = re.compile(r"[>$»]$")
 
@@ -139,27 +124,27 @@ class Typist:
         for line in lines:
             if found := _COMMAND.match(line):
                 arguments = re.findall(r"[<\[]([^>\]]+)", found[2])
-                goal: Goal = "direct" if re.search(_GOALS["direct"][0], line, re.IGNORECASE) else "write"
+                goal: Goal = "direct" if says("option direct", line) else "write"
                 names = [self._asked_for(argument, goal) or "{channel}" for argument in arguments]
-                if len(names) == 1 and re.search("canal|channel|sala|room", line, re.IGNORECASE):
+                if len(names) == 1 and says("room", line):
                     names = ["{text}" if names == ["{text}"] else "{channel}"]
                 options[line.lstrip("*•- ")] = " ".join([found[1], *names]) + ("" if names else " ")
         if len(options) > 1 and any(self._option(goal, options) for goal in _GOALS):
             self._menu = options
 
     def _option(self, goal: Goal, menu: Mapping[str, str] | None = None) -> str | None:
-        wanted, unwanted = (re.compile(pattern, re.IGNORECASE) for pattern in _GOALS[goal])
+        wanted, unwanted = pattern(f"option {goal}"), pattern(f"not option {goal}")
         options = (self._menu if menu is None else menu).items()
         return next(
             (key.strip() for words, key in options if wanted.search(words) and not unwanted.search(words)), None
         )
 
     def _asked_for(self, question: str, goal: Goal) -> str:
-        found = {name: match.start() for name, pattern in _QUESTIONS.items() if (match := pattern.search(question))}
+        found = {name: match.start() for name, words in _QUESTIONS.items() if (match := words.search(question))}
         if len(found) > 1:
             found.pop("{user}", None)
         asked = min(found, key=found.__getitem__) if found else ""
-        if asked == "{user}" and goal in ("create", "join") and not re.search("usu|user|nick", question, re.IGNORECASE):
+        if asked == "{user}" and goal in ("create", "join") and not says("asks for a person", question):
             return "{channel}"
         return "{other}" if asked == "{user}" and goal == "direct" and not _OWN.search(question) else asked
 

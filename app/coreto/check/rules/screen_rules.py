@@ -5,16 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from coreto.capture.meaning.words import pattern
 from coreto.check.exchange import Act, Exchange, Message, body_of, has_words
 from coreto.check.rules.judging import Finding, NotSeenError
 from coreto.check.rules.rule import Rule
 from coreto.texts import N_, _
 
-_NOTHING = re.compile(r"undefined|None|null|<nil>|\?|desconhecido|unknown|an[ôo]nimo", re.IGNORECASE)
+_NOTHING = pattern("missing value")
 """Matches what programs print for a field that a publication does not have."""
-COMPLAINT = re.compile(
-    r"\berr|fail|falh|recus|refus|reject|rejeit|inv[áa]lid|\bn[ãa]o |\bnot |can't|cannot|❌|✗", re.IGNORECASE
-)
+COMPLAINT = pattern("complaint")
 _RAW = re.compile(r"\ufffd|\\x[89a-f][0-9a-f]|<Buffer |\[B@")
 """Matches bytes that were printed without being decoded, in Python, Node.js, Java or C."""
 
