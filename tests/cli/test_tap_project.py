@@ -163,8 +163,8 @@ def test_refused_project_and_failed_build_say_why(engine, tmp_path):
     folder = project(tmp_path, "services: {web: {build: ., privileged: true, pid: host}}")
     done = run("tap", folder, "--lang", "en")
     assert done.returncode == 1
-    assert [line.strip(" │") for line in done.stderr.splitlines()[1:]] == [
-        "web: `pid` is not allowed.",
+    assert sorted(line.strip(" │") for line in done.stderr.splitlines()[1:]) == [
+        "web: `pid: host` is not allowed.",
         "web: `privileged` is not allowed.",
     ]
     (folder / "compose.yaml").write_text("services: {web: {build: .}}")

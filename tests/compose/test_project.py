@@ -12,17 +12,16 @@ from coreto.compose.refusals import RefusedError
 
 REFUSED = {
     "privileged: true": "`privileged`",
-    "cap_add: [SYS_ADMIN]": "`cap_add`",
+    "cap_add: [SYS_ADMIN]": "`cap_add: SYS_ADMIN`",
     "devices: ['/dev/null:/dev/other']": "`devices`",
     "device_cgroup_rules: ['c 1:3 mr']": "`device_cgroup_rules`",
     "deploy: {resources: {reservations: {devices: [{capabilities: [gpu]}]}}}": "reservations.devices`",
     "network_mode: host": "`network_mode: host`",
-    "network_mode: bridge": "`network_mode: bridge`",
     "network_mode: 'container:other'": "`network_mode: container:other`",
-    "pid: host": "`pid`",
-    "ipc: host": "`ipc`",
+    "pid: host": "`pid: host`",
+    "ipc: host": "`ipc: host`",
     "uts: host": "`uts`",
-    "cgroup: host": "`cgroup`",
+    "cgroup: host": "`cgroup: host`",
     "cgroup_parent: other": "`cgroup_parent`",
     "userns_mode: host": "`userns_mode`",
     "runtime: other": "`runtime`",
@@ -40,7 +39,7 @@ REFUSED = {
     "build: 'https://project.invalid/other.git'": "`build.context` leads outside",
     "build: {context: ., dockerfile: ../Dockerfile}": "`build.dockerfile` leads outside",
     "build: {context: ., additional_contexts: {more: ..}}": "`build.additional_contexts` leads outside",
-    "build: {context: ., network: host}": "`build.network`",
+    "build: {context: ., network: host}": "`build.network: host`",
     "build: {context: ., ssh: [default]}": "`build.ssh`",
     "build: {context: ., privileged: true}": "`build.privileged`",
     "build: {context: ., entitlements: [network.host]}": "`build.entitlements`",
@@ -106,7 +105,9 @@ def test_harmless_settings_and_files_inside_are_accepted(read):
 services:
   a: {extends: {file: sub/base.yml, service: base}, privileged: false, x-note: 1, security_opt: [no-new-privileges]}
   b: {image: one, network_mode: "service:a", volumes: ["./sub/..:/all"], logging: {driver: syslog}}
+  c: {image: one, env_file: "${PLACE:-sub}/own.env", environment: {ENV_FILE: /a}, ipc: private}
 """)
+    assert model["services"]["c"]["environment"] == {"FROM_FILE": "yes", "ENV_FILE": "/a"}
     assert model["services"]["a"]["environment"] == {"FROM_FILE": "yes"}
 
 
@@ -158,7 +159,7 @@ services:
     plan = Plan(read(text, ["more"]), read.folder, "run", read.folder, Limits())
     assert sorted(plan.containers) == ["server-1", "server-2", "twin"]
     assert {container.image for container in plan.containers.values()} == set(plan.builds)
-    assert "python:3.12" not in plan.build_file() + plan.run_file({"default": "10.0.0.2"})
+    assert "python:3.12" not in plan.run_file({"default": "10.0.0.2"})
     assert plan.host_names() >= {"server", "project-server-2", "old", "same", "twin"}
     with pytest.raises(ComposeError, match="has 26 containers"):
         Plan(read("services: {a: {image: one, scale: 26}}"), read.folder, "run", read.folder, Limits())

@@ -106,13 +106,18 @@ def _checks(options: argparse.Namespace, folder: Path) -> Iterator[Callable[[], 
 def check_docker() -> Iterator[Finding]:
     """Only projects need Docker, so a computer without it has no problem."""
     try:
-        yield Finding("docker", OK, _("Docker {version} is running, with Compose.", version=Engine.find().version))
+        traits = Engine.find().traits
     except EngineError as error:
         needed = _("Only `coreto tap FOLDER` and `coreto check system` need Docker.")
         if error.code == "missing":
             yield Finding("docker", OK, f"{needed} {error}")
         else:
             yield Finding("docker", WARN, needed, str(error))
+        return
+    found = _("{engine} {version} is running, with Compose.", engine=traits.name, version=traits.version)
+    lacks = [lack for lack in (*traits.lacks(), traits.builder_lack()) if lack]
+    advice = " ".join(dict.fromkeys(lack.advice for lack in lacks))
+    yield Finding("docker", WARN if lacks else OK, " ".join([found, *(lack.what for lack in lacks)]), advice)
 
 
 def _told(finding: Finding) -> str:

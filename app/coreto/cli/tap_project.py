@@ -19,6 +19,7 @@ from coreto.cli.statuses import DONE, FAILED, CommandError
 from coreto.cli.tap_summary import print_summary
 from coreto.compose.builds import BuildError, Progress
 from coreto.compose.engine import ComposeError, Engine
+from coreto.compose.folders import find_compose_file
 from coreto.compose.plan import VISITOR, Limits
 from coreto.compose.run import Run
 from coreto.journal.event import Event
@@ -77,7 +78,7 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
     project.save = partial(_save, spool, title)
     sinks.append(project.record)
     with _showing_progress() as report:
-        started.build(report)
+        started.build(report, say)
     if not options.no_page:
         page = ProjectPage(project, lambda: write_page(spool.latest(), title), say)
         stack.callback(page.stop)
@@ -96,10 +97,13 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
     return status or (FAILED if started.ended.is_set() else DONE)
 
 
-def _compose_file(folder: Path, file: str | None) -> Path | None:
+def _compose_file(folder: Path, file: str | None) -> Path:
     """`--file` may be written from the current folder, as a shell completes it, or from the project's."""
     if not file:
-        return None
+        chosen, note = find_compose_file(folder.resolve())
+        if note:
+            say(_("{note} To choose another, add --file.", note=note))
+        return chosen
     is_from_here = Path(file).is_file() and Path(file).resolve().is_relative_to(folder.resolve())
     return Path(file).resolve() if is_from_here else Path(file)
 

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import contextlib
 import queue
-import re
 import subprocess
 import threading
 import time
-from collections import deque
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import IO, Literal
 
 import msgspec
 
-from coreto.compose.engine import LINES_SHOWN, ComposeError, Engine, end
+from coreto.compose.build_output import BuildOutput
+from coreto.compose.engine import ComposeError, Engine, end
 from coreto.output.visible import without_escapes
 from coreto.texts import _
 
@@ -27,8 +25,6 @@ LINES_WAITING_MAX = 1_000
 """Maximum lines that wait to be reported; then the builds wait."""
 SLICE_SECONDS = 0.5
 """Windows interrupts no wait for Ctrl-C, so none is longer than this."""
-_STEP = re.compile(r"^ ---> Running in ([0-9a-f]{12})$")
-"""The classic builder names the container of each step, and keeps that of a step that fails."""
 
 
 class Job(msgspec.Struct, frozen=True):
@@ -36,6 +32,11 @@ class Job(msgspec.Struct, frozen=True):
 
     services: tuple[str, ...]
     arguments: tuple[str | Path, ...]
+    image: str
+    after: frozenset[str] = frozenset()
+    """The images of other jobs that this one is built from."""
+    folder: Path | None = None
+    """Where the command runs."""
 
 
 class Progress(msgspec.Struct, frozen=True):
@@ -56,18 +57,23 @@ class BuildError(ComposeError):
         self.services = list(services)
 
 
-def build(engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[[Progress], None]) -> None:
-    """Run all jobs within `seconds`. `report` is called in this thread. The first failure ends the other jobs."""
-    deadline, waiting, done = time.monotonic() + seconds, deque(jobs), 0
+def build(
+    engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[[Progress], None], trouble: Callable[[], str]
+) -> None:
+    """Run all jobs within `seconds`, unless `trouble` returns a reason to stop. `report` is called in this thread.
+    The first failure ends the other jobs."""
+    deadline, waiting, done = time.monotonic() + seconds, list(jobs), 0
     running: dict[Job, subprocess.Popen[bytes]] = {}
-    lines = {job: deque[str](maxlen=LINES_SHOWN) for job in jobs}
-    steps: dict[Job, list[str]] = {job: [] for job in jobs}
+    outputs = {job: BuildOutput() for job in jobs}
     news: queue.Queue[tuple[Job, str | None]] = queue.Queue(LINES_WAITING_MAX)
     try:
         while waiting or running:
-            while waiting and len(running) < AT_ONCE:
-                job = waiting.popleft()
-                process = running[job] = engine.spawn(*job.arguments)
+            if reason := trouble():
+                raise ComposeError(reason)
+            unmade = {job.image for job in (*waiting, *running)}
+            for job in [job for job in waiting if not job.after & unmade][: AT_ONCE - len(running)]:
+                waiting.remove(job)
+                process = running[job] = engine.spawn(*job.arguments, folder=job.folder)
                 threading.Thread(target=_read, args=(job, process, news), name="coreto-build", daemon=True).start()
                 report(Progress(job.services, "building", "", done, len(jobs)))
             if time.monotonic() > deadline:
@@ -76,20 +82,18 @@ def build(engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[
                 sentence = _(
                     "The image of {names} was not ready after {seconds} s.", names=names, seconds=round(seconds)
                 )
-                raise BuildError(sentence, job.services, lines[job])
+                raise BuildError(sentence, job.services, outputs[job].explanation())
             try:
                 job, line = news.get(timeout=SLICE_SECONDS)
             except queue.Empty:
                 continue
             if line is not None:
-                lines[job].append(line)
-                steps[job] = _STEP.findall(line) or steps[job]
+                outputs[job].add(line)
                 report(Progress(job.services, "building", line, done, len(jobs)))
             elif running.pop(job).wait():
-                _remove_step(engine, steps[job])
                 report(Progress(job.services, "failed", "", done, len(jobs)))
                 sentence = _("The image of {names} could not be built or downloaded.", names=", ".join(job.services))
-                raise BuildError(sentence, job.services, lines[job])
+                raise BuildError(sentence, job.services, outputs[job].explanation())
             else:
                 done += 1
                 report(Progress(job.services, "built", "", done, len(jobs)))
@@ -103,12 +107,6 @@ def build(engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[
                 break
             if line is None:
                 del running[job]
-
-
-def _remove_step(engine: Engine, containers: list[str]) -> None:
-    if containers:
-        with contextlib.suppress(ComposeError):  # it is gone, if a later step without a container failed
-            engine.run("container", "rm", "--volumes", *containers)
 
 
 def read_line(stream: IO[bytes]) -> str | None:

@@ -27,6 +27,8 @@ FILES_MAX, BYTES_MAX = 200_000, 2 << 30
 """Maximum size of a project; `node_modules` of a few services is far below."""
 NOT_COPIED = frozenset({".git", ".cache", "__pycache__", "__MACOSX"})
 NAMES_SHOWN = 5
+WINDOWS_PATH_MAX = 247
+"""Maximum length of a folder's path, unless Windows is set to allow more."""
 
 _OTHER_NAME = re.compile(r"(docker|podman)?[-_. ]?compose(?!.*override).*\.ya?ml(\.txt)?", re.IGNORECASE)
 _LIBRARIES = frozenset({"node_modules", "venv", "site-packages", "__pycache__", "vendor", "target"})
@@ -139,7 +141,7 @@ def copy_tree(folder: Path, copy: Path, takes_over: Callable[[Path, Path], bool]
     waiting = [folder]
     while waiting:
         source = waiting.pop()
-        target = copy / source.relative_to(folder)
+        target = _however_long(copy / source.relative_to(folder))
         if source != folder and takes_over(source, target):
             continue
         status = source.stat()
@@ -163,9 +165,7 @@ def copy_project(folder: Path, copy: Path) -> None:
     def takes_over(source: Path, target: Path) -> bool:
         if _is_left_out(source):
             return True
-        if linked := is_link(source):
-            _copy_link(source, target, folder)
-        return linked
+        return is_link(source) and _copy_link(source, target, folder)
 
     try:
         copy_tree(folder, copy, takes_over, BYTES_MAX)
@@ -192,13 +192,25 @@ def _is_junction(status: os.stat_result) -> bool:
     return getattr(status, "st_reparse_tag", 0) == getattr(stat, "IO_REPARSE_TAG_MOUNT_POINT", None)
 
 
-def _copy_link(link: Path, target: Path, folder: Path) -> None:
-    """The new link is relative, or a container's writes could follow it into the original."""
+def _copy_link(link: Path, target: Path, folder: Path) -> bool:
+    """The new link is relative, or a container's writes could follow it into the original. Return False if what it
+    leads to must be copied instead: Windows makes links only in Developer Mode."""
     end = Path(os.path.realpath(link))
     if not end.is_relative_to(folder):
         name = link.relative_to(folder).as_posix()
         raise RefusedError([_("The link {name} leads outside the project's folder.", name=name)])
-    target.symlink_to(os.path.relpath(end, link.parent), end.is_dir())
+    try:
+        target.symlink_to(os.path.relpath(end, link.parent), end.is_dir())
+    except OSError:
+        is_loop = any(Path(os.path.realpath(parent)) == end for parent in link.parents)
+        return is_loop or not end.exists()
+    return True
+
+
+def _however_long(path: Path) -> Path:
+    """The copy lies deeper than the original, and Windows takes a long path only with this prefix."""
+    is_too_long = len(str(path)) > WINDOWS_PATH_MAX and re.fullmatch("[A-Za-z]:", path.drive)
+    return type(path)(f"\\\\?\\{path}") if is_too_long else path
 
 
 def _unreadable(error: OSError) -> ComposeError:

@@ -16,8 +16,8 @@ from coreto.faults.links import AnyLinkFault
 
 AT_ONCE = 4
 """Containers whose rules are changed together."""
-STEPS = 10_000
-"""A share of packets is a whole number of these."""
+RANDOM_VALUES = 1 << 32
+"""`meta random` is in every kernel with nftables; `numgen` is missing in that of Docker Desktop for macOS."""
 
 
 def write_rules(source: str, faults: Iterable[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> list[str]:
@@ -50,14 +50,21 @@ class Firewalls:
         with ThreadPoolExecutor(AT_ONCE, "coreto-rules") as pool:
             list(pool.map(self._put, changed, changed.values()))
 
+    def try_out(self) -> None:
+        """Raise `ComposeError` if the engine's kernel cannot take our rules."""
+        self._load("none", [f"ip daddr 192.0.2.1 {_chance(0.5)}drop"])
+
     def _put(self, name: str, rules: list[str]) -> None:
+        self._load(f"container:{self._plan.docker_name(name)}", rules)
+        self._rules[name] = rules
+
+    def _load(self, network: str, rules: list[str]) -> None:
         """One transaction replaces the table; declaring it first lets `delete` succeed if there is none."""
         chain = ["chain out {", "type filter hook output priority 0;", *rules, "}"]
         script = "\n".join(["table ip coreto", "delete table ip coreto", "table ip coreto {", *chain, "}", ""])
-        start = helper.helper_arguments(self._run, f"container:{self._plan.docker_name(name)}", "NET_ADMIN")
+        start = helper.helper_arguments(self._run, network, "NET_ADMIN")
         self._engine.run(*start, "--interactive", helper.IMAGE, "nft", "-f", "-", feed=script.encode())
-        self._rules[name] = rules
 
 
 def _chance(share: float) -> str:
-    return "" if share >= 1 else f"numgen random mod {STEPS} < {min(STEPS - 1, round(share * STEPS))} "
+    return "" if share >= 1 else f"meta random < {int(share * RANDOM_VALUES)} "

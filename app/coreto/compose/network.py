@@ -1,7 +1,8 @@
 """The networks of a run, and our own container in them: the visitor.
 
 The networks are `internal`, and their bridges have no address, so the project reaches neither the internet nor this
-machine. The way in is a port on loopback, whose connections are carried through `docker exec` to the visitor.
+machine; with Podman, a wall does that. The way in is a port on loopback, whose connections are carried through
+`docker exec` to the visitor.
 The visitor is also every container's name server. Docker asks it for the names that no running container has, so these
 questions and their answers cross the bridge, where they are captured.
 """
@@ -19,6 +20,7 @@ import threading
 from coreto.compose import helper
 from coreto.compose.engine import ComposeError, Engine, end
 from coreto.compose.plan import RUN_LABEL, VISITOR, Plan
+from coreto.compose.podman import wall_rules
 from coreto.net.reach import LOOPBACK
 from coreto.texts import _
 
@@ -44,6 +46,8 @@ while (1) {
 """
 """Answers "no such name", or "no address" for the name of a container that is down (RFC 1035 §4.1.1). Every Debian
 image has Perl."""
+_HOLD_RULES = '{ echo "$0"; sleep infinity; } | nft --interactive'
+_AWAIT_TABLE = 'for try in $(seq 100); do nft list table inet "$0" | grep -q drop && exit; sleep 0.2; done; exit 1'
 
 
 class Networks:
@@ -53,7 +57,7 @@ class Networks:
         self._engine = engine
         self._plan = plan
         self._run = run
-        self._visitor = plan.docker_name(VISITOR)
+        self.visitor = plan.docker_name(VISITOR)
         self.bridges: list[str] = []
         self.visitor_addresses: dict[str, str] = {}
         """The visitor's address in each network."""
@@ -62,25 +66,28 @@ class Networks:
         self._threads: list[threading.Thread] = []
 
     def create(self) -> None:
-        for number, (network, subnets) in enumerate(self._plan.networks().items()):
+        own_options = () if self._engine.traits.is_podman else ("inhibit_ipv4=true",)
+        for number, (network, pools) in enumerate(self._plan.networks().items()):
             name, bridge = self._plan.docker_name(network), f"co{self._run[-8:]}-{number}"
-            options = [f"--opt=com.docker.network.bridge.{one}" for one in ("inhibit_ipv4=true", f"name={bridge}")]
-            pools = [f"--subnet={subnet}" for subnet in subnets]
+            options = [f"--opt=com.docker.network.bridge.{one}" for one in (*own_options, f"name={bridge}")]
+            options += [f"--{key.replace('_', '-')}={value}" for pool in pools for key, value in pool.items()]
             label = f"--label={RUN_LABEL}={self._run}"
-            self._engine.run("network", "create", "--driver=bridge", "--internal", label, *options, *pools, name)
+            self._engine.run("network", "create", "--driver=bridge", "--internal", label, *options, name)
             self.bridges.append(bridge)
-            address = [f"--ip={_last_address(subnet)}" for subnet in subnets[:1]]
+            address = [f"--ip={_last_address(pool['subnet'])}" for pool in pools[:1]]
             if number:
-                self._engine.run("network", "connect", *address, name, self._visitor)
+                self._engine.run("network", "connect", *address, name, self.visitor)
             else:
                 start = helper.helper_arguments(self._run, name, "NET_BIND_SERVICE")
-                own = ["--detach", f"--name={self._visitor}", *address]
+                own = ["--detach", f"--name={self.visitor}", *address]
                 known = sorted(host.partition(".")[0] for host in self._plan.host_names())
                 self._engine.run(*start, *own, helper.IMAGE, "perl", "-e", " ".join(NAME_SERVER.split()), "--", *known)
-        joined = self._engine.inspect(self._visitor)[0]["NetworkSettings"]["Networks"]
+        joined = self._engine.inspect(self.visitor)[0]["NetworkSettings"]["Networks"]
         self.visitor_addresses = {
             network: joined[self._plan.docker_name(network)]["IPAddress"] for network in self._plan.networks()
         }
+        if self._engine.traits.is_podman and not self._engine.traits.is_rootless:
+            self._build_wall()
 
     def forward(self, name: str, port: int, local_port: int = 0) -> int:
         """Listen on loopback for connections to a port of a container, and return the local port."""
@@ -105,8 +112,19 @@ class Networks:
         for carrier in list(self._carriers):
             end(carrier)
 
+    def _build_wall(self) -> None:
+        """Podman gives each bridge an address of the machine; a rootless one has its bridges apart from the machine."""
+        table, name = self._run.replace("-", "_"), f"{self._run}.wall"
+        start = [*helper.helper_arguments(self._run, "host", "NET_ADMIN"), "--detach", f"--name={name}", helper.IMAGE]
+        self._engine.run(*start, "sh", "-c", _HOLD_RULES, wall_rules(table, self.bridges))
+        try:
+            self._engine.run("exec", name, "sh", "-c", _AWAIT_TABLE, table)
+        except ComposeError:
+            sentence = _("Podman cannot keep the project away from this machine: use it without root, or use Docker.")
+            raise ComposeError(sentence) from None
+
     def _accept(self, listening: socket.socket, target: str) -> None:
-        command = ("exec", "--interactive", self._visitor, "socat", "-", target)
+        command = ("exec", "--interactive", self.visitor, "socat", "-", target)
         with listening:
             while not self._closed.is_set():
                 if len(self._carriers) >= CONNECTIONS_MAX:

@@ -19,7 +19,8 @@ from typing import Any
 import msgspec
 
 from coreto.compose.engine import ComposeError
-from coreto.compose.refusals import BUILD_KEPT, KEPT
+from coreto.compose.refusals import DEFAULT_NETWORK_MODES, KEPT, is_time_zone
+from coreto.compose.traits import Traits
 from coreto.texts import _
 
 CONTAINERS_MAX = 25
@@ -74,36 +75,41 @@ class Container(msgspec.Struct, frozen=True):
 
 
 class Plan:
-    """The containers of one run, and the compose files that build and start them."""
+    """The containers of one run, and the compose file that starts them."""
 
-    def __init__(self, model: Model, copy: Path, run: str, origin: Path, limits: Limits) -> None:
+    def __init__(
+        self, model: Model, copy: Path, run: str, origin: Path, limits: Limits, traits: Traits | None = None
+    ) -> None:
         """`origin`, the original folder, names the images: the next run of the project finds them built."""
-        self._model = _without_links(model)
-        self._services: dict[str, Model] = self._model["services"]
-        self._copy = copy
+        self._model = _normalised(model)
+        self.services: dict[str, Model] = self._model["services"]
+        self.copy = copy
         self._run = run
         self._limits = limits
+        self._traits = traits or Traits()
+        self.owner = f"coreto-{hashlib.sha256(os.fsencode(origin)).hexdigest()[:16]}"
+        """Names the project's own caches, in every run."""
         self.builds: dict[str, list[str]] = {}
         """The services of each image that must be built; services with the same `build` share one."""
         self._images = self._name_images(origin)
         self.containers: dict[str, Container] = {}
-        total = sum(map(_replicas, self._services.values()))
+        total = sum(map(_replicas, self.services.values()))
         if not 0 < total <= CONTAINERS_MAX:
             sentence = _(
                 "The project has {count} containers; Coreto runs from 1 to {limit}.", count=total, limit=CONTAINERS_MAX
             )
             raise ComposeError(sentence)
-        for service, settings in self._services.items():
+        for service, settings in self.services.items():
             for _replica in range(_replicas(settings)):
                 self.add(service)
 
     def add(self, service: str) -> Container:
         """Plan one more replica of a service."""
-        if service not in self._services:
+        if service not in self.services:
             raise ComposeError(_("The project has no service {name}.", name=service))
         if len(self.containers) >= CONTAINERS_MAX + JOINED_MAX:
             raise ComposeError(_("No more containers can be added."))
-        settings, number = self._services[service], len(self._names_of(service)) + 1
+        settings, number = self.services[service], len(self._names_of(service)) + 1
         is_alone = number == 1 and _replicas(settings) == 1
         name = settings.get("container_name", service) if is_alone else f"{service}-{number}"
         while name in self.containers or name == VISITOR:
@@ -114,7 +120,7 @@ class Plan:
             self._images[service],
             tuple(self._mount(mount) for mount in settings.get("volumes", ()) if mount["type"] != "tmpfs"),
             tuple(_port(port) for port in settings.get("ports", ()) if port.get("protocol", "tcp") == "tcp"),
-            _given(settings.get("environment")),
+            given(settings.get("environment")),
             bool(settings.get("stdin_open")),
             number,
         )
@@ -124,41 +130,47 @@ class Plan:
         """Return what the engine calls a container, network or volume of this run."""
         return f"{self._run}-{name}"
 
-    def networks(self) -> dict[str, list[str]]:
-        """Return each network, with its subnets if a service has a fixed address in it."""
-        used: dict[str, list[str]] = {}
-        for settings in self._services.values():
+    def networks(self) -> dict[str, list[dict[str, str]]]:
+        """Return each network, with its pools of addresses if a service has a fixed one in it."""
+        used: dict[str, list[dict[str, str]]] = {}
+        for settings in self.services.values():
             for network, membership in settings.get("networks", {}).items():
                 used.setdefault(network, [])
                 if membership and "ipv4_address" in membership:
                     pools = self._model["networks"][network].get("ipam", {}).get("config", ())
-                    used[network] = [pool["subnet"] for pool in pools if "." in pool.get("subnet", "")]
+                    used[network] = [
+                        {key: pool[key] for key in ("subnet", "ip_range", "gateway") if key in pool}
+                        for pool in pools
+                        if "." in pool.get("subnet", "")
+                    ]
         return used or {"default": []}
 
     def host_names(self) -> set[str]:
         """Return the names that resolve while every container runs."""
-        names = {self._services[one.service].get("hostname", one.name) for one in self.containers.values()}
+        names = {self.services[one.service].get("hostname", one.name) for one in self.containers.values()}
         for container in self.containers.values():
-            for network in self._services[container.service].get("networks", {}):
+            for network in self.services[container.service].get("networks", {}):
                 names.update(self._aliases(container, network))
         return names
 
     def bound_paths(self) -> list[Path]:
         """Return the files and folders of the copy that are mounted into a container."""
-        mounts = [mount for settings in self._services.values() for mount in settings.get("volumes", ())]
+        mounts = [mount for settings in self.services.values() for mount in settings.get("volumes", ())]
         files = [item.get("file") for kind in ("secrets", "configs") for item in self._model.get(kind, {}).values()]
         paths = [*(mount["source"] for mount in mounts if mount["type"] == "bind"), *filter(None, files)]
         return sorted(set(map(Path, paths)))
 
-    def build_file(self) -> str:
-        """Return the compose file for building. Each image is a service, named like the first that uses it."""
-        services = {}
-        for image, (first, *_others) in self.builds.items():
-            settings = self._services[first]
-            build = {key: value for key, value in settings["build"].items() if key in BUILD_KEPT}
-            build |= {"args": _given(build.get("args")), "labels": {IMAGE_LABEL: "image"}}
-            services[first] = {"image": image, "build": build, "platform": settings.get("platform", "")}
-        return _written({"services": services, "secrets": self._files("secrets")})
+    def image_of(self, service: str) -> str:
+        if service not in self._images:
+            raise ComposeError(_("The project has no service {name}.", name=service))
+        return self._images[service]
+
+    def original_image(self, service: str) -> str:
+        """Return what `docker compose` would call the image of a service."""
+        return str(self.services[service].get("image") or f"{self._model['name']}-{service}")
+
+    def secret_file(self, name: str) -> str:
+        return str(self._model["secrets"][name]["file"])
 
     def run_file(self, resolvers: Mapping[str, str], held: Collection[str] = ()) -> str:
         """Return the compose file for running. `resolvers`: the address in each network that gets the questions
@@ -176,22 +188,23 @@ class Plan:
 
     def _name_images(self, origin: Path) -> dict[str, str]:
         images = {}
-        for service, settings in self._services.items():
+        for service, settings in self.services.items():
             if "build" in settings:
                 build = json.dumps([settings["build"], settings.get("platform")], sort_keys=True)
-                same_in_every_run = build.replace(json.dumps(str(self._copy))[1:-1], str(origin))
+                same_in_every_run = build.replace(json.dumps(str(self.copy))[1:-1], str(origin))
                 digest = hashlib.sha256(os.fsencode(f"{origin}{same_in_every_run}")).hexdigest()
                 images[service] = f"coreto-tap:{digest[:16]}"
                 self.builds.setdefault(images[service], []).append(service)
-        renamed = {self._services[service].get("image"): image for service, image in images.items()}
-        others = {name: one["image"] for name, one in self._services.items() if name not in images}
+        renamed = {self.services[service].get("image"): image for service, image in images.items()}
+        others = {name: one["image"] for name, one in self.services.items() if name not in images}
         return images | {name: renamed.get(image, image) for name, image in others.items()}
 
     def _service(self, container: Container, resolvers: Mapping[str, str], held: Collection[str]) -> Model:
-        settings = self._services[container.service]
+        settings = self.services[container.service]
         memory = self._limits.memory_mib << 20
         asked = settings.get("mem_limit") or settings.get("deploy", {}).get("resources", {}).get("limits", {})
-        memory = min(memory, int(asked.get("memory", memory) if isinstance(asked, dict) else asked))
+        wanted = int(asked.get("memory", 0) if isinstance(asked, dict) else asked)
+        memory = wanted if 0 < wanted < memory else memory  # to the engine, 0 and -1 mean no limit
         service = {key: value for key, value in settings.items() if key in KEPT and value is not None} | {
             "container_name": self.docker_name(container.name),
             "image": container.image,
@@ -201,23 +214,26 @@ class Plan:
             # Without a terminal, Python keeps what it prints until it has 8 KiB, and loses that in a kill.
             "environment": {"PYTHONUNBUFFERED": "1", **container.environment},
             "logging": {"driver": "json-file", "options": {"max-size": LOG_SIZE, "max-file": "2"}},
-            "mem_limit": memory,
-            "memswap_limit": memory,
-            "pids_limit": self._limits.processes,
+            "stop_grace_period": "0s",  # Podman would wait for it when it removes the container
             "volumes": self._volumes(settings),
             "volumes_from": [self._first_of(source) for source in settings.get("volumes_from", ())],
             "depends_on": {
-                name: {"condition": wait["condition"]}
+                name: {"condition": self._condition(wait["condition"])}
                 for other, wait in settings.get("depends_on", {}).items()
                 for name in self._names_of(other)
                 if name not in held
             },
         }
+        if self._traits.can_limit:
+            service |= {"mem_limit": memory, "memswap_limit": memory, "pids_limit": self._limits.processes}
+        for key in ("network_mode", "ipc", "pid"):
+            if mode := settings.get(key):
+                kind, _colon, other = mode.partition(":")
+                service[key] = f"{kind}:{self._first_of(other)}" if other else mode
         if settings.get("healthcheck"):
             service["healthcheck"] = _patient(settings["healthcheck"])
-        if mode := settings.get("network_mode"):
-            kind, _colon, other = mode.partition(":")
-            return service | {"network_mode": f"{kind}:{self._first_of(other)}" if other else mode}
+        if "network_mode" in service:
+            return service
         networks = {
             network: {key: value for key, value in (membership or {}).items() if key == "ipv4_address"}
             | {"aliases": self._aliases(container, network)}
@@ -225,10 +241,13 @@ class Plan:
         }
         return service | {"networks": networks, "dns": [resolvers[next(iter(networks))]], "dns_search": ["."]}
 
+    def _condition(self, wanted: str) -> str:
+        return "service_started" if wanted == "service_healthy" and not self._traits.checks_health else wanted
+
     def _aliases(self, container: Container, network: str) -> list[str]:
         service = container.service
-        links = [link.partition(":") for other in self._services.values() for link in other.get("links", ())]
-        own = (self._services[service]["networks"][network] or {}).get("aliases", ())
+        links = [link.partition(":") for other in self.services.values() for link in other.get("links", ())]
+        own = (self.services[service]["networks"][network] or {}).get("aliases", ())
         linked = [alias for target, _colon, alias in links if target == service and alias]
         return sorted({service, container.name, f"{self._model['name']}-{service}-{container.number}", *own, *linked})
 
@@ -270,7 +289,7 @@ class Plan:
     def _mount(self, mount: Model) -> Mount:
         source = mount.get("source", "")
         if mount["type"] == "bind":
-            source = Path(source).relative_to(self._copy).as_posix()
+            source = Path(source).relative_to(self.copy).as_posix()
         return Mount(mount["type"], source, mount["target"], bool(mount.get("read_only")))
 
     def _names_of(self, service: str) -> list[str]:
@@ -300,14 +319,22 @@ def _port(port: Model) -> tuple[int, int]:
     return int(published) if published.isdecimal() else 0, int(port["target"])
 
 
-def _given(variables: Mapping[str, str | None] | None) -> dict[str, str]:
+def given(variables: Mapping[str, str | None] | None) -> dict[str, str]:
     """Leave out variables without a value: Compose would take theirs from the user's environment."""
     return {name: value for name, value in (variables or {}).items() if value is not None}
 
 
-def _without_links(model: Model) -> Model:
-    """Return a copy in which every mounted path is resolved, once: later, a container may have changed the links."""
+def _normalised(model: Model) -> Model:
+    """Return a copy in which every mounted path is resolved, once: later, a container may have changed the links.
+
+    The engine's default network, which has a way out, becomes the project's. The machine's time zone is left out.
+    """
     model = deepcopy(model)
+    for service in model["services"].values():
+        service["volumes"] = [mount for mount in service.get("volumes", ()) if not is_time_zone(mount)]
+        if service.get("network_mode") in DEFAULT_NETWORK_MODES:
+            del service["network_mode"]
+            service["networks"] = {"default": None}
     for mount in (mount for service in model["services"].values() for mount in service.get("volumes", ())):
         if mount["type"] == "bind":
             mount["source"] = os.path.realpath(mount["source"])

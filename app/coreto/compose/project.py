@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Sequence
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +13,12 @@ import msgspec
 
 from coreto.compose.engine import ComposeError, Engine
 from coreto.compose.folders import NAMES
-from coreto.compose.references import check_references, clean_text
+from coreto.compose.references import checked_references, clean_text
 from coreto.compose.refusals import check_settings
 from coreto.texts import _
+
+FILLED_MAX = 50
+"""Maximum different paths with variables; each costs a call of Compose."""
 
 Model = dict[str, Any]
 """A project, or a part of it, as `docker compose config` prints it."""
@@ -27,30 +31,41 @@ def read_project(engine: Engine, copy: Path, file: Path, profiles: Sequence[str]
     """
     override = _first_in(file.parent, [f"{file.stem}.override{ending}" for ending in (".yml", ".yaml")])
     files = [file, override] if override and file.name in NAMES else [file]
-    check_references(files, copy)
     variables = file.parent / ".env"
     if variables.is_file():
         clean_text(variables, copy)
     else:
         variables = copy.parent / "empty.env"
         variables.touch()
-    options = [f"--env-file={variables}", *(f"--file={one}" for one in files), *(f"--profile={p}" for p in profiles)]
-    try:
-        printed = _config(engine, options, file.parent)
-    except ComposeError as error:
-        reason = error.lines[-1].replace(f"{copy}{os.sep}", "") if error.lines else str(error)
-        raise ComposeError(_("The compose file is not valid: {reason}", reason=reason)) from None
-    model = msgspec.json.decode(printed.replace("$$", "$"), type=dict[str, Any])
+
+    @cache
+    def fill(text: str) -> str:
+        """Let Compose fill in the variables, in a file that names no other."""
+        if fill.cache_info().currsize >= FILLED_MAX:
+            raise ComposeError(_("The project has more than {limit} paths with variables.", limit=FILLED_MAX))
+        probe = copy.parent / "variables.json"
+        probe.write_bytes(msgspec.json.encode({"services": {"a": {"image": "a", "labels": {"text": text}}}}))
+        options = ["--project-name=project", f"--env-file={variables}", f"--file={probe}"]
+        return str(_config(engine, options, file.parent, copy)["services"]["a"]["labels"]["text"])
+
+    # Compose finds no name in a folder such as `课程`, and its name is of no importance to us.
+    options = [] if re.search("[a-zA-Z0-9]", file.parent.name) else ["--project-name=project"]
+    options += [f"--env-file={variables}", *(f"--file={one}" for one in files), *(f"--profile={p}" for p in profiles)]
+    with checked_references(files, copy, fill):
+        model = _config(engine, options, file.parent, copy)
     if not model.get("services"):
         raise ComposeError(_("The compose file starts no service. If its services have profiles, add --profile."))
     check_settings(model, copy)
     return model
 
 
-def _config(engine: Engine, options: Sequence[str], folder: Path) -> str:
-    # Compose finds no name in a folder such as `课程`, and its name is of no importance to us.
-    name = [] if re.search("[a-zA-Z0-9]", folder.name) else ["--project-name=project"]
-    return engine.run_without_environment("compose", *name, *options, "config", "--format=json", folder=folder)
+def _config(engine: Engine, options: Sequence[str], folder: Path, copy: Path) -> Model:
+    try:
+        printed = engine.compose_without_environment(*options, "config", "--format=json", folder=folder)
+    except ComposeError as error:
+        reason = error.lines[-1].replace(f"{copy}{os.sep}", "") if error.lines else str(error)
+        raise ComposeError(_("The compose file is not valid: {reason}", reason=reason)) from None
+    return msgspec.json.decode(printed.replace("$$", "$"), type=dict[str, Any])
 
 
 def _first_in(folder: Path, names: Sequence[str]) -> Path | None:

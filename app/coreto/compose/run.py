@@ -13,10 +13,12 @@ from coreto.compose import files, helper
 from coreto.compose.builds import Job, Progress, build
 from coreto.compose.engine import ComposeError, Engine
 from coreto.compose.folders import copy_project, find_compose_file
+from coreto.compose.gauges import Gauges
 from coreto.compose.links import Firewalls
 from coreto.compose.network import Networks
-from coreto.compose.plan import VISITOR, Container, Limits, Plan
+from coreto.compose.plan import RUN_LABEL, VISITOR, Container, Limits, Plan
 from coreto.compose.project import read_project
+from coreto.compose.recipes import build_jobs, build_options
 from coreto.compose.refusals import is_inside
 from coreto.compose.watch import Observer, State, Watch
 from coreto.compose.workspace import Workspace
@@ -55,13 +57,13 @@ class Run:
         self._origin = Path(os.path.realpath(folder))
         self.observer = observer
         self._limits = limits or Limits()
-        self._recorder = Recorder("cluster", sink)
+        self._sink = sink
         self._file = file
         self._profiles = profiles
         self.lock = threading.Condition()
         """Held whenever the observer or the sink is called."""
         self.ended = threading.Event()
-        """Set when the time is up or the engine is lost; `end_reason` says which."""
+        """Set when the time is up, the disk fills or the engine is lost; `end_reason` says which."""
         self.end_reason = ""
         self._acting = threading.RLock()
         """One fault at a time."""
@@ -85,9 +87,12 @@ class Run:
             model = read_project(
                 self._engine, self.folder, self.folder / file.relative_to(self._origin), self._profiles
             )
-            self._plan = Plan(model, self.folder, self._space.name, self._origin, self._limits)
+            self._plan = Plan(model, self.folder, self._space.name, self._origin, self._limits, self._engine.traits)
             self._networks = Networks(self._engine, self._plan, self._space.name)
             self._firewalls = Firewalls(self._engine, self._plan, self._space.name)
+            self._gauges = Gauges(self._engine, self._space.path, self._stop_all)
+            self._recorder = Recorder("cluster", self._sink, now=self._gauges.clock.now)
+            exits.callback(self._gauges.close)
             exits.callback(self._networks.close)
             exits.callback(self.finish)
             self._exits = exits.pop_all()
@@ -96,20 +101,27 @@ class Run:
     def __exit__(self, *_error: object) -> None:
         self._exits.close()
 
-    def build(self, report: Callable[[Progress], None] = lambda progress: None) -> None:
-        """Build or pull every image, ours too; raise `BuildError` for the first that fails."""
-        compose = self._compose("build.json", self._plan.build_file())
-        jobs = [Job(tuple(names), (*compose, "build", "--", names[0])) for names in self._plan.builds.values()]
-        for image in sorted({one.image for one in self.containers.values()} - set(self._plan.builds)):
-            if not self._engine.has_image(image):
-                names = dict.fromkeys(one.service for one in self.containers.values() if one.image == image)
-                jobs.append(Job(tuple(names), ("pull", "--", image)))
+    def build(
+        self,
+        report: Callable[[Progress], None] = lambda progress: None,
+        warn: Callable[[str], None] = lambda sentence: None,
+    ) -> None:
+        """Create the networks, then build or pull every image; raise `BuildError` for the first that fails.
+        Before that, `warn` gets a sentence for each thing that this engine cannot do."""
+        traits, seconds = self._engine.traits, self._limits.build_seconds
+        for lack in traits.lacks():
+            warn(" ".join(lack))
+        jobs = build_jobs(self._plan, traits, self._space.path / "build")
         if not self._engine.has_image(helper.IMAGE):
             context = self._space.path / "helper"
             context.mkdir(exist_ok=True)
             (context / "Dockerfile").write_bytes(helper.DOCKERFILE.encode())
-            jobs.append(Job((VISITOR,), ("build", "--force-rm", f"--tag={helper.IMAGE}", context)))
-        build(self._engine, jobs, self._limits.build_seconds, report)
+            ours = Job((VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE)
+            build(self._engine, [ours], seconds, report, str)
+        self._networks.create()
+        self._gauges.begin(self._networks.visitor)
+        self._try_engine(warn)
+        build(self._engine, [*jobs, *self._pulls()], seconds, report, lambda: self.end_reason)
 
     def start(self, hold: Collection[str] = ()) -> None:
         """Begin to capture, then start the containers in the project's order; those in `hold` wait for `restart`.
@@ -120,8 +132,8 @@ class Run:
         for path in self._plan.bound_paths():
             with suppress(OSError):  # it is a file, or Docker will say what is wrong
                 path.mkdir(parents=True)
-        self._networks.create()
-        self._started = Watch(self._engine, self._plan, self.observer, self.lock, self._end)
+        self._raise_if_ended()
+        self._started = Watch(self._engine, self._plan, self.observer, self.lock, self._end, self._gauges.clock)
         self._started.begin(self._space.name, self._networks.bridges)
         timer = threading.Timer(self._limits.run_seconds, self._time_is_up)
         timer.name, timer.daemon = "coreto-time-limit", True
@@ -192,6 +204,9 @@ class Run:
         self._end_container(name, "stop", "-t", str(STOP_SECONDS))
 
     def pause(self, name: str) -> None:
+        if not self._engine.traits.can_pause:
+            engine = self._engine.traits.name
+            raise ComposeError(_("{engine} cannot pause containers, so /pause does not work.", engine=engine))
         self._switch(name, "pause", Pause(name).event(), "paused")
 
     def resume(self, name: str) -> None:
@@ -200,6 +215,7 @@ class Run:
     def restart(self, name: str) -> None:
         """Start a container with the files that it had; if it is running, kill it first."""
         with self._acting:
+            self._raise_if_ended()
             is_alive = self.state(name) in ("running", "paused")
             self._note(Restart(name).event())
             if is_alive:
@@ -244,6 +260,47 @@ class Run:
             raise ComposeError(_("The project is no longer running."))
         return self._started
 
+    def _raise_if_ended(self) -> None:
+        if self.end_reason:
+            raise ComposeError(self.end_reason)
+
+    def _pulls(self) -> list[Job]:
+        wanted: dict[tuple[str, str], dict[str, None]] = {}
+        for one in self.containers.values():
+            if one.image not in self._plan.builds:
+                platform = self._plan.services[one.service].get("platform", "")
+                wanted.setdefault((one.image, platform), {})[one.service] = None
+        return [
+            Job(tuple(names), ("pull", *([f"--platform={platform}"] if platform else []), "--", image), image)
+            for (image, platform), names in wanted.items()
+            if not self._engine.has_image(image, platform)
+        ]
+
+    def _try_engine(self, warn: Callable[[str], None]) -> None:
+        """Try each thing that depends on the engine's machine, before minutes go into a build."""
+        run, bridge = self._space.name, self._networks.bridges[0]
+        try:
+            self._engine.run(*helper.tcpdump_arguments(self._engine.traits, run, bridge), "--list-data-link-types")
+        except ComposeError as error:
+            reason = error.lines[-1] if error.lines else error
+            raise ComposeError(_("The project's traffic cannot be captured: {reason}", reason=reason)) from None
+        try:
+            if self._plan.bound_paths():
+                start = [
+                    *helper.helper_arguments(run, "none", "DAC_OVERRIDE"),
+                    f"--volume={self.folder.parent}:/copy:z",
+                ]
+                self._engine.run(*start, helper.IMAGE, "test", "-d", f"/copy/{self.folder.name}")
+        except ComposeError as error:
+            sentence = _("The engine cannot read {folder}, so the project's folders cannot be mounted. Share that "
+                         "folder with it, and use an engine on this computer.",
+                         folder=self._space.path.parent)  # fmt: skip
+            raise ComposeError(sentence, error.lines) from None
+        try:
+            self._firewalls.try_out()
+        except ComposeError:
+            warn(_("The engine's kernel has no nftables, so /partition and /drop do not work."))
+
     def _compose(self, file: str, text: str) -> tuple[str, ...]:
         """Write a compose file, and return the arguments that use it."""
         (self._space.path / file).write_bytes(text.encode())
@@ -262,6 +319,8 @@ class Run:
                     self._engine.run(*compose, "start", "--", *wanted, seconds=seconds)
             except ComposeError as error:
                 problem = str(error).replace(self._plan.docker_name(""), "")
+        if self.end_reason:  # some may have started after the others were stopped
+            self._kill_all()
         if problem:
             raise ComposeError(_("Not every container has started. {reason}", reason=problem))
 
@@ -323,8 +382,20 @@ class Run:
         self.ended.set()
 
     def _time_is_up(self) -> None:
-        self.finish()
-        with suppress(ComposeError):  # some are down already
-            self._engine.run("kill", *map(self._plan.docker_name, self.containers))
         limit = write_duration(self._limits.run_seconds)
-        self._end(_("The project was stopped, because it has run for {time}.", time=limit))
+        self._stop_all(_("The project was stopped, because it has run for {time}.", time=limit))
+
+    def _stop_all(self, reason: str) -> None:
+        self.end_reason = self.end_reason or reason
+        if self._started is not None:
+            self._started.doomed.update(self.containers)
+            self._kill_all()
+            self.finish()
+        self.ended.set()
+
+    def _kill_all(self) -> None:
+        """Podman kills none of the containers that it is given if one of them is not running."""
+        with suppress(ComposeError):  # one has exited meanwhile
+            names = self._engine.run("ps", f"--filter=label={RUN_LABEL}={self._space.name}", "--format={{.Names}}")
+            if alive := set(names.split()) & set(map(self._plan.docker_name, self.containers)):
+                self._engine.run("kill", *alive)

@@ -24,8 +24,10 @@ from typing import Any, Literal, Protocol
 from coreto.compose import helper
 from coreto.compose.builds import read_line
 from coreto.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
+from coreto.compose.gauges import EngineClock
 from coreto.compose.logs import ERROR_LINES, Throttle, last_errors
 from coreto.compose.plan import Plan
+from coreto.compose.podman import OwnNamesFilter, without_inner_stamps
 from coreto.texts import _
 
 NEWS_MAX = 2_000
@@ -41,7 +43,7 @@ State = Literal["created", "running", "paused", "killed", "down"]
 
 
 class Observer(Protocol):
-    """Receives what happens, always under the watch's lock. Times are Unix seconds."""
+    """Receives what happens, always under the watch's lock. Times are Unix seconds on the engine's clock."""
 
     def feed(self, data: bytes, source: int = 0) -> None:
         """Take the next piece of the pcap stream of network number `source`."""
@@ -63,7 +65,13 @@ class Watch:
     """Follows the containers of a plan from `begin` to `finish`."""
 
     def __init__(
-        self, engine: Engine, plan: Plan, observer: Observer, lock: threading.Condition, lost: Callable[[str], None]
+        self,
+        engine: Engine,
+        plan: Plan,
+        observer: Observer,
+        lock: threading.Condition,
+        lost: Callable[[str], None],
+        clock: EngineClock,
     ) -> None:
         """`lock` guards the observer and the fields below, and is notified of every change. `lost` gets the reason if
         nothing more can be seen."""
@@ -72,6 +80,7 @@ class Watch:
         self._observer = observer
         self._lock = lock
         self._lost = lost
+        self._clock = clock
         self.states: dict[str, State] = {}
         """The containers that exist."""
         self.addresses: dict[str, list[str]] = {}
@@ -93,9 +102,9 @@ class Watch:
     def begin(self, run: str, bridges: list[str]) -> None:
         """Start a capture on each bridge, and wait until it listens."""
         for source, bridge in enumerate(bridges):
-            options = f"-n -U --immediate-mode -B {BUFFER_KIB} -s 0 -i {bridge} -w -".split()
-            start = [*helper.helper_arguments(run, "host", "NET_RAW", "SETUID", "SETGID"), helper.IMAGE]
-            process = self._engine.spawn(*start, "tcpdump", *options, "tcp or udp port 53", stderr=subprocess.PIPE)
+            options = f"-n -U --immediate-mode -B {BUFFER_KIB} -s 0 -w -".split()
+            start = helper.tcpdump_arguments(self._engine.traits, run, bridge)
+            process = self._engine.spawn(*start, *options, "tcp or udp port 53", stderr=subprocess.PIPE)
             heard: queue.Queue[str] = queue.Queue()
             self._read(process, partial(self._capture, process, source, heard))
             try:
@@ -170,9 +179,10 @@ class Watch:
             for deliver in batch:
                 deliver()
             if self._news.empty():  # else a reply that waits in the queue would count as missing
+                now = self._clock.now()[1]
                 for name in self._throttles:
-                    self._note_held_lines(name, time.time())
-                self._observer.tick(time.time())
+                    self._note_held_lines(name, now)
+                self._observer.tick(now)
             self._lock.notify_all()
 
     def _note_start(self, name: str, details: dict[str, Any]) -> None:
@@ -185,7 +195,7 @@ class Watch:
         self.addresses[name] = [one["IPAddress"] for one in networks.values() if one["IPAddress"]]
         for address in self.addresses[name]:
             self._observer.name(address, name)
-        self._observer.started(name, _unix_time(life))
+        self._observer.started(name, self._unix_time(life))
         self._throttles[name] = Throttle()
         process = self._engine.spawn("logs", "--follow", "--timestamps", *since, details["Id"])
         self._read(process, partial(self._follow, process, name))
@@ -200,7 +210,7 @@ class Watch:
 
     def _note_exit(self, name: str, state: dict[str, Any], errors: list[str]) -> None:
         self._note_held_lines(name, math.inf)
-        is_killed, moment = name in self.doomed, _unix_time(state["FinishedAt"])
+        is_killed, moment = name in self.doomed, self._unix_time(state["FinishedAt"])
         self.doomed.discard(name)
         self.states[name] = "killed" if is_killed else "down"
         self._ends[name] = state["FinishedAt"]
@@ -242,8 +252,10 @@ class Watch:
         while (line := read_line(process.stderr)) is not None and "listening on" not in line:
             last = line if line and "--help" not in line else last
         heard.put(last if line is None else "")
+        sieve = OwnNamesFilter(self._plan.host_names()).feed if self._engine.traits.is_podman else bytes
         while data := os.read(process.stdout.fileno(), CHUNK_BYTES):
-            self._put(partial(self._observer.feed, data, source))
+            if kept := sieve(data):
+                self._put(partial(self._observer.feed, kept, source))
         raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
 
     def _follow(self, process: subprocess.Popen[bytes], name: str) -> None:
@@ -251,21 +263,21 @@ class Watch:
         throttle = self._throttles[name]
         while (line := read_line(process.stdout)) is not None:
             stamp, _space, text = line.partition(" ")
-            for shown in throttle.take(text, _unix_time(stamp)):
+            text = without_inner_stamps(text) if self._engine.traits.is_podman else text
+            for shown in throttle.take(text, self._unix_time(stamp)):
                 self._put(partial(self._note_line, name, *shown))
         while not self._finished.is_set():  # the log can end a moment before the container does
             state = self._engine.inspect(self._plan.docker_name(name))[0]["State"]
             if not state["Running"]:
                 has_crashed = state["ExitCode"] and name not in self.doomed
-                ended = _unix_time(state["FinishedAt"])
+                ended = self._unix_time(state["FinishedAt"])
                 errors = last_errors(self._engine, self._plan.docker_name(name), ended) if has_crashed else []
                 self._put(partial(self._note_exit, name, state, errors))
                 return
             self._finished.wait(SLICE_SECONDS)
 
-
-def _unix_time(stamp: str) -> float:
-    try:
-        return datetime.fromisoformat(stamp).timestamp()
-    except ValueError:
-        return time.time()
+    def _unix_time(self, stamp: str) -> float:
+        try:
+            return datetime.fromisoformat(stamp).timestamp()
+        except ValueError:
+            return self._clock.now()[1]

@@ -43,7 +43,8 @@ class Workspace:
     @classmethod
     def open(cls, engine: Engine) -> Workspace:
         """Make a new workspace, and remove what dead runs have left."""
-        home = Path(os.path.realpath(platformdirs.user_cache_path("coreto", appauthor=False) / "tap"))
+        cache = platformdirs.user_cache_path("coreto", appauthor=False) / "tap"
+        home = Path(os.path.realpath(Path.home() / "coreto-tap" if engine.is_snap else cache))  # it reads no ~/.*
         new = cls(engine, home / f"{PREFIX}{secrets.token_hex(4)}")
         try:
             make_folder(new.path)

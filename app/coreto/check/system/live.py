@@ -73,7 +73,7 @@ def record_system(folder: Path, setup: Setup, tell: Callable[[str], None], stop:
             record.protos = _protos(run.folder)
             beside = (run.folder / setup.file).parent / CORRECTIONS_FILE
             record.corrections = read_corrections(beside if setup.file and beside.is_file() else run.folder)
-            run.build(_reporter(tell, stop))
+            run.build(_reporter(tell, stop), tell)
             record.build_seconds = time.monotonic() - began
             run.observer = recording = Recording(record)
             listeners.append(recording)

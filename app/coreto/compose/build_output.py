@@ -1,0 +1,73 @@
+"""Chooses the lines that explain why a build failed.
+
+BuildKit mixes the lines of its steps, and closes with a summary. A compiler names the error first, and ends with
+advice. So these are kept: the step that failed, its first lines that name an error, and its last lines.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+
+STEPS_MAX = 50
+"""The steps that are remembered; BuildKit runs a few at a time."""
+LAST_LINES, ERROR_LINES, AFTER_ERROR = 15, 12, 2
+
+_BUILDKIT = re.compile(r"#(\d+) (\d+\.\d+(?: |$))?(.*)")
+_CLASSIC = re.compile(r"(\[\d+/\d+\] )?step \d+/\d+ ?: ", re.IGNORECASE)
+_NOISE = re.compile(r" ---> |Removing intermediate container ")
+_ERROR = re.compile(r"\b(error|erro|fatal|undefined|exception)\b|\bERR!|^e: |^\S+\.\w+:\d+:\d+: (?!warn|note)", re.I)
+
+
+class _Step:
+    def __init__(self, title: list[str]) -> None:
+        self._title = title
+        self._count = self._wanted = 0
+        self._errors: dict[int, str] = {}
+        self._last: deque[tuple[int, str]] = deque(maxlen=LAST_LINES)
+
+    def add(self, line: str) -> None:
+        self._count += 1
+        if _ERROR.search(line):
+            self._wanted = self._count + AFTER_ERROR
+        if self._count <= self._wanted and len(self._errors) < ERROR_LINES:
+            self._errors[self._count] = line
+        self._last.append((self._count, line))
+
+    def lines(self) -> list[str]:
+        lines, before = list(self._title), 0
+        for number, line in sorted((self._errors | dict(self._last)).items()):
+            lines += [line] if number == before + 1 else ["…", line]
+            before = number
+        return lines
+
+
+class BuildOutput:
+    """The output of one build or download."""
+
+    def __init__(self) -> None:
+        self._steps: dict[str, _Step] = {}
+        self._failed: _Step | None = None
+        self._others = _Step([])
+        """The current step of a builder that runs one at a time, or what BuildKit prints outside its steps."""
+
+    def add(self, line: str) -> None:
+        if found := _BUILDKIT.fullmatch(line):
+            number, seconds, text = found.groups()
+            if number not in self._steps:
+                self._steps[number] = _Step([text])
+                if len(self._steps) > STEPS_MAX:
+                    del self._steps[next(iter(self._steps))]
+            elif (seconds and text.strip()) or text.startswith("ERROR"):
+                self._steps[number].add(text)
+            if not seconds and text.startswith("ERROR") and self._failed is None:
+                self._failed = self._steps[number]
+        elif _CLASSIC.match(line):
+            self._others = _Step([line])
+        elif not _NOISE.match(line):
+            self._others.add(line)
+
+    def explanation(self) -> list[str]:
+        if self._failed is not None:
+            return self._failed.lines()
+        return self._others.lines() or next((step.lines() for step in reversed(self._steps.values())), [])

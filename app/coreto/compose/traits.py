@@ -1,0 +1,99 @@
+"""What an engine is, and what it cannot do."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Literal, NamedTuple
+
+import msgspec
+
+from coreto.texts import _
+
+_DETACHED_FROM = (29, 5)
+"""From this version on, rootless Docker keeps its bridges in a network namespace that no container can enter."""
+
+
+class Lack(NamedTuple):
+    """Something that an engine cannot do, and its cure."""
+
+    what: str
+    advice: str
+
+
+class Traits(msgspec.Struct, frozen=True, kw_only=True):
+    """The defaults are those of today's Docker."""
+
+    name: Literal["Docker", "Podman"] = "Docker"
+    version: str = ""
+    system: str = "linux"
+    builder: Literal["buildkit", "buildah", "classic"] = "buildkit"
+    """What the client can ask for. Docker's client speaks to Podman as to the classic builder."""
+    is_rootless: bool = False
+    can_limit: bool = True
+    can_pause: bool = True
+    checks_health: bool = True
+
+    @property
+    def is_podman(self) -> bool:
+        return self.name == "Podman"
+
+    def lacks(self) -> Iterator[Lack]:
+        """Yield what a running project would miss."""
+        cgroups = _("Use a system with systemd and cgroups v2.")
+        if not self.can_limit:
+            yield Lack(_("{engine} cannot limit the memory and processes of containers.", engine=self.name), cgroups)
+        if not self.can_pause:
+            yield Lack(_("{engine} cannot pause containers, so /pause does not work.", engine=self.name), cgroups)
+        if not self.checks_health:
+            yield Lack(_("Podman runs no health checks here, so no container waits for one."), cgroups)
+        numbers = tuple(map(int, re.findall("[0-9]+", self.version)[:2]))
+        if self.is_rootless and not self.is_podman and numbers >= _DETACHED_FROM:
+            yield Lack(
+                _("By default, this rootless Docker lets nobody capture the traffic of containers."),
+                _("Start it with DOCKERD_ROOTLESS_ROOTLESSKIT_DETACH_NETNS=false."),
+            )
+
+    def builder_lack(self) -> Lack | None:
+        if self.builder != "classic":
+            return None
+        if self.is_podman:
+            what = _("Through Docker's client, Podman builds without `secrets` and `additional_contexts`.")
+            return Lack(what, _("To have them, let the command `docker` be Podman's own (package podman-docker)."))
+        what = _("Docker builds without BuildKit, so `RUN --mount`, `secrets` and `additional_contexts` do not work.")
+        return Lack(what, _("Install the plugin buildx, and do not set DOCKER_BUILDKIT=0."))
+
+
+def read_traits(version: Mapping[str, Any], info: Mapping[str, Any], *, wants_buildkit: bool) -> Traits:
+    """Read what `docker version` and `docker info` print as JSON. Podman's own client prints other keys."""
+    if host := info.get("host"):
+        is_rootless = bool(host.get("security", {}).get("rootless"))
+        has_systemd = host.get("cgroupManager") == "systemd"
+        has_cgroups = not is_rootless or (has_systemd and host.get("cgroupVersion") == "v2")
+        return Traits(
+            name="Podman",
+            version=info.get("version", {}).get("Version", ""),
+            builder="buildah",
+            is_rootless=is_rootless,
+            can_limit=has_cgroups and {"memory", "pids"} <= set(host.get("cgroupControllers") or ()),
+            can_pause=has_cgroups,
+            checks_health=has_systemd,
+        )
+    server = version.get("Server") or {}
+    is_podman = any("Podman" in part.get("Name", "") for part in server.get("Components") or ())
+    is_rootless = "name=rootless" in (info.get("SecurityOptions") or ())
+    has_systemd = info.get("CgroupDriver") == "systemd"
+    has_cgroups = not is_rootless or (has_systemd and info.get("CgroupVersion") == "2")
+    plugins = {one.get("Name") for one in (info.get("ClientInfo") or {}).get("Plugins") or () if not one.get("Err")}
+    # Clients before 23 have BuildKit inside.
+    has_buildkit = "buildx" in plugins or bool(re.match(r"(19|20)\.", version.get("Client", {}).get("Version", "")))
+    return Traits(
+        name="Podman" if is_podman else "Docker",
+        version=server.get("Version", ""),
+        system=server.get("Os", "linux"),
+        builder="buildkit" if has_buildkit and wants_buildkit and not is_podman else "classic",
+        is_rootless=is_rootless,
+        can_limit=has_cgroups and bool(info.get("MemoryLimit") and info.get("PidsLimit")),
+        can_pause=has_cgroups,
+        checks_health=has_systemd or not is_podman,
+    )
