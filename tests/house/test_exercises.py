@@ -1,0 +1,77 @@
+"""The exercises of docs/contributing.md work as written. Each section runs in a new copy of the package.
+
+A `diff` block is applied. A `console` block has shell commands after `$ `, and a `text` block lines for the prompt
+after `> `. Their other lines must appear in the output, in order; `…` stands for any text.
+"""
+
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.ports import free_base_port
+from tests.support.program import END_SECONDS, environment
+
+ROOT = Path(__file__).parents[2]
+BLOCK = re.compile(r"^```(diff|console|text)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+SECTIONS = {
+    section.partition("\n")[0]: blocks
+    for section in re.split(r"^##+ ", (ROOT / "docs/contributing.md").read_text("utf-8"), flags=re.MULTILINE)
+    if (blocks := BLOCK.findall(section))
+}
+
+
+def apply(diff, folder):
+    """Apply hunks without line numbers: each follows `--- FILE` or `@@`, and its old lines occur once in the file."""
+    for part in re.split(r"^--- ", diff, flags=re.MULTILINE)[1:]:
+        name, _, hunks = part.partition("\n")
+        path = folder / name
+        text = path.read_text("utf-8") if path.exists() else ""
+        for hunk in hunks.split("@@\n"):
+            old, new = (
+                "".join(f"{line[1:]}\n" for line in hunk.splitlines() if not line.startswith(sign)) for sign in "+-"
+            )
+            assert text.count(old) == 1, f"{name} does not have these lines once:\n{old}"
+            text = text.replace(old, new)
+        path.write_text(text, "utf-8")
+
+
+def output_of(command, folder, typed=""):
+    settings = {
+        "PYTHONPATH": str(folder / "app"),
+        "XDG_DATA_HOME": str(folder / "data"),
+        "CORETO_LANG": "en",
+        "CORETO_BASE_PORT": str(free_base_port()),
+    }
+    return subprocess.run(
+        ["bash", "-c", command], input=typed, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8",
+        cwd=folder, env=environment() | settings, timeout=3 * END_SECONDS, check=False,
+    ).stdout  # fmt: skip
+
+
+def assert_shown(expected, output):
+    assert "Traceback" not in output, output
+    lines = iter(output.splitlines())
+    for wanted in expected:
+        pattern = ".*".join(map(re.escape, wanted.strip().split("…")))
+        assert any(re.fullmatch(pattern, line.strip()) for line in lines), f"{wanted}\nis not in\n{output}"
+
+
+@pytest.mark.parametrize("title", SECTIONS)
+def test_exercise_prints_what_the_page_shows(title, tmp_path):
+    shutil.copytree(ROOT / "app/coreto", tmp_path / "app/coreto")
+    (tmp_path / ".venv").symlink_to(sys.prefix)
+    for kind, block in SECTIONS[title]:
+        if kind == "diff":
+            apply(block, tmp_path)
+        elif kind == "console":
+            for step in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
+                command, *expected = step.splitlines()
+                assert_shown(expected, output_of(command, tmp_path))
+        else:
+            typed = "".join(re.findall(r"^> (.*\n)", block, re.MULTILINE))
+            expected = [line for line in block.splitlines() if not line.startswith("> ")]
+            assert_shown(expected, output_of(".venv/bin/coreto", tmp_path, typed))

@@ -1,0 +1,148 @@
+"""Which requests pass the gate of the page, and with which access level. No server runs."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+from aiohttp import web
+
+from coreto.page import gate as gate_module
+from coreto.page.connections import is_local
+from coreto.page.gate import HEADERS, Gate
+from coreto.page.keys import KEY_HEADER, RIGHTS, TAB_HEADER, Keys
+from coreto.page.routes import Call, StatusError
+
+HERE, ELSEWHERE = "10.0.0.1", "10.0.0.2"
+PLACE, NAME = f"{HERE}:8000", "lab.example"
+KEYS = Keys(chat="chat", watch="watch", teach="teach")
+
+
+def transport(peer=(HERE, 50_000), own=(HERE, 8000)):
+    return SimpleNamespace(get_extra_info={"peername": peer, "sockname": own}.get)
+
+
+def request(method="GET", remote=HERE, content_type="application/json", **headers):
+    async def read():
+        return b"body"
+
+    return SimpleNamespace(
+        method=method, headers=headers, content_type=content_type, read=read, remote=remote,
+        transport=transport((remote, 50_000)), query={"a": "query", "b": "query"}, match_info={"b": "path"},
+    )  # fmt: skip
+
+
+def gate(reported=None):
+    return Gate(KEYS, [PLACE], [NAME], (reported if reported is not None else []).append)
+
+
+def guarded(asked, error=None, reported=None):
+    async def handler(given):
+        assert given is asked
+        if error:
+            raise error
+        return web.Response()
+
+    response = asyncio.run(gate(reported).guard(asked, handler))
+    assert HEADERS.items() <= dict(response.headers).items()
+    return response
+
+
+def admitted(asked, least):
+    try:
+        return asyncio.run(gate().admit(asked, least))
+    except StatusError as error:
+        return error.status
+
+
+@pytest.mark.parametrize(
+    ("host", "status"),
+    [(PLACE, 200), ("LOCALHOST:9", 200), ("[::1]", 200), (f"{NAME}:9", 200), (f"{HERE}:9", 421), ("a b", 421)],
+)
+def test_only_our_own_names_get_an_answer(host, status):
+    assert guarded(request(Host=host)).status == status
+
+
+def test_request_without_a_host_or_an_origin_is_refused():
+    assert guarded(request()).status == 421
+    assert guarded(request("POST", Host=PLACE)).status == 403
+
+
+@pytest.mark.parametrize(
+    ("origin", "status"),
+    [
+        ("HTTP://LOCALHOST:9", 200),
+        (f"http://{PLACE}", 200),
+        (f"https://{NAME}", 200),
+        ("http://localhost:10", 403),
+        ("ftp://localhost:9", 403),
+        ("null", 403),
+    ],
+)
+def test_only_our_own_page_may_post(origin, status):
+    assert guarded(request("POST", Host="localhost:9", Origin=origin)).status == status
+
+
+def test_form_is_refused_even_from_our_own_page():
+    assert guarded(request("POST", content_type="text/plain", Host=PLACE, Origin=f"http://{PLACE}")).status == 403
+
+
+@pytest.mark.parametrize(
+    ("asked", "name"),
+    [
+        (request(Host="other.example:9"), "other.example"),
+        (request(Host="<b>"), "NAME"),
+        (request("POST", Host=PLACE, Origin="https://other.example"), "other.example"),
+        (request("POST", Host=PLACE, Origin="http://localhost:10"), "NAME"),
+    ],
+)
+def test_refusal_names_the_flag_that_would_allow_the_request(asked, name):
+    assert guarded(asked).text.endswith(f"--page-host {name}.\n")
+
+
+def test_only_an_unexpected_error_of_a_route_is_reported():
+    reported, error = [], KeyError()
+    assert guarded(request(Host=PLACE), StatusError(404), reported).status == 404
+    assert guarded(request(Host=PLACE), error, reported).status == 500
+    with pytest.raises(web.HTTPNotFound) as caught:
+        guarded(request(Host=PLACE), web.HTTPNotFound(), reported)
+    assert HEADERS.items() <= dict(caught.value.headers).items()
+    assert reported == [error]
+
+
+@pytest.mark.parametrize(
+    ("key", "remote", "rights"),
+    [
+        ("chat", HERE, ["chat", 403, 403]),
+        ("watch", HERE, ["watch", "watch", 403]),
+        ("teach", HERE, ["teach", "teach", "teach"]),
+        ("chat", ELSEWHERE, ["chat", 403, 403]),
+        ("teach", ELSEWHERE, ["watch", "watch", 403]),
+        ("wrong", HERE, [403, 403, 403]),
+    ],
+)
+def test_key_opens_the_routes_up_to_its_level_and_teaches_only_on_this_computer(key, remote, rights):
+    answers = [admitted(request(remote=remote, **{KEY_HEADER: key}), least) for least in RIGHTS]
+    assert [getattr(answer, "right", answer) for answer in answers] == rights
+
+
+def test_request_without_a_key_reaches_only_the_open_routes():
+    assert admitted(request(), "chat") == 403
+    assert admitted(request(remote=None), None) == Call("chat", "", {"a": "query", "b": "path"}, b"", "")
+
+
+def test_open_route_ignores_the_teachers_key_and_gets_the_body_of_a_post():
+    asked = request("POST", **{KEY_HEADER: "teach", TAB_HEADER: "tab"})
+    assert admitted(asked, None) == Call("chat", HERE, {"a": "query", "b": "path"}, b"body", "tab")
+
+
+def test_body_that_does_not_arrive_in_time_is_refused(monkeypatch):
+    monkeypatch.setattr(gate_module, "BODY_SECONDS", 0)
+    asked = request("POST")
+    asked.read = lambda: asyncio.sleep(1)
+    assert admitted(asked, None) == 400
+
+
+def test_connection_is_local_only_if_both_ends_are_known_and_have_one_address():
+    assert is_local(transport())
+    others = [None, transport(peer=(ELSEWHERE, 8000)), transport(peer=None), transport(own=None)]
+    assert not any(map(is_local, others))

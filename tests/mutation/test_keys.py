@@ -1,0 +1,15 @@
+"""The keys and the short code of the page."""
+
+from coreto.page.keys import CODE_CHARACTERS, CODE_LETTERS, KEY_BYTES, Keys
+
+
+def test_code_may_be_typed_in_capitals():
+    keys = Keys(code="abc234")
+    assert [keys.is_code(typed) for typed in ("abc234", "ABC234", "abc23", "abc235", "")] == [True] * 2 + [False] * 3
+
+
+def test_new_keys_and_codes_have_their_length():
+    keys = Keys()
+    assert len(keys.teach) * 6 // 8 == KEY_BYTES
+    assert len(keys.code) == CODE_CHARACTERS
+    assert set(keys.code) <= set(CODE_LETTERS)

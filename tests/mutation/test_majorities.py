@@ -1,0 +1,109 @@
+"""Who counts towards a majority while the voters change, or are slow."""
+
+from coreto.machines.consensus.replica import Role
+from coreto.machines.settings import DEFAULTS
+from coreto.wire.log import POSITION_ZERO, Noop
+from coreto.wire.peer import Append, Fetch, Mismatch
+from tests.machines.consensus.test_candidacy import batch_of, holding
+from tests.machines.consensus.test_tenure import ack, write
+from tests.support.machines import (
+    Server,
+    config_of,
+    entry,
+    epoch,
+    establish,
+    from_peer,
+    position,
+    promise,
+    replica,
+    stand,
+)
+
+TIMEOUT = DEFAULTS.quorum_timeout
+
+
+def establishing(voters="abc"):
+    """Return b after a promise of a, while nobody has acknowledged its noop, and its tenure."""
+    b = Server("b", voters)
+    stand(b, "a", "c")
+    b.hear(promise(b, "a"))
+    assert b.plays(Role.ESTABLISHING)
+    return b, b.node.replica.tenure
+
+
+def change_voters(server, names):
+    """Append a configuration; the tenure has not yet sent anything to the new voters."""
+    server.node.log.append(server.node.replica.promised, [entry(config_of(names))])
+
+
+def test_quorum_of_the_former_voters_does_not_count_for_the_new_ones():
+    b, tenure = establishing()
+    later = b.time.now + 2 * TIMEOUT
+    tenure.on_ack(ack("a", 0), later)
+    assert tenure.has_quorum(later)
+    change_voters(b, "abcd")
+    assert not tenure.has_quorum(later)
+
+
+def test_new_voters_hold_nothing_until_they_answer():
+    b, tenure = establishing()
+    change_voters(b, "bde")
+    tenure.count()
+    assert tenure.commit == 0
+
+
+def test_only_voter_is_its_own_quorum():
+    a = Server("a", "a", rank=1)
+    a.wait(3.0)
+    assert a.node.replica.tenure.has_quorum(a.time.now + 2 * TIMEOUT)
+
+
+def test_only_new_entries_on_a_voter_are_progress_for_a_noop():
+    b = holding([batch_of(1, 1, [Noop(), Noop()])])
+    made = stand(b, "a", "c")
+    b.hear(promise(b, "a"))
+    tenure, began = b.node.replica.tenure, b.time.now
+    tenure.learners = (replica("x"),)
+    tenure.flush(began)
+    tenure.on_ack(ack("a", 1, made=made), began + TIMEOUT / 2)
+    assert not tenure.is_late(began + TIMEOUT)
+    tenure.on_ack(ack("a", 1, made=made), began + TIMEOUT)
+    tenure.on_ack(ack("x", 2, made=made), began + TIMEOUT)
+    assert tenure.is_late(began + 1.6 * TIMEOUT)
+
+
+def test_slow_voters_count_for_longer_after_a_late_answer():
+    b, tenure = establishing()
+    b.node.replica._context.timeouts.was_too_short(b.time.now)
+    assert tenure.heard(b.time.now + 1.5 * TIMEOUT) == {replica("a"), replica("c")}
+
+
+def test_follower_is_sent_the_entries_right_after_those_that_it_acknowledged():
+    b = Server("b", "abc")
+    establish(b, "a")
+    write(b, 1)
+    b.hear(from_peer("a", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)), ack("a", 2))
+    b.said(Append)
+    write(b, 2)
+    assert [(sent.prev.index, len(sent.batches)) for name, sent in b.said(Append) if name == "a"] == [(2, 1)]
+
+
+def test_later_promise_does_not_restart_the_copy_of_the_best_log():
+    b = Server("b", "abc")
+    stand(b, "a", "c")
+    b.hear(promise(b, "a", position(1, 3)))
+    assert b.said(Fetch)
+    b.hear(promise(b, "c"))
+    assert not b.said(Fetch)
+
+
+def test_promises_are_counted_among_the_committed_voters():
+    b = Server("b", "abc")
+    batches = (batch_of(1, 1, [Noop(), config_of("abcd")]),)
+    b.hear(from_peer("a", Append(epoch=epoch(1), prev=POSITION_ZERO, batches=batches, commit=2, published=0, nonce=1)))
+    b.wait(DEFAULTS.suspect_low)
+    stand(b, "a", "c", "d")
+    b.hear(promise(b, "a"))
+    assert b.plays(Role.CANDIDATE)
+    b.hear(promise(b, "d"))
+    assert b.plays(Role.ESTABLISHING)

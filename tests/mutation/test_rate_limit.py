@@ -1,0 +1,64 @@
+"""The exact bounds of the rate limit."""
+
+from coreto.machines.broker import rate_limit
+from coreto.machines.broker.rate_limit import (
+    BURST,
+    FLOOD_SECONDS,
+    MACHINE_BURST,
+    MACHINE_SHARE,
+    PUSH_BACK,
+    RateLimit,
+)
+
+HOME, OTHER = "10.0.0.7", "10.0.0.8"
+
+
+def writes(limit, now, machine=HOME, count=int(MACHINE_BURST) + 1):
+    """Write once from each of many new connections; return how many writes are admitted."""
+    return sum(limit.admits(f"{machine} {now} {number}".encode(), now, machine) for number in range(count))
+
+
+def test_rate_of_one_request_a_second_is_a_limit():
+    limit = RateLimit(1.0)
+    assert sum(limit.admits(b"ana", 0.0) for _ in range(100)) == BURST
+
+
+def test_each_machine_may_write_one_whole_burst():
+    limit = RateLimit(8.0)
+    assert writes(limit, 0.0) == writes(limit, 0.0, OTHER) == MACHINE_BURST
+
+
+def test_machine_regains_its_share_of_writes_each_second():
+    limit = RateLimit(8.0)
+    writes(limit, 0.0)
+    assert writes(limit, 1.0) == 8 * MACHINE_SHARE
+
+
+def test_refused_connection_may_use_only_half_of_its_machines_burst():
+    limit = RateLimit(8.0)
+    limit.refuse(b"flood", "", 0.0)
+    writes(limit, 1.0, count=int(MACHINE_BURST / 2))
+    assert [limit.admits(b"flood", 1.0, HOME) for _ in range(2)] == [True, False]
+    assert limit.admits(b"ana", 1.0, HOME)
+
+
+def test_connection_stops_counting_as_a_flood_some_seconds_after_its_last_refusal():
+    limit = RateLimit(8.0)
+    limit.refuse(b"flood", "", 0.0)
+    writes(limit, PUSH_BACK + FLOOD_SECONDS, count=int(MACHINE_BURST) - 1)
+    assert limit.admits(b"flood", PUSH_BACK + FLOOD_SECONDS, HOME)
+
+
+def test_single_refusal_has_a_deadline():
+    limit = RateLimit(8.0)
+    limit.refuse(b"ana", "", 0.0)
+    assert limit.deadline() == PUSH_BACK
+
+
+def test_no_client_is_forgotten_while_there_is_room(monkeypatch):
+    monkeypatch.setattr(rate_limit, "CLIENTS_MAX", 2)
+    limit = RateLimit(8.0)
+    while limit.admits(b"ana", 0.0):
+        pass
+    limit.admits(b"bia", 0.0)
+    assert not limit.admits(b"ana", 0.0)
