@@ -23,6 +23,7 @@ from tests.support.captures import (
     greeting,
     handshake,
     pcap,
+    protobuf,
     tapped,
 )
 
@@ -133,7 +134,40 @@ def test_broker_without_a_server():
     wire.wait(4)
     wire.connect(BIA, "REQ", BROKER, "ROUTER")
     (found,) = findings(wire)
-    assert (found.code, found.names, "connect, not bind" in found.cure) == ("no_server", ("ana", "broker"), True)
+    assert (found.code, found.names, "connect (not bind)" in found.cure) == ("no_server", ("ana", "broker"), True)
+
+
+def test_broker_without_a_client_and_the_containers_that_never_connected():
+    wire, tap = Wire(), Tap(names=NAMES)
+    for name in ("broker", "alfa", "ana"):
+        tap.started(name, BEGAN)
+    wire.connect(ALFA, "REP", BROKER, "DEALER", 5556)
+    tap.feed(pcap(wire.packets))
+    tap.tick(BEGAN + 5)
+    assert tap.summary().findings == []
+    tap.tick(BEGAN + 11)
+    summary = tap.summary()
+    assert [(found.code, "localhost" in found.cure) for found in summary.findings] == [("no_client", True)]
+    assert any("containers was seen" in sentence and "ana" in sentence for sentence in summary.unexamined)
+
+
+def test_asker_that_closes_without_waiting_blames_no_working_server():
+    system = System()
+    near, _far = system.wire.connect(ALFA, "REQ", REFERENCE, "REP", 5559)
+    near.send(b"", b"bye")
+    near.close()
+    assert codes(system.chat(20).wire) == []
+
+
+@pytest.mark.parametrize(("names", "expected"), [(("um", "um"), ["same_name"]), (("um", "dois"), [])])
+def test_one_name_is_found_without_the_names_of_the_fields(names, expected):
+    wire = Wire()
+    for address, name in zip((ALFA, BETA), names, strict=True):
+        wire.connect(address, "REP", BROKER, "DEALER", 5556)
+        near, far = wire.connect(address, "REQ", REFERENCE, "REP", 5559)
+        near.send(b"", protobuf({1: "rank", 2: name}))
+        far.send(b"", protobuf({1: 1}))
+    assert codes(wire) == expected
 
 
 def bot_with_topics(topics, *, has_publisher=True, published=""):
@@ -300,7 +334,7 @@ def test_summary_counts_what_it_examined_and_names_what_it_never_saw():
     assert [sentence.partition(".")[0] for sentence in summary.unexamined] == [
         "The capture ends while ana waits for alfa to answer “list”",
         "The traffic lasts less than 10 s, and several mistakes take that long to show",
-        "None of these was seen: subscriptions, publications, Lamport values, heartbeats, announcements",
+        "None of these was recognised: subscriptions, publications, Lamport values, heartbeats, announcements",
     ]
 
 

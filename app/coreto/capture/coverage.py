@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from coreto.capture.findings.connecting import REFUSED_SECONDS
 from coreto.capture.findings.watch import REPLY_SECONDS, Watch
 from coreto.capture.hosts import Hosts
-from coreto.capture.message import WireMessage
+from coreto.capture.message import VISITOR, WireMessage
 from coreto.texts import N_, _
 
 EXAMINED = {
@@ -50,6 +50,13 @@ def describe_unexamined(
             _("Port {port} of {peer} refuses connections at the end. Its program may only be slow to start.",
               port=port, peer=known.name if (known := hosts.known(address)) else address)
         )  # fmt: skip
+    if idle := [
+        host.name for host in hosts.all if host.is_named and not host.links and host.name != VISITOR and hosts.is_live
+    ]:
+        sentences.append(
+            _("No ZeroMQ connection of these containers was seen: {names}. Inside a container, localhost is that "
+              "container itself.", names=_some(idle))
+        )  # fmt: skip
     if not counts["connections"]:
         return sentences
     if now - began < REFUSED_SECONDS:
@@ -63,7 +70,7 @@ def describe_unexamined(
         sentences.append(_("Some connections were captured in one direction only, so no reply is missed on them."))
     sentences += _limits(hosts)
     if absent := [_(EXAMINED[code]) for code, count in counts.items() if not count]:
-        sentences.append(_("None of these was seen: {things}.", things=", ".join(absent)))
+        sentences.append(_("None of these was recognised: {things}.", things=", ".join(absent)))
     return sentences
 
 
@@ -80,6 +87,9 @@ def _limits(hosts: Hosts) -> Iterator[str]:
         )  # fmt: skip
     if any(host.addresses for host in hosts.all):
         yield _("Programs share an address, so it is inferred which sockets belong together.")
-    if loose := [host.name for host in hosts.all if host.is_socket]:
-        names = ", ".join(loose[:NAMES_SHOWN]) + (" …" if len(loose) > NAMES_SHOWN else "")
-        yield _("Nothing shows to which program these sockets belong: {names}.", names=names)
+    if loose := [host.name for host in hosts.all if host.reason == "unjoined"]:
+        yield _("Nothing shows to which program these sockets belong: {names}.", names=_some(loose))
+
+
+def _some(names: list[str]) -> str:
+    return ", ".join(names[:NAMES_SHOWN]) + (" …" if len(names) > NAMES_SHOWN else "")

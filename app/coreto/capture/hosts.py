@@ -44,6 +44,8 @@ class Hosts:
     def __init__(self, corrections: Corrections, layout: Layout) -> None:
         self.layout = layout
         self.all: list[Host] = []
+        self.is_live = False
+        """Whether Coreto runs the containers, and so captures all their traffic."""
         self.vantage: Host | None = None
         """A host that is at one end of every connection, and itself connects: the capture may show only its part."""
         self.is_stale = False
@@ -169,7 +171,7 @@ class Hosts:
         """Bring roles and aliases up to date."""
         self._find_strays()
         self.is_stale = False
-        self.vantage = _vantage(self.all)
+        self.vantage = None if self.is_live else _vantage(self.all)
         roles = _Roles(self.all).guesses
         for host in self.all:
             host.role, host.reason = roles[host]

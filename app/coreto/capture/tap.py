@@ -120,7 +120,7 @@ class Tap:
 
     def started(self, name: str, time: float) -> None:
         self._hosts.called(name)
-        self._lookups.is_live = self._findings.is_live = True
+        self._lookups.is_live = self._findings.is_live = self._hosts.is_live = True
         self._starts[name], self._first_start = time, self._first_start or time
         self._update(time)
         if name in self._down:

@@ -22,6 +22,7 @@ FINDINGS = {
     "no_server": N_(
         "{host} got no reply to its request “{kind}”: {peer} passed it to nobody, and no server is connected to it."
     ),
+    "no_client": N_("Servers are connected to {host}, but no client is."),
     "no_subscription": N_("{host} connects a SUB socket to {peer}, but never subscribes, so it receives nothing."),
     "no_publisher": N_("{host} subscribed to “{topic}” and receives nothing: no publisher is connected to {peer}."),
     "wrong_topic": N_("{host} subscribed to “{topic}” at {peer} and receives nothing. No message has that topic."),
@@ -71,17 +72,23 @@ _CURES = {
     ),
     "not_zeromq": (N_("Correct the port in {host}, or stop the other program that has taken it."),),
     "refused": (
-        N_("Start the program that should listen there, and let it call bind, not connect. Or correct the port: {peer} "
-           "listens on {ports}."),
-        N_("Start the program that should listen there, and let it call bind, not connect. Or correct the host and the "
-           "port in {host}."),
+        N_("The program there must run, and call bind (not connect) with the address * (not 127.0.0.1). Or correct the "
+           "port in {host}: {peer} listens on {ports}."),
+        N_("The program there must run, and call bind (not connect) with the address * (not 127.0.0.1). Or correct the "
+           "host and the port in {host}."),
     ),
     "unreachable": (N_("Check the address in {host}, and let the firewall of {peer} accept that port."),),
     "mixed_formats": (N_("Encode and decode with the same format at both ends."),),
     "same_name": (N_("Give each server a name of its own, for example from its host name or an environment "
                      "variable."),),
-    "no_server": (N_("If {peer} is the broker, start a server, and let it call connect, not bind, on the broker's "
-                     "other port."),),
+    "no_server": (
+        N_("If {peer} is the broker, a server must call connect (not bind) with the broker's host name and its other "
+           "port."),
+    ),
+    "no_client": (
+        N_("Start a client, and check its address. Inside a container, localhost is that container itself: use the "
+           "name of the broker's service."),
+    ),
     "no_subscription": (N_("Subscribe to a topic in {host}; the empty topic receives everything."),),
     "no_publisher": (N_("Let the server's PUB socket call connect, not bind, on the other port of {peer}."),),
     "wrong_topic": (N_("A publication must begin with exactly the bytes of the subscription. Compare the topic in "

@@ -13,8 +13,8 @@ CASES_MAX = 20
 """Maximum cases of one finding whose moments are kept."""
 ORDER = (
     "unresolved", "wrong_socket", "not_zeromq", "refused", "unreachable", "mixed_formats", "exited", "same_name",
-    "no_server", "no_subscription", "no_publisher", "wrong_topic", "gone", "unanswered", "silent", "two_coordinators",
-    "no_heartbeat", "unheard", "clock_fell", "clock_ignored",
+    "no_server", "no_client", "no_subscription", "no_publisher", "wrong_topic", "gone", "unanswered", "silent",
+    "two_coordinators", "no_heartbeat", "unheard", "clock_fell", "clock_ignored",
 )  # fmt: skip
 """A mistake that is earlier in this list can cause the later ones."""
 

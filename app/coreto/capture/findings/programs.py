@@ -6,8 +6,9 @@ from collections.abc import Callable, Iterable
 
 from coreto.capture.conversations import Side
 from coreto.capture.findings.listing import FINDINGS_MAX, Case, Findings, Key
-from coreto.capture.formats.payloads import FORMATS
+from coreto.capture.formats.payloads import FORMATS, is_numbered
 from coreto.capture.hosts import Hosts
+from coreto.capture.meaning.words import says
 from coreto.capture.message import Host, WireMessage
 
 GONE_SECONDS = 5.0
@@ -16,6 +17,8 @@ SILENT_SECONDS, SILENT_FACTOR = 8.0, 4
 """A program counts as silent after this long, and after this many times its longest pause."""
 BUSY_MESSAGES, BUSY_SECONDS = 5, 2.0
 """A client that has sent less, or for a shorter time, may simply have done its job."""
+IDLE_SECONDS = 10.0
+"""Time for the first client to connect to a broker."""
 CRASH_SECONDS = 2.0
 """A program that ends this soon after a message may have failed to decode it."""
 
@@ -52,7 +55,7 @@ class Programs:
     def look(self, now: float, waiting: Iterable[tuple[WireMessage, Side]]) -> None:
         hosts = self._hosts
         seen = [host for host in hosts.all if not host.is_socket and (not hosts.is_partial or host is hosts.vantage)]
-        cases = self._same_names() | self._mixed_formats()
+        cases = self._same_names() | self._mixed_formats() | self._idle_brokers(now)
         for host in () if self._findings.is_live else seen:
             if self._is_gone(host, now) and host not in self._findings.named(-1, "unanswered", "mixed_formats"):
                 cases["gone", (host,), ""] = self._closed[host], "", {}
@@ -61,7 +64,7 @@ class Programs:
             for host in silent:
                 if host not in blocked and not self._has_unread(host):
                     cases["silent", (host,), ""] = host.last_time, "", {"sent": str(host.sent)}
-        self._findings.hold(("same_name", "mixed_formats", "gone", "silent"), cases)
+        self._findings.hold(("same_name", "mixed_formats", "no_client", "gone", "silent"), cases)
 
     def _is_gone(self, host: Host, now: float) -> bool:
         closed = self._closed.get(host, 0.0)
@@ -80,18 +83,28 @@ class Programs:
             return any(other.role == "server" and other.last_time >= due and other.replies for other in self._hosts.all)
         return host.role == "client"
 
+    def _idle_brokers(self, now: float) -> dict[Key, Case]:
+        """A client that connects to localhost inside its container leaves no trace in the capture."""
+        return {
+            ("no_client", (host,), ""): (host.first_time, "", {})
+            for host in self._hosts.all
+            if host.role == "broker" and host.first_time and now - host.first_time >= IDLE_SECONDS
+            and not (host.sent or self._hosts.is_partial or self._has_unread(host))
+            and all(link.peer.role == "server" for link in host.links if link.peer_socket)
+        }  # fmt: skip
+
     def _same_names(self) -> dict[Key, Case]:
         cases: dict[Key, Case] = {}
         first: dict[str, Host] = {}
         for host in self._hosts.all:
-            if host.role == "server" and host.alias and not host.is_socket:
-                other = first.setdefault(host.alias, host)
+            if host.role == "server" and not host.is_socket and (name := host.alias or _only_word(host)):
+                other = first.setdefault(name, host)
                 # Otherwise it is the same server, which has come back with another address.
                 if other is not host and (other.connections or other.last_time > host.first_time + CRASH_SECONDS):
                     if other.last_time > host.first_time or other.first_time > host.first_time - SILENT_SECONDS:
-                        cases["same_name", (other, host), ""] = host.first_time, "", {"name": host.alias}
+                        cases["same_name", (other, host), ""] = host.first_time, "", {"name": name}
                 else:
-                    first[host.alias] = host
+                    first[name] = host
         return cases
 
     def _mixed_formats(self) -> dict[Key, Case]:
@@ -114,6 +127,14 @@ class Programs:
                     _titles(request.format, reply.format),
                 )
         return cases
+
+
+def _only_word(server: Host) -> str:
+    """Without field names, a server's name is the one text beside the kind in its first request to the reference."""
+    fields = next((words for peer, words in server.first_words.items() if peer.role == "reference"), [])
+    own = {word for _key, word in fields if not says("asks the reference", word)}
+    is_plain = all(is_numbered(key) for key, _word in fields) and len(own) == 1 < len(fields)
+    return own.pop() if is_plain else ""
 
 
 def _was_busy(host: Host) -> bool:

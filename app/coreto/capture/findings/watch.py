@@ -26,6 +26,7 @@ SLOW_FACTOR, SLOW_MEMORY_SECONDS, REPLY_SECONDS_MAX = 2, 60.0, 30.0
 """In a slow system it gets twice as long as the slowest reply of the last minute took, up to this maximum."""
 LAST_REPLY_SECONDS, SLOWER = 0.5, 10
 """At the end of a capture it does so earlier, if it has waited `SLOWER` times as long as any other request."""
+WAITED_SECONDS = 0.05
 PASS_SECONDS = 1.0
 """Seconds in which a proxy passes a publication on."""
 START_SECONDS, START_REQUESTS = 3.0, 3
@@ -171,6 +172,8 @@ class Watch:
         # A request that was passed on is reported where it got stuck. DEALER and ROUTER owe each other no reply.
         is_due = request.sender_socket == "REQ" or request.receiver_socket == "REP"
         is_due = is_due or (request.origin is not None and not request.origin.answered)
+        if side.stream.closes and side.stream.ended - request.time < WAITED_SECONDS and request.receiver.replies:
+            return  # the asker did not wait, and the other does answer those who do
         if is_due and not request.passed and side.is_whole and not self._has_unread(request.receiver):
             receiver = request.receiver
             is_alone = not receiver.sent and all(link[:3] == ("ROUTER", True, side.port) for link in receiver.links)

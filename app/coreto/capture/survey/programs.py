@@ -121,7 +121,7 @@ class _Joining:
         for socket in self._all:
             # The socket that did the work gets the same votes as the client that gets the result.
             scores = {
-                other: votes / socket.tries + 0.1 * (other.answers or other.owes > 0)
+                other: votes / socket.tries + 0.1 * (other.answers or other.owes)
                 for other, votes in socket.votes.items()
                 if votes >= max(votes_min, VOTES_SHARE * socket.tries) and other.kind and self._may_share(socket, other)
             }

@@ -68,8 +68,8 @@ class Socket:
     stamp_known: int = -1
     last_time: float = 0.0
     last_body: bytes = b""
-    owes: int = 0
-    """Requests that it has yet to answer."""
+    owes: bool = False
+    """Whether it has received a request since its last reply."""
     answers: bool = False
 
     @property
@@ -176,7 +176,7 @@ class Sockets:
         if receiver is not None:
             self._use(receiver, message)
             receiver.stamp_known = max(receiver.stamp_known, stamp)
-            receiver.owes += message.pattern == "request"
+            receiver.owes |= message.pattern == "request"
             if receiver.listens:
                 self._arrived.append((receiver, message.body))
             if message.pattern != "publication":
@@ -200,7 +200,7 @@ class Sockets:
             if stamp >= 0:
                 sender.stamp_sent = sender.stamp_known = stamp
         if message.pattern == "reply":
-            sender.owes, sender.answers = max(sender.owes - 1, 0), True
+            sender.owes, sender.answers = False, True
         self._use(sender, message)
 
     def _vote(self, message: WireMessage, sender: Socket, stamp: int) -> None:
@@ -218,6 +218,8 @@ class Sockets:
         elif message.pattern == "reply":
             return
         else:
+            # A client may ask at the very moment at which some port answers another client.
+            others = [one for one in others if message.pattern == "publication" or not one.listens]
             idle = {one: 0.0 if one.owes else message.time - one.last_time for one in others if one.owes or one.answers}
             least = min(idle.values(), default=0.0)
             chosen = [one for one, seconds in idle.items() if seconds == least <= WORK_SECONDS]

@@ -57,8 +57,8 @@ class Listener(Protocol):
 class Stream:
     """One direction of a connection."""
 
-    __slots__ = ("_held", "_held_bytes", "_next", "acknowledged", "back", "began", "closes", "connects", "first",
-                 "is_ended", "is_late", "kept", "number", "way", "zmtp")  # fmt: skip
+    __slots__ = ("_held", "_held_bytes", "_next", "acknowledged", "back", "began", "closes", "connects", "ended",
+                 "first", "is_ended", "is_late", "kept", "number", "way", "zmtp")  # fmt: skip
     back: Stream
     """The other direction."""
 
@@ -71,7 +71,7 @@ class Stream:
         self.closes = False
         """Whether the sender was the first to close the connection."""
         self.is_ended = False
-        self.began = 0.0
+        self.began = self.ended = 0.0
         self.is_late = False
         """Whether the connection is older than the capture, and is read all the same."""
         self.first: int | None = None
@@ -267,6 +267,7 @@ class Connections:
 
     def _end(self, stream: Stream) -> None:
         stream.is_ended = stream.back.is_ended = True
+        stream.ended = stream.back.ended = self.now
         self.calling.pop(stream.number, None)
         self._ended[stream.number] = self._open.pop(stream.number)
         self._listener.on_end(stream)
