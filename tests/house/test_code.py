@@ -2,7 +2,10 @@
 
 import ast
 from collections.abc import Callable, Iterator
+from graphlib import TopologicalSorter
 from pathlib import Path
+
+import grimp
 
 ROOT = Path(__file__).parents[2]
 MODULES = sorted((ROOT / "app/coreto").rglob("*.py"))
@@ -61,3 +64,9 @@ def test_modules_and_public_classes_have_a_docstring():
         return missing + [f"{node.name} (line {node.lineno})" for node in classes if not ast.get_docstring(node)]
 
     assert not offenders(without)
+
+
+def test_no_modules_import_each_other_in_a_circle():
+    """Imports inside functions and for types count too. The error lists the modules of the circle."""
+    graph = grimp.build_graph("coreto", cache_dir=None)
+    TopologicalSorter({module: graph.find_modules_directly_imported_by(module) for module in graph.modules}).prepare()

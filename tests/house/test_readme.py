@@ -30,9 +30,14 @@ def levels(text: str) -> list[int]:
 
 
 def typed(text: str) -> list[str]:
-    """The commands in the blocks of a page, without the comments beside them."""
-    blocks = [block for kind, block in FENCED.findall(text) if kind != "mermaid"]
-    return [without_remark(line) for block in blocks for line in block.splitlines()]
+    """The commands in the blocks of a page, without the comments beside them. Output may be translated: it stands in a
+    `text` block, or between the commands of a `console` block."""
+    return [
+        without_remark(line)
+        for kind, block in FENCED.findall(text)
+        for line in block.splitlines()
+        if kind not in ("mermaid", "text") and (kind != "console" or line.startswith("$ "))
+    ]
 
 
 def without_remark(line: str) -> str:
