@@ -84,6 +84,8 @@ def run_folder(options: argparse.Namespace) -> int:
             files={kind: Path(path) for kind in ("csv", "html", "junit") if (path := getattr(options, kind))},
         )
         _refuse_unwritable(options)
+        if is_saved:
+            _progress(options)(_("These are saved results. To check again, give the hand-ins."))
         book = Gradebook(read_class(folder) if is_saved else _checked_class(folder, outputs, options), outputs)
         book.write(say)
     except _PROBLEMS as error:

@@ -163,7 +163,10 @@ def legend(groups: Sequence[Group]) -> Iterator[str]:
 
 
 def remarks(group: Group) -> list[str]:
+    """Return a group's notes, without those that explain a rule which the teacher has since decided."""
+    settled = tuple(f"{verdict.rule}: " for verdict in group.verdicts() if verdict.checked)
     notes = list(group.notes) if group.is_judged() else [group.summary(), *group.notes[1:]]
+    notes = [note for note in notes if not note.startswith(settled)]
     if group.outdated:
         rules = ", ".join(group.outdated)
         notes.append(_("The check has another result than when you decided. Look again at {rules}.", rules=rules))
