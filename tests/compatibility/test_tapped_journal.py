@@ -1,4 +1,4 @@
-"""Version 2 of the journal keeps working. Its file is that of a small tapped system, and is never made anew."""
+"""Versions 2 and 3 of the journal keep working. Their files are of small tapped systems, and are never made anew."""
 
 import lzma
 from pathlib import Path
@@ -20,3 +20,13 @@ def test_journal_of_a_tapped_system_keeps_its_meaning(tmp_path):
         "bia exited with status 0.",
     ]
     assert "≈ tick" in draw_text(events)
+
+
+def test_journal_of_version_3_keeps_what_its_messages_are_for(tmp_path):
+    path = tmp_path / "journal.jsonl"
+    path.write_bytes(lzma.decompress((Path(__file__).with_name("files") / "journal-format-3.jsonl.xz").read_bytes()))
+    header, events = read_journal(path)
+    read = [event for event in events if getattr(event, "reading", None)]
+    assert (header.version, {event.act for event in read}) == (3, {"rank", "time", "publish", "copy"})
+    assert [event.reading.rank for event in read if event.act == "rank"] == [0, 1]
+    assert sum(len(event.reading.posts) for event in read if event.peer == "beta") == 7

@@ -272,6 +272,7 @@ def test_entries_that_only_say_who_has_read_do_not_push_messages_out_of_the_log(
 def test_tapped_system_of_25_containers_has_a_stage_an_election_and_its_own_lamport_values(browser, tmp_path):
     with tab(browser, exported(tapped(clients=14, servers=9, has_reference=False), tmp_path)) as page:
         assert page.locator("[data-tab]").all_inner_texts() == ["Overview", "Logs", "Election", "Lamport", "Network"]
+        press(page, "o")
         boxes = [node.bounding_box() for node in page.locator(".node").all()]
         assert len(boxes) == 25
         for place, one in enumerate(boxes):

@@ -53,7 +53,7 @@ def test_clicks_break_a_project_and_its_page_can_be_handed_in(engine, browser, t
         tap.ask("/restart alfa")
         tap.wait_for("/election", lambda rows: any(row["coordinator"] == "alfa" for row in rows))
         page = opened(browser, address, troubles)
-        expect(page.locator("h1")).to_contain_text("7 containers")
+        expect(page.locator("h1")).to_contain_text("7 programs")
         expect(page.locator(".tap-message")).to_contain_text("MessagePack, a publication on “servers”")
 
         page.locator('[data-role="beta"]').click()

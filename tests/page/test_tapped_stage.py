@@ -46,7 +46,7 @@ def test_findings_replace_the_word_healthy_and_no_line_crosses_one_of_25_contain
     system.wire.wait(5)
     system.request("bia", "alfa", "list")
     with tab(browser, page_of(system, tmp_path)) as page:
-        expect(page.locator("h1")).to_contain_text("25 containers")
+        expect(page.locator("h1")).to_contain_text("25 programs")
         expect(page.locator(".health")).to_have_text("1 finding")
         expect(page.locator(".tap-findings")).to_contain_text("got no reply")
         crossed = page.evaluate(CROSSED)

@@ -75,7 +75,7 @@ class Tap:
             self._hosts.rewind()
             self._lamport.infer()
             self._lamport.skip, self._lamport.offered = self._lamport.offered, 0
-        self._journal = Journaling(sink) if sink else None
+        self._journal = Journaling(sink, self.meaning) if sink else None
         self._on_message = on_message
         self._problems = list(protos.problems) if protos else []
         self._unread: Counter[str] = Counter()
@@ -210,22 +210,19 @@ class Tap:
     # What the conversations report.
 
     def on_message(self, message: WireMessage, side: Side) -> None:
-        found = None
         if message.pattern != "subscription":
             self.messages += 1
             self._hosts.count(message)
             self.meaning.add(message)
             if message.origin is None:
-                found = self._on_own_message(message, side)
-            elif self._journal:
-                found = self._lamport.read(message.payload)
+                self._on_own_message(message, side)
             self._watch.on_message(message, side)
         else:
             self._watch.subscribing.on_subscription(message, side)
         if self._hosts.is_stale and len(self._hosts.all) <= EAGER_HOSTS:
             self._update(message.time)
         if self._journal:
-            self._journal.message(message, found)
+            self._journal.message(message)
         if message.topic == self.meaning.topic and message.pattern == "publication" and message.origin is None:
             self._on_election_topic(message)
         if self._on_message:
@@ -253,14 +250,14 @@ class Tap:
     def on_refused(self, way: Way) -> None:
         self._watch.connecting.on_refused(way, self._connections.now)
 
-    def _on_own_message(self, message: WireMessage, side: Side) -> tuple[str, int] | None:
+    def _on_own_message(self, message: WireMessage, side: Side) -> None:
         payload = message.payload
         self._formats.add(payload)
         before = message.request.payload if message.request else side.last_reply
         if message.sender.role in ("broker", "proxy"):  # it may wrap the values of others in messages of its own
             found = self._lamport.read(payload)
             payload.stamp = found[1] if found else 0
-            return found
+            return
         self._lamport.add(message.sender, payload, before)
         found = self._lamport.read(payload)
         if found and found[1]:
@@ -271,7 +268,6 @@ class Tap:
                 self._watch.on_lower_stamp("clock_fell", message, last.stamp, stamp)
             elif before and before.stamp > stamp and self._lamport.is_above(before, payload, found):
                 self._watch.on_lower_stamp("clock_ignored", message, before.stamp, stamp)
-        return found
 
     def _on_election_topic(self, message: WireMessage) -> None:
         announcement = self.meaning.announcement(message)

@@ -19,7 +19,8 @@ class Event(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_f
     lane: str = ""
     """The name of the role: s1, broker, reference."""
     time: float = 0.0
-    """Unix seconds, by the clock of the role's computer. Never decreases within one run of a role."""
+    """Unix seconds, by the clock of the role's computer. Never decreases within one run of a role, except
+    around the lines that a tapped container printed."""
     app: float | None = None
     """The application clock of a server, in Unix seconds."""
     id: str = ""

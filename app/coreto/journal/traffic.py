@@ -57,6 +57,23 @@ class Message(Traffic, frozen=True, kw_only=True):
     """Only in a tapped system: request, reply, publication, subscription, or message (any other)."""
     topic: str = ""
     """Only in a tapped system: the topic of a publication or a subscription."""
+    act: str = ""
+    """Only in a tapped system: what the message is inferred to be for, such as election, time or copy."""
+
+
+class Reading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, gc=False):
+    """What is inferred to be in a message of a tapped system. What is not known is left out."""
+
+    time: float | None = None
+    """Unix seconds: the timestamp of a request for the time, or the time that its answer tells."""
+    rank: int | None = None
+    """The rank that the reference gives to the server that asked."""
+    text: str | None = None
+    """The beginning of the text in a request to publish."""
+    refused: bool = False
+    """Whether a reply refuses a request to publish."""
+    posts: tuple[str, ...] = ()
+    """The `message` of each request to publish whose text reaches a server here for the first time."""
 
 
 class Sent(Message, frozen=True, kw_only=True, tag="sent"):
@@ -73,6 +90,7 @@ class Sent(Message, frozen=True, kw_only=True, tag="sent"):
     """The `message` of the request that a reply answers on the same connection."""
     forwarded: bool = False
     """Whether the sender only passes the message on."""
+    reading: Reading | None = None
 
 
 class Received(Message, frozen=True, kw_only=True, tag="received"):

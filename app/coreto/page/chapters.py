@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import zip_longest
 
 import msgspec
 
@@ -12,6 +13,7 @@ from coreto.journal.stored import state_events, time_span
 from coreto.journal.tapped import is_tapped
 from coreto.page.frames import tell
 from coreto.texts import LANGUAGES, _, speaking
+from coreto.views.tapped import changes_of_coordinator, findings_of, hosts_of
 
 CHAPTERS_MAX = 40
 TITLE_MAX = 120
@@ -19,6 +21,7 @@ TITLE_MAX = 120
 ONE_COMMAND_SECONDS = 0.25
 """Faults that begin within this time are one chapter, like the cuts of one partition."""
 CLOCK_FAULTS = ("skew", "drift")
+FINDING_TABS = {"two_coordinators": "election", "clock_fell": "lamport", "clock_ignored": "lamport"}
 
 
 class Chapter(msgspec.Struct, frozen=True):
@@ -42,18 +45,44 @@ class Recording(msgspec.Struct, frozen=True):
 def describe(events: Sequence[Event], title: str, frames: int) -> Recording:
     """Describe a journal that has this number of frames."""
     ordered = sorted(state_events(events), key=lambda event: event.time)
+    if is_tapped(events):
+        return _describe_tapped(ordered, time_span(events)[1], title, frames)
     violation = next((event for event in ordered if isinstance(event, ev.Violated)), None)
     marks = _marks(ordered)[:CHAPTERS_MAX]
     if violation is not None and violation not in marks:
         marks[-1] = violation
     opening = violation or next((event for event in marks if _is_fault(event)), None)
-    chapters = [
-        Chapter(event.time, _words(event), "overview" if is_tapped(events) else _tab_for(event)) for event in marks
-    ]
+    chapters = [Chapter(event.time, _words(event), _tab_for(event)) for event in marks]
     if opening is None and events:
         chapters.append(Chapter(time_span(events)[1], _the_end(), "overview"))
     place = marks.index(opening) if opening is not None else len(chapters) - 1
     return Recording(title[:TITLE_MAX], chapters, place, frames)
+
+
+def _describe_tapped(ordered: Sequence[Event], end: float, title: str, frames: int) -> Recording:
+    """The page opens at the first fault, or else at the end. If there are too many chapters, faults come first."""
+    # The end of the container follows, and is the chapter.
+    marks = _marks([event for event in ordered if not (isinstance(event, ev.FaultChanged) and event.fault == "kill")])
+    faults = [event for event in marks if _is_fault(event)]
+    servers = {host.name for host in hosts_of(ordered).values() if host.role == "server"}
+    chapters = [
+        Chapter(event.time, _words(event), "election" if _hits(event, servers) else "overview") for event in faults
+    ]
+    first = chapters[:1]
+    elections = [Chapter(named.time, _words(named), "election") for named in changes_of_coordinator(ordered)]
+    findings = [
+        Chapter(found.at or found.time, _words(found), FINDING_TABS.get(found.finding, "overview"))
+        for found in findings_of(ordered)
+        if found.finding != "exited"  # the end of its container is a chapter already
+    ]
+    others = [one for pair in zip_longest(elections, findings) for one in pair if one]
+    chapters = sorted([*chapters, *others][: CHAPTERS_MAX - 1], key=lambda chapter: chapter.time)
+    chapters.append(Chapter(end, _the_end(), "overview"))
+    return Recording(title[:TITLE_MAX], chapters, chapters.index(first[0]) if first else len(chapters) - 1, frames)
+
+
+def _hits(fault: Event, servers: set[str]) -> bool:
+    return (fault.target if isinstance(fault, ev.FaultChanged) else getattr(fault, "name", "")) in servers
 
 
 def _marks(events: Sequence[Event]) -> list[Event]:

@@ -28,6 +28,7 @@ from coreto.journal.stored import StoredEvents, in_time_order
 from coreto.journal.traffic import STREAM, Applied, Message, Received, Sent, Snapshot, Traffic
 from coreto.page.snapshots import Snapshots
 from coreto.page.stories import Stories, Story
+from coreto.page.tapped import about_finding
 from coreto.texts import LANGUAGES, speaking
 from coreto.views.wording import say
 
@@ -274,6 +275,8 @@ def tell(event: Event) -> Told:
             with speaking(language):
                 words[language] = say(event)
         cure = fault_of(event).cure_of(event) if isinstance(event, ev.FaultChanged) else ""
+        if isinstance(event, ev.Found):
+            fields |= about_finding(event)
     except Exception:  # of any kind: a journal may come from another program, and the page must go on
         return Told(fields, dict.fromkeys(LANGUAGES, str(fields["event"])))
     return Told(fields, words, cure)

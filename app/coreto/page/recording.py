@@ -48,7 +48,7 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
 
     Its Content-Security-Policy allows only its own scripts, so text in a journal cannot run as code.
     """
-    events = retimed(events)
+    details, events = _details(events), retimed(events)
     replay = Replay(events, title)
     about = replay.about
     hello = {"right": "watch", "live": False, "play": "", "show": 0}
@@ -75,7 +75,7 @@ def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
     )
     for block in replay.blocks():
         yield _as_data(b"," + block[:-1].replace(b"\n", b",") + b"\n")
-    for line in _details(events).lines():
+    for line in details.lines():
         yield _as_data(b"," + msgspec.json.encode(line) + b"\n")
     yield f']</script>\n<script type="module">{script}</script>\n'
 

@@ -13,13 +13,26 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from coreto.journal.event import Event
-from coreto.journal.events import Logged, Sent
+from coreto.journal.events import Found, Logged, Sent
+from coreto.journal.finding_words import describe_cure
 from coreto.page.routes import Call, Part, line
+from coreto.texts import LANGUAGES, speaking
 
 BYTES_MAX = 32 << 20
 """Maximum size of what is kept: about half an hour of a project of the course. The oldest is dropped first."""
 BLOCK_BYTES = 64 << 10
 """The size from which a line of the stream is complete."""
+
+
+def about_finding(found: Found) -> dict[str, object]:
+    """Return what to do about a finding, in each language, and its place in the order of causes."""
+    from coreto.capture.findings.listing import ORDER
+
+    advice = {}
+    for language in LANGUAGES:
+        with speaking(language):
+            advice[language] = describe_cure(found)
+    return {"advice": advice, "order": ORDER.index(found.finding) if found.finding in ORDER else len(ORDER)}
 
 
 class Details(Part):
@@ -44,6 +57,7 @@ class Details(Part):
             row = (
                 event.time, event.lane, event.peer, event.message, event.cause, event.pattern, event.kind, event.topic,
                 event.format, event.payload, event.stamp_field, event.size, event.forwarded,
+                event.stamp if event.stamp or event.stamp_field else None, event.act, event.reading,
             )  # fmt: skip
         else:
             return

@@ -13,19 +13,26 @@ from coreto.journal.words import in_words
 from coreto.texts import _
 
 _SORTS = {
+    "heartbeat": "heartbeats", "election": "election", "announcement": "election", "time": "clocks", "rank": "members",
+    "servers": "members",
+}  # fmt: skip
+_OLDER_SORTS = {
     "heartbeats": re.compile(r"(?i)heart_?beat|batimento|^hb|^ping"),
     "election": re.compile(r"(?i)elect|elei[cç]|coord|leader"),
     "clocks": re.compile(r"(?i)clock|rel[oó]gio|berkeley"),
     "members": re.compile(r"(?i)rank|^(un)?subscribe$|^cancel$"),
 }
+"""For messages without an act, as all are in a journal of version 2."""
 
 
 def sort_of_message(message: Message) -> str:
-    """Return the category of a message, by the words in its kind and its topic. It only colours and filters."""
+    """Return the category of a message. It only colours and filters."""
     if message.pattern == "subscription":
         return "members"
+    if message.act:
+        return _SORTS.get(message.act, "other")
     words = (message.kind, message.topic)
-    found = next((sort for sort, pattern in _SORTS.items() if any(map(pattern.search, words))), None)
+    found = next((sort for sort, pattern in _OLDER_SORTS.items() if any(map(pattern.search, words))), None)
     return found or ("election" if message.topic == "servers" else "other")
 
 

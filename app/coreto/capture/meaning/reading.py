@@ -282,6 +282,12 @@ class Meaning:
             times = [leaf for leaf in own if leaf.path not in asked] or own
         return next((seconds for leaf in times if (seconds := seconds_of(leaf.value, wire.time)) is not None), None)
 
+    def rank(self, reply: WireMessage) -> int | None:
+        """Return the rank that the reference gives to the server that asked, if a field is called so."""
+        is_upward = reply.request is not None and self.act(reply) in ("rank", "heartbeat")
+        ranks = [leaf.value for leaf in content_of(reply).counters if says("rank", leaf.key)] if is_upward else []
+        return next((int(rank) for rank in ranks if isinstance(rank, int | float)), None)
+
     def is_refusal(self, reply: WireMessage) -> bool:
         """Whether a reply says in words that its request failed. What it has brought about says more."""
         return any(_is_refusal(leaf) for leaf in content_of(reply).leaves if not leaf.is_listed)

@@ -30,7 +30,7 @@ function noteOf(event, rule) {
 }
 
 /** @param {Counted} event */
-const radiusOf = ({ value }) => Math.max(RADIUS, 0.33 * String(value).length + 0.35);
+const radiusOf = ({ value, shown }) => Math.max(RADIUS, 0.33 * String(shown ?? value).length + 0.35);
 
 /**
  * The outline of the past or the future: in each lane, it ends between an event that belongs to it and one that does not.
@@ -60,7 +60,7 @@ function Arrow({ event, sent, plan, look }) {
 /** @param {{ event: Counted, plan: Plan, look: string, relation: ReturnType<typeof relationOf>, rule: Rule, select: (id: string) => void }} props */
 function Spot({ event, plan, look, relation, rule, select }) {
   const words = lamportTexts();
-  const shown = rule === "wire" && !event.value ? "?" : event.value;
+  const shown = event.shown ?? (rule === "wire" && !event.value ? "?" : event.value);
   return html`<g class="event ${look} ${relation} ${event.type}" transform="translate(${plan.x(event)} ${plan.y(event.who)})" role="button" tabindex="0"
     data-who=${event.who} data-message=${event.message} aria-pressed=${relation === "selected"} onClick=${() => select(event.id)}
     aria-description="${event.who} ${words.does[event.type](event.label)}, ${words.zones[relation]}">

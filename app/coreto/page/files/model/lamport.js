@@ -15,6 +15,7 @@
  * @property {number} before the counter before the event
  * @property {number} came the value in the message, for a receipt
  * @property {number} value the counter after the event
+ * @property {string} [shown] what the diagram writes instead of the value
  * @property {Map<string, number>} vector how many events of each lane came before it or are itself
  * @property {Counted | undefined} sent the send, for a receipt
  */

@@ -32,7 +32,7 @@ export const CLUSTER = {
 /** Somebody else's system, known only from its traffic. @type {Source} */
 export const TAP = {
   name: "tap",
-  borrowedTabs: ["lamport", "network", "learn"],
+  borrowedTabs: ["network", "learn"],
   hasFixedRoles: false,
   hasParts: false,
   hasChat: false,

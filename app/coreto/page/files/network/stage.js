@@ -10,8 +10,8 @@ import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
 import { faultsInForce, groups } from "../model/health.js";
 import { CLIENTS, cornersOf, linesOf, planOf, sidesOf } from "../model/stage.js";
 import { namedCoordinators } from "../tap/shown.js";
-import { electionTexts } from "../texts/election.js";
 import { networkTexts } from "../texts/network.js";
+import { tapLensTexts } from "../texts/tap-lenses.js";
 import { AboutMessage, Dots, isShown, shownName, stageChoices } from "./dots.js";
 
 /** @typedef {import("../model/stage.js").Plan} Plan */
@@ -46,7 +46,7 @@ function Node({ name, box, named }) {
     aria-pressed=${page.selected === name} data-role=${name} onClick=${() => toggleRole(name)}>
     ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${name}</b>
     ${hasPart && html`<span class=${isTall ? partLook(role) : "unseen"}>${partOf(role)}</span>`}
-    ${isNamed && role.life === "up" && html`<span class=${isTall ? "guess" : "unseen"}>${electionTexts().tap.coordinator}</span>`}
+    ${isNamed && role.life === "up" && html`<span class=${isTall ? "guess" : "unseen"}>${tapLensTexts().coordinator}</span>`}
   </button>`;
 }
 

@@ -5,7 +5,7 @@ import { app, page } from "../frame/app.js";
 import { timeOfDay } from "../texts/catalogue.js";
 import { tapTexts } from "../texts/tap.js";
 import { LogLine } from "./panels.js";
-import { choose, hold, moment, sentenceOf, shownMessage, tap } from "./shown.js";
+import { hold, moment, open, sentenceOf, shownMessage, tap } from "./shown.js";
 import { isMessage } from "./store.js";
 
 /** @typedef {import("./store.js").Entry} Entry */
@@ -50,11 +50,7 @@ function Cell({ entry, lane, isChosen }) {
   if (!isMessage(entry)) return html`<td>${entry.name === lane && html`<${LogLine} text=${entry.text} />`}</td>`;
   if (entry.source !== lane && entry.target !== lane) return html`<td />`;
   const [arrow, other] = entry.source === lane ? ["→", entry.target] : ["←", entry.source];
-  const open = () => {
-    hold();
-    choose(entry);
-  };
-  return html`<td><button aria-pressed=${isChosen} onClick=${open}>${arrow} ${other}: ${entry.topic ? `“${entry.topic}”` : entry.kind}</button></td>`;
+  return html`<td><button aria-pressed=${isChosen} onClick=${() => open(entry)}>${arrow} ${other}: ${entry.topic ? `“${entry.topic}”` : entry.kind}</button></td>`;
 }
 
 export function Logs() {

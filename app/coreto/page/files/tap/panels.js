@@ -3,7 +3,7 @@
 import { Icon } from "../base/icons.js";
 import { html } from "../base/view.js";
 import { app, page, showTab } from "../frame/app.js";
-import { timeOfDay } from "../texts/catalogue.js";
+import { language, timeOfDay } from "../texts/catalogue.js";
 import { tapTexts } from "../texts/tap.js";
 import { fieldsOf } from "./payload.js";
 import { choose, findings, hold, latest, moment, sentenceOf, shownMessage, tap } from "./shown.js";
@@ -18,9 +18,9 @@ const FINDINGS_SHOWN = 50;
 const AFTER_SECONDS = 0.15;
 const FORMATS = new Map([["msgpack", "MessagePack"], ["json", "JSON"], ["protobuf", "Protobuf"], ["cbor", "CBOR"], ["bson", "BSON"]]);
 
-export function MessageCard() {
+/** @param {{ message?: import("./store.js").Decoded }} props */
+export function MessageCard({ message = shownMessage() }) {
   const texts = tapTexts();
-  const message = shownMessage();
   if (!message) return html`<section class="card tap-message"><p class="soft">${page.message ? texts.forgotten : texts.noMessage}</p></section>`;
   const format = FORMATS.get(message.format) ?? texts.formats.get(message.format) ?? message.format;
   const guess = latest("inferred", (event) => event.what === "lamport" && event.value);
@@ -97,7 +97,7 @@ export function FindingsCard() {
       ${all.slice(0, FINDINGS_SHOWN).map((told) => html`<li key=${told.event.key}>
         <button class=${told.event.inferred ? "guess" : ""} title=${texts.goTo(timeOfDay(told.event.at || told.event.time))} onClick=${() => goToFinding(told.event)}>
           ${told.event.inferred ? html`<b>≈</b>` : html`<span class="warn"><${Icon} name="warn" /></span>`}
-          <span>${sentenceOf(told)}</span>
+          <span>${sentenceOf(told)} <span class="tap-advice">${told.event.advice?.[language()]}</span></span>
         </button>
       </li>`)}
     </ul>

@@ -5,16 +5,21 @@ import { page } from "../frame/app.js";
 import { addListener, addPanel, addTab } from "../frame/registry.js";
 import { TAP } from "../model/sources.js";
 import { StageView } from "../network/stage.js";
+import { clockTexts } from "../texts/clocks.js";
 import { electionTexts } from "../texts/election.js";
 import { logTexts } from "../texts/log.js";
+import { tapLensTexts } from "../texts/tap-lenses.js";
 import { tapTexts } from "../texts/tap.js";
-import { TappedElection, tappedSteps } from "./election.js";
+import { TappedClocks, latestOfClocks } from "./clocks.js";
+import { TappedCopies, latestOfCopies } from "./copies.js";
+import { TappedElection, electionSteps, latestOfElection } from "./election.js";
+import { TappedLamport } from "./lamport.js";
 import { Logs } from "./logs.js";
 import { ContainerCard, download, FindingsCard, MessageCard } from "./panels.js";
 import { tap } from "./shown.js";
 import { Store } from "./store.js";
 
-const WITH_PANELS = ["overview", "network", "logs"];
+const WITH_PANELS = ["overview", "network", "logs", "election", "clocks", "copies"];
 
 addListener((line) => {
   if (line.hello) tap.store = new Store(); // a new stream begins from the start
@@ -29,8 +34,27 @@ addTab({
   key: "e",
   label: () => electionTexts().tab,
   View: TappedElection,
-  steps: tappedSteps,
+  steps: electionSteps,
 });
+addTab({
+  name: "clocks",
+  source: "tap",
+  order: 40,
+  key: "c",
+  label: () => clockTexts().tab,
+  isOffered: () => tap.store.hasActs,
+  View: TappedClocks,
+});
+addTab({ name: "lamport", source: "tap", order: 50, key: "t", label: () => "Lamport", View: TappedLamport });
+addTab({
+  name: "copies",
+  source: "tap",
+  order: 55,
+  label: () => tapLensTexts().copies.tab,
+  isOffered: () => tap.store.hasActs,
+  View: TappedCopies,
+});
+tap.usual = { election: latestOfElection, clocks: latestOfClocks, copies: latestOfCopies };
 addPanel({
   name: "tap",
   place: "side",

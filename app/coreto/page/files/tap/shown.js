@@ -2,7 +2,7 @@
 
 import { app, change, page } from "../frame/app.js";
 import { announcements } from "../model/election.js";
-import { language } from "../texts/catalogue.js";
+import { decimal, language } from "../texts/catalogue.js";
 import { isMessage, Store } from "./store.js";
 
 /** @typedef {import("./store.js").Decoded} Decoded */
@@ -12,6 +12,8 @@ export const tap = {
   store: new Store(),
   /** The containers whose logs are open; null until the user chooses. @type {string[] | null} */
   lanes: null,
+  /** For each tab that has one: the message that it shows until another is clicked. @type {Record<string, () => Decoded | undefined>} */
+  usual: {},
 };
 
 /** The shown moment. Logs go on while no message is sent, so the present has no end. */
@@ -30,12 +32,12 @@ export const sentenceOf = ({ words }) => words[language()];
 /** The latest event of a kind up to the shown moment. @param {string} kind @param {(event: any) => boolean} wanted */
 export const latest = (kind, wanted = () => true) => app.player.toldUntil().filter(({ event }) => event.event === kind && wanted(event)).at(-1);
 
-/** The findings of the whole run that still hold, newest first. They stay listed while the user looks at their past. */
+/** The findings of the whole run that still hold: causes first, then the newest. They stay listed while the user looks at their past. */
 export function findings() {
   /** @type {Map<string, Told>} */
   const byKey = new Map();
   for (const told of app.player.history.told) if (told.event.event === "found") byKey.set(told.event.key, told);
-  return [...byKey.values()].filter(({ event }) => event.on !== false).sort((one, other) => other.event.at - one.event.at);
+  return [...byKey.values()].filter(({ event }) => event.on !== false).sort((one, other) => one.event.order - other.event.order || other.event.at - one.event.at);
 }
 
 /** The latest announced coordinator, and those that the tap finds to compete with it. */
@@ -50,10 +52,32 @@ export function namedCoordinators() {
 /** The clicked message; else the latest announcement, or the latest message. @returns {Decoded | undefined} */
 export function shownMessage() {
   const { store } = tap;
-  if (page.message) return store.find(page.message);
+  if (page.message) return store.byId.get(/** @type {Partial<Decoded>} */ (page.message).id ?? "") ?? store.find(page.message);
+  if (tap.usual[page.tab]) return tap.usual[page.tab]();
   const announced = store.byId.get(latest("coordinator_named")?.event.message);
   return announced ?? store.last(moment(), 1, (entry) => isMessage(entry) && !entry.isForwarded && entry.pattern !== "subscription").filter(isMessage)[0];
 }
 
 /** @param {Decoded | undefined} message */
 export const choose = (message) => change({ selected: "", message: message ? { ...message, stamp: 0, first: 0, last: 0 } : null });
+
+/** Show a message, and stay at this moment. @param {Decoded | undefined} message */
+export function open(message) {
+  hold();
+  choose(message);
+}
+
+/** @param {string} name */
+export const passesOn = (name) => ["broker", "proxy"].includes(page.state.roles[name]?.kind);
+
+/** The programs that a message reaches, also through a broker or a proxy. @param {Decoded} message its first hop */
+export function receiversOf(message, until = Infinity) {
+  const hops = [message, ...(message.hops ?? [])].filter(({ target, time }) => time <= until && !passesOn(target));
+  return [...new Set(hops.map(({ target }) => target))];
+}
+
+/** "0.4 ms", "12 ms", "3.5 s". @param {number} seconds */
+export function duration(seconds) {
+  const [value, unit] = Math.abs(seconds) < 1 ? [1000 * seconds, "ms"] : [seconds, "s"];
+  return `${decimal(value, Math.abs(value) < 10 ? 1 : 0)}\u00a0${unit}`;
+}

@@ -16,9 +16,20 @@
  * @property {string} stampField the keys that lead to the Lamport value, joined by dots
  * @property {number} size
  * @property {boolean} isForwarded
+ * @property {number | null} stamp its Lamport value; null if none is known
+ * @property {string} act what it is inferred to be for
+ * @property {Reading} reading
+ * @property {Decoded} [origin] the first hop, if this one only passes it on
+ * @property {Decoded[]} [hops] of a first hop: the later ones
+ * @property {Decoded} [reply] of a first hop: the first hop of its reply
+ * @property {Map<string, Decoded>} [arrivals] of a chat message: the hop in which it first reached each server
  * @typedef {Line | Decoded} Entry
  */
 
+/** @typedef {{ time?: number, rank?: number, refused?: boolean, text?: string, posts?: string[] }} Reading see journal/traffic.py */
+/** @typedef {"election" | "time" | "rank" | "posts"} Subject */
+
+const NO_READING = Object.freeze({});
 /** More than Coreto itself keeps; then the oldest tenth is dropped. */
 const ENTRIES_MAX = 400_000;
 /** How far back a search looks, so that the page stays quick. */
@@ -35,15 +46,20 @@ export class Store {
     this.entries = [];
     /** @type {Map<string, Decoded>} */
     this.byId = new Map();
+    /** The first hops that each lens shows. @type {Record<Subject, Decoded[]>} */
+    this.subjects = { election: [], time: [], rank: [], posts: [] };
+    /** Whether the journal says what messages are for; one of version 2 does not. */
+    this.hasActs = false;
   }
 
   /** @param {{ messages?: any[][], lines?: any[][] }} block */
   take({ messages = [], lines = [] }) {
     /** @type {Entry[]} */
     const added = lines.map(([time, name, text]) => ({ time, name, text }));
-    for (const [time, source, target, id, cause, pattern, kind, topic, format, payload, stampField, size, isForwarded] of messages) {
-      const message = { time, source, target, id, cause, pattern, kind, topic, format, payload, stampField, size, isForwarded };
+    for (const [time, source, target, id, cause, pattern, kind, topic, format, payload, stampField, size, isForwarded, stamp, act, reading] of messages) {
+      const message = { time, source, target, id, cause, pattern, kind, topic, format, payload, stampField, size, isForwarded, stamp, act, reading: reading ?? NO_READING };
       this.byId.set(id, message);
+      this.#link(message);
       added.push(message);
     }
     // Lines and packets arrive by different ways, so some of the latest entries may be newer than these.
@@ -51,6 +67,43 @@ export class Store {
     for (const entry of [...later, ...added].sort((one, other) => one.time - other.time)) this.entries.push(entry);
     if (this.entries.length <= ENTRIES_MAX) return;
     for (const entry of this.entries.splice(0, ENTRIES_MAX / 10)) if (isMessage(entry)) this.byId.delete(entry.id);
+    for (const list of Object.values(this.subjects)) list.splice(0, list.findLastIndex(({ id }) => !this.byId.has(id)) + 1);
+  }
+
+  /** @param {Decoded} message */
+  #link(message) {
+    const { act, reading } = message;
+    const cause = this.byId.get(message.cause);
+    const first = cause?.origin ?? cause;
+    this.hasActs ||= Boolean(act);
+    for (const id of reading.posts ?? []) {
+      const post = this.byId.get(id);
+      if (post) (post.arrivals ??= new Map()).set(message.target, message);
+    }
+    if (message.isForwarded) {
+      message.origin = first;
+      if (first) (first.hops ??= []).push(message);
+      return;
+    }
+    if (first) first.reply ??= message;
+    if (act === "election" || act === "time") {
+      // The first request of a kind may be recognised only by its reply.
+      if (first && first.act !== act) this.subjects[act].push(Object.assign(first, { act }));
+      this.subjects[act].push(message);
+    }
+    if (reading.rank !== undefined) this.subjects.rank.push(message);
+    if (reading.text !== undefined) this.subjects.posts.push(message);
+  }
+
+  /** @param {Subject} subject @param {number} moment */
+  until(subject, moment) {
+    return this.subjects[subject].filter(({ time }) => time <= moment);
+  }
+
+  /** The first entries after one moment, up to another. @param {number} since @param {number} until */
+  between(since, until) {
+    const start = this.countUntil(since);
+    return this.entries.slice(start, Math.min(this.countUntil(until), start + SEARCHED_MAX));
   }
 
   /** The number of entries up to a moment. @param {number} moment */

@@ -72,15 +72,6 @@ const en = {
     coordinator: ({ name, index }) => `The noop of ${name}, entry ${index}, is committed: now ${name} coordinates.`,
     announced: ({ name, epoch }) => `${name} announces to everybody that it coordinates epoch ${epoch}.`,
   },
-  tap: {
-    none: "No coordinator has been announced in the traffic.",
-    one: (/** @type {string} */ name) => `The latest announcement names ${name} as coordinator.`,
-    several: (/** @type {string[]} */ names) => `The announcements disagree: they name ${listOf(names)}.`,
-    gone: (/** @type {string} */ name) => `${name} is down, and nobody has been announced since.`,
-    named: (/** @type {string} */ name) => `announced ${name}`,
-    coordinator: "≈ coordinator",
-    limit: "Only announcements can be seen in the traffic: ranks, timers and votes stay inside the programs.",
-  },
 };
 
 /** @type {typeof en} */
@@ -138,15 +129,6 @@ const pt = {
     establishing: (event, count) => `${event.name} tem maioria: a própria promessa${backers(event, count).length ? ` e a de ${listOf(backers(event, count))}` : ""}.`,
     coordinator: ({ name, index }) => `O noop de ${name}, a entrada ${index}, foi confirmado: agora ${name} coordena.`,
     announced: ({ name, epoch }) => `${name} anuncia a todos que coordena a época ${epoch}.`,
-  },
-  tap: {
-    none: "Nenhum coordenador foi anunciado no tráfego.",
-    one: (name) => `O último anúncio aponta ${name} como coordenador.`,
-    several: (names) => `Os anúncios discordam: apontam ${listOf(names)}.`,
-    gone: (name) => `${name} está fora do ar, e ninguém foi anunciado depois disso.`,
-    named: (name) => `anunciou ${name}`,
-    coordinator: "≈ coordenador",
-    limit: "No tráfego só aparecem os anúncios: ranks, temporizadores e votos ficam dentro dos programas.",
   },
 };
 

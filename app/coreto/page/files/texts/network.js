@@ -28,7 +28,7 @@ const en = {
   after: (/** @type {string} */ words) => `After it: ${words}`,
   entries: (/** @type {number} */ first, /** @type {number} */ last) => (first && last > first ? `entries ${first} to ${last} of the log` : `entry ${last || first} of the log`),
   tap: {
-    headline: (/** @type {number} */ count) => `Your own system: ${count} ${count === 1 ? "container" : "containers"}, discovered from the traffic.`,
+    headline: (/** @type {number} */ count) => `Your own system: ${count} ${count === 1 ? "program" : "programs"}, discovered from the traffic.`,
     /** @type {Record<string, string>} */
     kinds: { client: "clients", broker: "broker", proxy: "proxy", server: "servers", reference: "reference", unknown: "others" },
     observed: "observed",
@@ -89,7 +89,7 @@ const pt = {
   after: (words) => `Depois dela: ${words}`,
   entries: (first, last) => (first && last > first ? `entradas ${first} a ${last} do log` : `entrada ${last || first} do log`),
   tap: {
-    headline: (count) => `O seu sistema: ${count} ${count === 1 ? "contêiner descoberto" : "contêineres descobertos"} pelo tráfego.`,
+    headline: (count) => `O seu sistema: ${count} ${count === 1 ? "programa descoberto" : "programas descobertos"} pelo tráfego.`,
     kinds: { client: "clientes", broker: "broker", proxy: "proxy", server: "servidores", reference: "referência", unknown: "outros" },
     observed: "observado",
     inferred: "≈ deduzido",

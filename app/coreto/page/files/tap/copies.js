@@ -1,0 +1,72 @@
+// The Copies lens for a tapped system: which server has got which chat message.
+
+import { html, useState } from "../base/view.js";
+import { app, page } from "../frame/app.js";
+import { partLook, partOf } from "../frame/roles.js";
+import { servers } from "../model/health.js";
+import { timeOfDay } from "../texts/catalogue.js";
+import { tapLensTexts } from "../texts/tap-lenses.js";
+import { duration, moment, open, shownMessage, tap } from "./shown.js";
+
+/** @typedef {import("./store.js").Decoded} Decoded */
+
+const LISTED_MAX = 50;
+/** The copies of a younger message may still be on their way, so it is not counted yet. */
+const TRAVEL_SECONDS = 1;
+
+/** The chat messages up to the shown moment, without those that were refused. */
+const posts = () => tap.store.until("posts", moment()).filter(({ reply }) => !reply?.reading.refused);
+
+export const latestOfCopies = () => posts().at(-1);
+
+/** The message in which a post first reached a server. @param {Decoded} post @param {string} server */
+function arrival(post, server) {
+  const hop = post.arrivals?.get(server);
+  return hop && hop.time <= moment() ? hop : undefined;
+}
+
+/** @param {Decoded} post */
+const isSettled = (post) => post.time <= app.player.at - TRAVEL_SECONDS;
+
+/** @param {{ post: Decoded, server: string, chosen?: Decoded }} props */
+function Cell({ post, server, chosen }) {
+  const words = tapLensTexts().copies;
+  const hop = arrival(post, server);
+  if (!hop)
+    return isSettled(post) ? html`<td class="missing warn">${words.unseen}</td>` : html`<td class="soft">…</td>`;
+  const isOwn = (hop.origin ?? hop) === post && page.state.roles[hop.source]?.kind !== "server";
+  return html`<td><button class=${isOwn ? "tap-own" : "tap-copy"} aria-pressed=${hop === chosen} onClick=${() => open(hop)}>
+    ${isOwn ? words.client : words.copy(duration(hop.time - post.time))}</button></td>`;
+}
+
+export function TappedCopies() {
+  const words = tapLensTexts().copies;
+  const [onlyMissing, setOnlyMissing] = useState(false);
+  const columns = servers(page.state);
+  const all = posts();
+  /** @param {Decoded} post */
+  const isEverywhere = (post) => columns.length > 0 && columns.every(({ name }) => arrival(post, name));
+  const counted = all.filter((post) => isSettled(post) || isEverywhere(post));
+  const missing = counted.filter((post) => !isEverywhere(post));
+  const headline = missing.length ? words.some(missing.length, counted.length) : words.all(counted.length);
+  const chosen = shownMessage();
+  return html`<div class="headline"><h1>${counted.length ? `≈ ${headline}` : words.none}</h1>
+      <label class="row"><input type="checkbox" checked=${onlyMissing} onChange=${() => setOnlyMissing(!onlyMissing)} />${words.onlyMissing}</label></div>
+    <div class="card tap-sheet tap-copies" tabindex="0" role="region" aria-label=${words.tab}><table>
+      <thead><tr><th>${words.message}</th>${columns.map(
+        (role) => html`<th data-server=${role.name}>${role.name}
+          <span class="soft">${words.of(counted.filter((post) => arrival(post, role.name)).length, counted.length)}</span>
+          ${role.life !== "up" && html`<span class=${partLook(role)}>${partOf(role)}</span>`}</th>`,
+      )}</tr></thead>
+      <tbody>${(onlyMissing ? missing : all)
+        .slice(-LISTED_MAX)
+        .reverse()
+        .map(
+          (post) => html`<tr key=${post.id}>
+            <td><button title=${post.reading.text} aria-pressed=${post === chosen} onClick=${() => open(post)}>
+              <time>${timeOfDay(post.time)}</time> <bdi>${post.reading.text}</bdi></button></td>
+            ${columns.map(({ name }) => html`<${Cell} post=${post} server=${name} chosen=${chosen} />`)}</tr>`,
+        )}</tbody>
+    </table></div>
+    <p class="soft tap-limit">${words.limit}</p>`;
+}

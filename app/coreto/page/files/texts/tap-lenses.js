@@ -1,0 +1,134 @@
+// The texts of the lenses for a tapped system.
+
+import { listOf, section } from "./catalogue.js";
+
+/** @typedef {(one: string) => string} OfOne */
+/** @typedef {(one: string, other: string) => string} OfTwo */
+/** @typedef {(one: string, other: string, kind: string) => string} OfMessage */
+
+const en = {
+  noAnswer: "no answer seen",
+  coordinator: "≈ coordinator",
+  election: {
+    none: "No coordinator has been announced in the traffic.",
+    /** @type {OfOne} */ one: (name) => `The latest announcement names ${name} as coordinator.`,
+    several: (/** @type {string[]} */ names) => `The announcements disagree: they name ${listOf(names)}.`,
+    /** @type {OfOne} */ gone: (name) => `${name} is down, and nobody has been announced since.`,
+    /** @type {OfOne} */ named: (name) => `announced ${name}`,
+    /** @type {OfMessage} */ calls: (one, other, kind) => `${one} calls ${other}: ${kind}.`,
+    /** @type {OfMessage} */ answers: (one, other, kind) => `${one} answers ${other}: ${kind}.`,
+    nobody: "nobody",
+    /** @type {OfOne} */ later: (time) => `${time} later`,
+    title: "Calls, answers and announcements",
+    limit: "≈ Coreto infers which messages belong to an election. A call to a server that is down makes no packet.",
+  },
+  clocks: {
+    none: "No request for the time was recognised up to this moment.",
+    /** @type {OfTwo} */ asks: (one, other) => `${one} asks ${other} for the time.`,
+    timestamp: "timestamp of the request",
+    told: "time in the answer",
+    roundTrip: "round trip",
+    difference: "answer − request",
+    underOneSecond: "under 1 s",
+    columns: ["server", "requests", "answered", "last asked"],
+    latest: "Latest requests",
+    limit:
+      "≈ Coreto infers which messages ask for the time, and which field tells it. Whether a server then sets its clock stays inside the program.",
+  },
+  lamport: {
+    /** @type {OfOne} */ headline: (field) => `The Lamport values in the field ${field}, as the programs sent them`,
+    noField: "No field of the messages is known to be a Lamport value.",
+    empty: "These programs have exchanged no message up to this moment.",
+    /** @type {OfTwo} */ sends: (one, kind) => `${one} sends ${kind}`,
+    /** @type {OfTwo} */ receives: (one, kind) => `${kind} reaches ${one}`,
+    unknown: "No Lamport value was recognised in this message.",
+    before: "its previous message",
+    greatest: "greatest value that reached it since",
+    after: "its next message",
+    atLeast: "By Lamport's rule, its counter is at least this once it has read the message.",
+    tooLow: (/** @type {number} */ least) =>
+      `If it had read what reached it, its counter was at least ${least} already, so this value is too low.`,
+    programs: "Programs",
+  },
+  copies: {
+    tab: "Copies",
+    none: "No chat message was recognised up to this moment.",
+    all: (/** @type {number} */ count) =>
+      count === 1 ? "The one message reached every server." : `All ${count} messages reached every server.`,
+    some: (/** @type {number} */ count, /** @type {number} */ all) =>
+      `Messages that were not seen to reach every server: ${count} of ${all}.`,
+    onlyMissing: "only those that are missing",
+    message: "message",
+    of: (/** @type {number} */ count, /** @type {number} */ all) => `${count} of ${all}`,
+    client: "✓ client",
+    /** @type {OfOne} */ copy: (delay) => `≈ ${delay}`,
+    unseen: "not seen",
+    limit:
+      "✓ it got the client's request. ≈ a copy with this text reached it so much later. The traffic does not show what a server stores, or what it reads from a shared folder.",
+  },
+};
+
+/** @type {typeof en} */
+const pt = {
+  noAnswer: "sem resposta vista",
+  coordinator: "≈ coordenador",
+  election: {
+    none: "Nenhum coordenador foi anunciado no tráfego.",
+    one: (name) => `O último anúncio aponta ${name} como coordenador.`,
+    several: (names) => `Os anúncios discordam: apontam ${listOf(names)}.`,
+    gone: (name) => `${name} está fora do ar, e ninguém foi anunciado depois disso.`,
+    named: (name) => `anunciou ${name}`,
+    calls: (one, other, kind) => `${one} chama ${other}: ${kind}.`,
+    answers: (one, other, kind) => `${one} responde a ${other}: ${kind}.`,
+    nobody: "ninguém",
+    later: (time) => `${time} depois`,
+    title: "Chamadas, respostas e anúncios",
+    limit: "≈ O Coreto infere quais mensagens são da eleição. Uma chamada a um servidor fora do ar não gera pacote.",
+  },
+  clocks: {
+    none: "Nenhum pedido de hora foi reconhecido até este momento.",
+    asks: (one, other) => `${one} pede a hora a ${other}.`,
+    timestamp: "timestamp do pedido",
+    told: "hora na resposta",
+    roundTrip: "ida e volta",
+    difference: "resposta − pedido",
+    underOneSecond: "menos de 1 s",
+    columns: ["servidor", "pedidos", "respondidos", "último pedido a"],
+    latest: "Últimos pedidos",
+    limit:
+      "≈ O Coreto infere quais mensagens pedem a hora e qual campo a informa. O tráfego não mostra se o servidor acerta o relógio depois.",
+  },
+  lamport: {
+    headline: (field) => `Os valores de Lamport no campo ${field}, como os programas os enviaram`,
+    noField: "Nenhum campo das mensagens foi reconhecido como valor de Lamport.",
+    empty: "Estes programas não trocaram mensagens até este momento.",
+    sends: (one, kind) => `${one} envia ${kind}`,
+    receives: (one, kind) => `${kind} chega a ${one}`,
+    unknown: "Nenhum valor de Lamport foi reconhecido nesta mensagem.",
+    before: "mensagem anterior dele",
+    greatest: "maior valor que chegou a ele desde então",
+    after: "próxima mensagem dele",
+    atLeast: "Pela regra de Lamport, o contador dele vale pelo menos isso depois que ele lê a mensagem.",
+    tooLow: (least) => `Se ele leu o que chegou, o contador já valia pelo menos ${least}, e este valor é baixo demais.`,
+    programs: "Programas",
+  },
+  copies: {
+    tab: "Cópias",
+    none: "Nenhuma mensagem de chat foi reconhecida até este momento.",
+    all: (count) =>
+      count === 1
+        ? "A única mensagem chegou a todos os servidores."
+        : `As ${count} mensagens chegaram a todos os servidores.`,
+    some: (count, all) => `Mensagens que não foram vistas chegando a todos os servidores: ${count} de ${all}.`,
+    onlyMissing: "só as que faltam",
+    message: "mensagem",
+    of: (count, all) => `${count} de ${all}`,
+    client: "✓ cliente",
+    copy: en.copies.copy,
+    unseen: "não vista",
+    limit:
+      "✓ recebeu a requisição do cliente. ≈ uma cópia com este texto chegou esse tempo depois. O tráfego não mostra o que um servidor grava, nem o que ele lê de uma pasta compartilhada.",
+  },
+};
+
+export const tapLensTexts = section({ en, pt });

@@ -1,0 +1,83 @@
+"""A tapped system's own election, clocks, Lamport values and copies, in a real browser."""
+
+import msgpack
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.browser import serious_accessibility_problems
+from tests.support.lenses import PHONE, exported, press, tab
+from tests.support.own_system import HOSTILE, journal_of, story
+
+pytestmark = pytest.mark.timeout(300)
+
+
+@pytest.fixture(scope="module")
+def address(tmp_path_factory):
+    system = story()
+    near, far = system.peers["beta"]
+    near.send(b"", msgpack.packb({"op": "without"}))
+    far.send(b"", msgpack.packb({"op": "zero", "tick": 0}))
+    return exported(journal_of(system), tmp_path_factory.mktemp("own"))
+
+
+def texts(page, selector):
+    return [" ".join(text.split()) for text in page.locator(selector).all_text_contents()]
+
+
+def test_election_is_shown_call_by_call(browser, address):
+    with tab(browser, address) as page:
+        press(page, "e")
+        expect(page.locator("h1")).to_contain_text("names alfa as coordinator")
+        assert texts(page, "[data-server]") == ["alfa≈ rank 0≈ coordinator", "beta≈ rank 1"]
+        assert texts(page, ".tap-arrows") == [
+            "election",
+            "ok",
+            "≈ announced beta",
+            "election",
+            "ok",
+            "≈ announced alfa",
+        ]
+        for sentence in ("beta calls alfa: election.", "alfa answers beta: ok.", "alfa announces itself"):
+            press(page, " ")
+            expect(page.locator("h1")).to_contain_text(sentence)
+        expect(page.locator(".tap-message")).to_contain_text('"alfa"')
+
+
+def test_requests_for_the_time_are_shown_with_their_answers(browser, address):
+    with tab(browser, address) as page:
+        press(page, "c")
+        expect(page.locator("h1")).to_have_text("alfa asks beta for the time.")
+        expect(page.locator(".tap-exchange")).to_contain_text("no answer seen")
+        assert texts(page, ".tap-askers td")[:2] == ["3", "2"]
+        page.locator(".tap-requests button").last.click()
+        expect(page.locator(".tap-exchange")).to_contain_text("answer − request: +2.0 s")
+        expect(page.locator(".tap-message")).to_contain_text("hour")
+        expect(page.locator(".tap-advice").first).not_to_be_empty()
+
+
+def test_unknown_lamport_value_is_not_drawn_as_zero(browser, address):
+    with tab(browser, address) as page:
+        press(page, "t")
+        expect(page.locator("h1")).to_contain_text("≈ tick")
+        assert texts(page, ".event.send .value")[-2:] == ["?", "0"]
+        assert texts(page, ".event.receive .value")[-2] == "?"
+
+
+def test_lost_copy_is_shown_and_texts_stay_text(browser, address):
+    with tab(browser, address) as page:
+        page.locator("[data-tab=copies]").click()
+        expect(page.locator("h1")).to_contain_text("not seen to reach every server: 1 of 8")
+        assert texts(page, "[data-server]") == ["alfa8 of 8", "beta7 of 8"]
+        expect(page.locator(".tap-copies")).to_contain_text(HOSTILE)
+        page.get_by_label("only those that are missing").check()
+        expect(page.locator(".tap-copies tbody tr")).to_have_count(1)
+        assert [text.split(" ", 1)[1] for text in texts(page, ".tap-copies td")] == ["lost", "client", "seen"]
+
+
+def test_lenses_are_accessible_and_fit_a_phone(browser, address):
+    with tab(browser, address, viewport=PHONE, locale="pt-BR", bypass_csp=True) as page:
+        for name in ("election", "clocks", "lamport", "copies"):
+            page.locator(f"[data-tab={name}]").click()
+            expect(page.locator(f".lens-{name} h1")).to_be_visible()
+            assert page.evaluate("document.documentElement.scrollWidth") <= PHONE["width"], name
+            assert serious_accessibility_problems(page) == [], name
