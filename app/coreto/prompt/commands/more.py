@@ -17,6 +17,9 @@ from coreto.prompt.messages import all_pages, as_spoken
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _, plural
 
+FETCH_SECONDS = 1.0
+"""Time for older windows to fetch the message about a new name; they ask for it under the former name."""
+
 
 @command("/channel CHANNEL", N_("create a channel"), "/channel geral", "/channel estudo", also="create canal criar")
 def _channel(session: ChatSession, channel: str) -> Done | Messages:
@@ -69,6 +72,7 @@ def _rename(session: ChatSession, name: str) -> Done | Messages:
     if _has_older_forms(session):  # older windows stay with the former name, so they must get this first
         told = _("renames this channel to {name}: type /join {name}", name=name)
         session.chat.publish(user, former, f"* {user} {told}")
+        time.sleep(FETCH_SECONDS)
     session.chat.change_channel(user, former, rename=name)
     session.chat.unsubscribe(former)
     session.arrivals.drop(former)
