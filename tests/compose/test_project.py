@@ -191,3 +191,16 @@ def test_copy_keeps_links_inside_the_copy_and_refuses_one_that_leads_out(tmp_pat
     (folder / "data/out").symlink_to("../..")
     with pytest.raises(RefusedError, match="The link data/out leads outside"):
         copy_project(folder, tmp_path / "second")
+
+
+@pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
+def test_where_no_link_can_be_made_its_end_is_copied(tmp_path, monkeypatch):
+    folder = tmp_path.resolve() / "project"
+    (folder / "data").mkdir(parents=True)
+    (folder / "data/file").write_text("text")
+    for name, end in {"linked": "data", "data/loop": "..", "broken": "nothing"}.items():
+        (folder / name).symlink_to(end)
+    monkeypatch.setattr(type(folder), "symlink_to", lambda *_link: folder.mkdir())  # it raises OSError
+    copy_project(folder, tmp_path / "copy")
+    copied = {path.relative_to(tmp_path / "copy").as_posix() for path in (tmp_path / "copy").rglob("*")}
+    assert copied == {"data", "data/file", "linked", "linked/file"}

@@ -3,15 +3,18 @@
 import secrets
 import shutil
 import textwrap
+import time
 from collections import defaultdict
 
 import msgpack
 import pytest
 import zmq
 
+from coreto.compose import helper
 from coreto.compose.builds import BuildError
 from coreto.compose.engine import ComposeError, Engine
 from coreto.compose.files import Files
+from coreto.compose.gauges import DiskWatch
 from coreto.compose.plan import RUN_LABEL, Limits
 from coreto.compose.run import Run
 from coreto.compose.workspace import Workspace
@@ -40,6 +43,7 @@ class Seen:
 
     def started(self, name, time):
         self.lives[name].append("started")
+        self.began = time
 
     def logged(self, name, text, time):
         self.lines[name].append(text)
@@ -48,7 +52,7 @@ class Seen:
         self.lives[name].append("killed" if killed else status)
 
     def tick(self, now):
-        pass
+        self.now = now
 
     def finish(self):
         self.is_finished = True
@@ -107,11 +111,12 @@ def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
         run.inject(Drop.read("bot-1 -> broker 30%"))
         with pytest.raises(ComposeError, match="only /partition and /drop"):
             run.inject(Delay.read("alfa beta 1s"))
-        run.pause("alfa")
-        assert run.state("alfa") == "paused"
-        run.resume("alfa")
+        if engine.traits.can_pause:
+            run.pause("alfa")
+            assert run.state("alfa") == "paused"
+            run.resume("alfa")
         run.kill("alfa")
-        with pytest.raises(ComposeError, match="alfa is down"):
+        with pytest.raises(ComposeError, match="alfa is down" if engine.traits.can_pause else "cannot pause"):
             run.pause("alfa")
         run.restart("bot-2")
         assert run.join("bot") == "bot-3"
@@ -124,7 +129,7 @@ def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
     assert (seen.lives["alfa"], seen.lives["beta"]) == (["started", "killed"], ["started", "killed", "started"])
     assert seen.is_finished
     assert [(event.fault, event.on) for event in events if event.target == "alfa"] == [
-        ("cut", True), ("cut", False), ("pause", True), ("pause", False), ("kill", True)
+        ("cut", True), ("cut", False), *[("pause", True), ("pause", False)] * engine.traits.can_pause, ("kill", True)
     ]  # fmt: skip
     assert left_behind(engine, name_of(run)) == []
     assert not run.folder.parents[1].exists()
@@ -143,7 +148,7 @@ inner:
   command: [python, -c, "bytearray(b'x') * (300 << 20)"]
 flood:
   image: python:3.11-slim
-  command: [python, -c, "print('x' * 100_000); print('line\\\\n' * 5000); raise SystemExit(3)"]
+  command: [python, -c, "print('x' * 100_000); print('line\\\\n' * 5000); raise KeyError(3)"]
 """
 WALLS_PROGRAM = """
 import os, pathlib, threading, time
@@ -166,7 +171,7 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
     monkeypatch.setenv("TEACHER", "secret")
     (tmp_path / ".env").write_text("OWN=theirs\r\n", "utf-16")
     (tmp_path / "walls.py").write_text(WALLS_PROGRAM)
-    seen = Seen()
+    seen, limited = Seen(), engine.traits.can_limit
     with Run(engine, small_project(tmp_path, WALLS), seen, limits=Limits(memory_mib=100, processes=50)) as run:
         run.build()
         run.start()
@@ -174,11 +179,12 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
         assert "/outside" in run.changed_files("walls")
         network = engine.run("network", "inspect", "--format={{.Internal}} {{.Options}}", f"{name_of(run)}-default")
     assert network.startswith("true ")
-    assert "inhibit_ipv4:true" in network
+    assert "inhibit_ipv4:true" in network or engine.traits.is_podman
     assert seen.lines["walls"] == [
-        "None '' 'theirs' '$5'", "fixed /all/deep/data", "fixed /all/deep", "threads True"
+        "None '' 'theirs' '$5'", "fixed /all/deep/data", "fixed /all/deep", *["threads True"] * limited
     ]  # fmt: skip
-    assert seen.lives == {"walls": ["started", 0], "inner": ["started", 137], "flood": ["started", 3]}
+    assert seen.lives == {"walls": ["started", 0], "inner": ["started", 137 * limited], "flood": ["started", 1]}
+    assert "KeyError: 3" in seen.lines["flood"][-10:]
     assert max(map(len, seen.lines["flood"])) <= 2000
     assert any("were left out" in line for line in seen.lines["flood"])
     assert not run.folder.exists()
@@ -226,3 +232,83 @@ def test_bad_command_leaves_the_others_running_until_the_time_is_up(engine, tmp_
         assert run.ended.wait(SECONDS)
         assert run.end_reason == "The project was stopped, because it has run for 1 s."
         assert not engine.inspect(f"{name_of(run)}-good")[0]["State"]["Running"]
+
+
+PINGING = """
+import socket, sys, time
+own = socket.socket(type=socket.SOCK_DGRAM)
+own.bind(("", 7000))
+while sys.argv[1] == "sender":
+    time.sleep(0.5)
+    try:
+        address = socket.gethostbyname("quiet"), 7000
+    except OSError:
+        continue
+    lost = 0
+    for _ in range(2000):
+        try:
+            own.sendto(b"", address)
+        except PermissionError:
+            lost += 1
+    print("lost a third" if 400 < lost < 800 else f"lost {lost}")
+time.sleep(600)
+"""
+
+
+def test_loss_has_its_share_times_are_the_engines_and_a_filling_disk_stops_all(engine, tmp_path, monkeypatch):
+    true_time, seen, events = time.time, Seen(), []
+    monkeypatch.setattr(time, "time", lambda: true_time() + 86_400)
+    (tmp_path / "a.py").write_text(PINGING)
+    services = "".join(
+        f"{name}: {{image: 'python:3.11-slim', volumes: ['.:/p'], command: python /p/a.py {name}}}\n"
+        for name in ("sender", "quiet")
+    )
+    with Run(engine, small_project(tmp_path, services), seen, sink=events.append) as run:
+        run.build()
+        run.start()
+        run.inject(Drop.read("sender -> quiet 30%"))
+        wait_for_line(run, "sender", "lost a third")  # of 2000, 600 ± 10 standard deviations
+        assert max(abs(moment - seen.began) for moment in (seen.now, events[0].time)) < 3600
+        monkeypatch.setattr(DiskWatch, "is_nearly_full", lambda *_reading: True)
+        assert run.ended.wait(SECONDS)
+        assert "the disk is filling up" in run.end_reason
+        assert not any(one["State"]["Running"] for one in engine.inspect(*(f"{name_of(run)}-{n}" for n in seen.lives)))
+        with pytest.raises(ComposeError, match="disk is filling up"):
+            run.restart("quiet")
+
+
+BUILDING = """
+base: {build: base, image: group-base, scale: 0}
+a: {build: {context: ., secrets: [s], no_cache: true}, command: cat /found}
+"""
+
+
+def test_build_gets_its_own_secret_and_base_and_no_cache_of_the_user(engine, tmp_path, monkeypatch):
+    if engine.traits.builder == "classic":
+        pytest.skip("the classic builder has no secrets and no caches")
+    monkeypatch.setenv("DOCKER_TEST_MARK", "variable of the user")
+    cache, folder = f"--mount=type=cache,target=/cache,id={secrets.token_hex(8)}", tmp_path / "project"
+    (folder / "base").mkdir(parents=True)
+    (tmp_path / "Dockerfile").write_text(f"FROM python:3.11-slim\nRUN {cache} touch /cache/of-the-user\n")
+    engine.run("rmi", engine.run("build", "--quiet", "--no-cache", tmp_path).strip())
+    (folder / "base/Dockerfile").write_text("FROM python:3.11-slim\nENV BASE=base\n")
+    step = f"RUN {cache} --mount=type=secret,id=s echo $BASE $(cat /run/secrets/s) $(ls /cache) >/found"
+    (folder / "Dockerfile").write_text(f"FROM group-base\n{step}\n")
+    secret = "s,type=env,src=,env=DOCKER_TEST_MARK"
+    (folder / secret).write_text("secret")
+    with (small_project(folder, BUILDING) / "compose.yaml").open("a") as file:
+        file.write(f"secrets: {{s: {{file: '{secret}'}}}}\n")
+    with Run(engine, folder, Seen()) as run:
+        run.build()
+        run.start()
+        wait_until(lambda: run.state("a") == "down", "it has printed", SECONDS)
+    assert run.observer.lines["a"] == ["base secret"]
+
+
+def test_engine_that_cannot_capture_says_so_before_the_build(engine, tmp_path, monkeypatch):
+    arguments, progress = helper.tcpdump_arguments, []
+    monkeypatch.setattr(helper, "tcpdump_arguments", lambda traits, run, _bridge: arguments(traits, run, "elsewhere"))
+    (tmp_path / "Dockerfile").write_text("FROM python:3.11-slim\n")
+    with Run(engine, small_project(tmp_path, "a: {build: .}")) as run, pytest.raises(ComposeError, match="be captured"):
+        run.build(progress.append)
+    assert [one for one in progress if one.services == ("a",)] == []

@@ -109,8 +109,9 @@ class Run:
         """Create the networks, then build or pull every image; raise `BuildError` for the first that fails.
         Before that, `warn` gets a sentence for each thing that this engine cannot do."""
         traits, seconds = self._engine.traits, self._limits.build_seconds
-        for lack in traits.lacks():
-            warn(" ".join(lack))
+        lacks = list(traits.lacks())
+        for sentence in dict.fromkeys([*(lack.what for lack in lacks), *(lack.advice for lack in lacks)]):
+            warn(sentence)
         jobs = build_jobs(self._plan, traits, self._space.path / "build")
         if not self._engine.has_image(helper.IMAGE):
             context = self._space.path / "helper"

@@ -13,7 +13,7 @@ import io
 import math
 import threading
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from functools import partial
 from typing import Any, TextIO
@@ -81,8 +81,6 @@ class LineMode:
 
         `live`: whether a user types the lines.
         """
-        if isinstance(source, io.TextIOWrapper):
-            _prepare(source)
         session = self._session
         helpers = [(LIVE_SECONDS, self._show_news), (LOOK_SECONDS, session.refresh), (SHARE_SECONDS, session.share)]
         threads = [threading.Thread(target=self._repeat, args=helper, name="prompt-helper") for helper in helpers]
@@ -90,9 +88,7 @@ class LineMode:
         try:
             for thread in threads if live else ():
                 thread.start()
-            for line in source if live else script_lines(self._noticed(source)):
-                if not bare(line) or bare(line).startswith("#"):
-                    continue
+            for line in lines_to_execute(self._noticed(prepared(source)), live=live):
                 self.submit(line)
                 self._follow()
                 if self.left is not None:
@@ -137,7 +133,8 @@ class LineMode:
             if isinstance(result, Leave):
                 self.left = result
         except FAILURES as error:
-            self._show_error(line, error)
+            with self._writing:
+                write_failure(error, self._stdout, self._stderr, as_data=self._as_data, before=unsent(line, error))
             self.status = self.status or error.status
         self._session.progress = ""
         self._show_received()
@@ -153,13 +150,6 @@ class LineMode:
             else:
                 lines = plain(paint(result, days=self._days))
             write_lines(self._stdout, lines)
-
-    def _show_error(self, line: str, error: Any) -> None:  # noqa: ANN401 -- one of FAILURES, which all have a status
-        with self._writing:
-            if self._as_data:
-                write_lines(self._stdout, [as_json(error_data(error, error.status))])
-            else:
-                write_lines(self._stderr, [*map(visible, unsent(line, error)), *render_error(error)])
 
     def _show_received(self, most: int | None = None) -> None:
         with self._writing:
@@ -183,13 +173,35 @@ class LineMode:
             write_lines(self._stderr, map(visible, self._session.notices.take_news()))
 
 
-def _prepare(source: io.TextIOWrapper) -> None:
+def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:
+    """Skip blank lines and comments. `live`: whether a user types the lines; a script may be copied from a page."""
+    return (line for line in (lines if live else script_lines(lines)) if bare(line) and not bare(line).startswith("#"))
+
+
+def write_failure(
+    error: Any,  # noqa: ANN401 -- one of FAILURES, which all have a status
+    stdout: TextIO,
+    stderr: TextIO,
+    *,
+    as_data: bool,
+    before: Iterable[str] = (),
+    columns: int = 0,
+) -> None:
+    """Write why a line has failed: as JSON among the results, else as sentences after `before`."""
+    if as_data:
+        write_lines(stdout, [as_json(error_data(error, error.status))])
+    else:
+        write_lines(stderr, [*map(visible, before), *render_error(error, columns)])
+
+
+def prepared(source: TextIO) -> TextIO:
     """Make a stream accept invalid bytes, and UTF-16 from Windows."""
-    if source in _prepared:
-        return  # a prompt before /up has read from it, and its encoding can no longer be changed
+    if not isinstance(source, io.TextIOWrapper) or source in _prepared:
+        return source  # a prompt before /up has read from it, and its encoding can no longer be changed
     _prepared.add(source)
     source.reconfigure(errors="surrogateescape")
     if not source.isatty() and isinstance(source.buffer, io.BufferedReader):
         encoding = encoding_of(source.buffer.peek(4))
         if encoding != "utf-8":
             source.reconfigure(encoding=encoding, errors="surrogateescape")
+    return source

@@ -75,7 +75,7 @@ def parse(line: str) -> Parsed:
         raise _unknown(printable(name))
     if command.name == "quit" and name.lower() != "quit" and rest:  # `/sair geral`, `/exit geral`
         command = BY_NAME["leave"]
-    return Parsed(command, _arguments(command, rest))
+    return Parsed(command, arguments_in(command, rest))
 
 
 def _split(line: str) -> tuple[str, str, str]:
@@ -84,7 +84,7 @@ def _split(line: str) -> tuple[str, str, str]:
     return (line, "", "") if found is None else (line[: found.start()], found.group(), line[found.end() :])
 
 
-def _arguments(command: Command, rest: str) -> dict[str, str]:
+def arguments_in(command: Command, rest: str) -> dict[str, str]:
     arguments = {}
     for argument, following in zip_longest(command.arguments, command.arguments[1:]):
         if following is not None and _is_left_out(argument, following, rest):

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NamedTuple
 
 from coreto.capture.summary import Summary
 from coreto.compose.run import Run
@@ -23,8 +22,10 @@ from coreto.journal.events import CoordinatorNamed, Found, Sent
 from coreto.journal.tapped_words import ROLE_NAMES
 from coreto.journal.words import in_words
 from coreto.output.results import Column, Done, Leave, Result, Rows
+from coreto.prompt.command import Argument, Command, Handler
 from coreto.prompt.errors import ChatError, UsageError
 from coreto.prompt.near import nearest
+from coreto.prompt.parse import arguments_in
 from coreto.texts import N_, _
 from coreto.texts.quantities import UnreadableError, read_duration
 from coreto.texts.written import bare, with_hyphens, without_quotes
@@ -44,15 +45,6 @@ STATES = {
 }
 COORDINATOR = ("coordinator", "coordenador")
 """These words stand for the container that was last announced, unless one has that name."""
-
-
-class Command(NamedTuple):
-    """A command; `names` has its own name first, and `run` gets the rest of the line."""
-
-    names: tuple[str, ...]
-    arguments: str
-    help: str
-    run: Callable[[Project, str], Result]
 
 
 class Project:
@@ -92,7 +84,7 @@ class Project:
 
     def execute(self, line: str, *, only_faults: bool = False) -> Result:
         """Execute a line, with or without its slash; raise `ExplainedError` if it fails."""
-        typed, *rest = bare(line).removeprefix("/").split() or [""]
+        typed, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
         command = BY_NAME.get(comparable(typed))
         if command is None and comparable(typed) in {name for fault in BY_CODE.values() for name in _names(fault)}:
             raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=typed))
@@ -102,18 +94,14 @@ class Project:
             raise UsageError(_("{error} Did you mean {near}?", error=error, near=f"/{near}") if near else error)
         if only_faults and command not in FAULT_COMMANDS:
             raise ChatError(_("You cannot use /{name} on this page.", name=typed))
-        if rest and not command.arguments:
-            raise UsageError(_("{usage} takes no arguments.", usage=f"/{command.names[0]}"))
-        if not rest and command.arguments and not command.arguments.startswith("["):
-            raise UsageError(_("Something is missing: {usage}.", usage=usage_of(command)))
         try:
-            return command.run(self, bare(line).split(maxsplit=1)[1] if rest else "")
+            return command.handler(self, **arguments_in(command, "".join(rest)))
         except UnreadableError as error:
             raise UsageError(str(error)) from None
 
     # The commands.
 
-    def status(self, _rest: str) -> Rows:
+    def status(self) -> Rows:
         summary = self.summary()
         hosts = {host.name: host for host in summary.hosts}
         labels = {
@@ -132,7 +120,7 @@ class Project:
         footer = " ".join([_("≈ is inferred from the traffic."), *summary.problems])
         return Rows(title, tuple(Column(*column) for column in labels.items()), tuple(rows), footer)
 
-    def election(self, _rest: str) -> Done | Rows:
+    def election(self) -> Done | Rows:
         announced = self.summary().announcements[-ROWS:]
         if not announced:
             return Done(_("Coordinator: unknown (no announcement was seen)"))
@@ -140,27 +128,29 @@ class Project:
         columns = _time_column(), Column("from", _("from")), Column("coordinator", _("coordinator"))
         return Rows(title, columns, tuple((one.time, one.sender, one.coordinator) for one in announced))
 
-    def findings(self, _rest: str) -> Done | Rows:
-        found = self.summary().findings
+    def findings(self) -> Done | Rows:
+        summary = self.summary()
+        found, open_questions = summary.findings, [*summary.unexamined, *summary.problems]
         if not found:
-            return Done(_("Nothing stands out."))
-        rows = tuple((one.time, f"≈ {one.text}" if one.inferred else one.text) for one in found)
-        return Rows(_("Findings: {count}", count=len(rows)), (_time_column(), Column("text", _("what happened"))), rows)
+            return Done(" ".join([_("Nothing stands out in what was examined."), *open_questions]))
+        rows = tuple((one.time, f"{'≈ ' * one.inferred}{one.text}", one.cure) for one in found)
+        columns = _time_column(), Column("text", _("what happened")), Column("cure", _("what to do"))
+        return Rows(_("Findings: {count}", count=len(rows)), columns, rows, " ".join(open_questions))
 
-    def logs(self, rest: str) -> Rows:
-        name, count = self._name_and_count(rest)
-        lines = self.run.log(name)[-count:]
+    def logs(self, name: str, count: str = "") -> Rows:
+        name, most = self._name_and_count(f"{name} {count}")
+        lines = self.run.log(name)[-most:]
         return Rows(_("The last lines of {name}:", name=name), (Column("text", ""),), tuple((line,) for line in lines))
 
-    def messages(self, rest: str) -> Rows:
-        name, count = self._name_and_count(rest)
+    def messages(self, name: str = "", count: str = "") -> Rows:
+        name, most = self._name_and_count(f"{name} {count}")
         with self.run.lock:
-            chosen = [one for one in self._messages if name in ("", one.lane, one.peer)][-count:]
+            chosen = [one for one in self._messages if name in ("", one.lane, one.peer)][-most:]
         columns = _time_column(), Column("from", _("from")), Column("to", _("to")), Column("payload", _("message"))
         rows = tuple((one.time, one.lane, one.peer, f"{one.topic} {one.payload}".strip()) for one in chosen)
         return Rows(_("The last messages: {count}", count=len(rows)), columns, rows)
 
-    def faults(self, _rest: str = "") -> Rows:
+    def faults(self) -> Rows:
         told = tell(self.run.faults())
         title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
         return Rows(title, (Column("where", _("where")), Column("what", _("problem"))), tuple(told))
@@ -179,14 +169,14 @@ class Project:
         self.run.inject(fault.read(with_hyphens(rest)))
         return self.faults()
 
-    def heal(self, rest: str) -> Done | Rows:
+    def heal(self, rest: str = "") -> Done | Rows:
         self.run.heal(Heal.read(rest).ways)
         return self.faults() if rest else Done(_(Heal.done))
 
     def write(self, rest: str) -> Done:
         return Done(" ".join(self.save(Path(without_quotes(rest).strip("\"'")).expanduser())))
 
-    def page(self, _rest: str) -> Done:
+    def page(self) -> Done:
         if self.show_page is None:
             raise ChatError(_("There is no page, because the tap was started with --no-page."))
         return Done(_("The page is open in your browser: {address}", address=self.show_page()))
@@ -221,17 +211,13 @@ def wait(run: Run, seconds: float) -> None:
         pass
 
 
-def usage_of(command: Command) -> str:
-    return f"/{command.names[0]} {_(command.arguments) if command.arguments else ''}".strip()
-
-
 def _time_column() -> Column:
     return Column("time", _("time"), moment=True)
 
 
-def _help(_project: Project, _rest: str) -> Rows:
+def _help(_project: Project) -> Rows:
     columns = Column("command", _("command")), Column("help", _("what it does"))
-    rows = tuple((usage_of(command), _(command.help)) for command in COMMANDS)
+    rows = tuple((command.usage, _(command.help)) for command in COMMANDS)
     return Rows("", columns, rows, _("As a container's name, `coordinator` means the one that was announced last."))
 
 
@@ -239,45 +225,55 @@ def _names(fault: type[Fault]) -> tuple[str, ...]:
     return fault.command(), *fault.also.split()
 
 
+def _command(
+    names: Sequence[str], explained: str, handler: Handler, *arguments: Argument, example: str = ""
+) -> Command:
+    return Command(names[0], explained, f"/{names[0]} {example}", handler, arguments, tuple(names[1:]))
+
+
+def _rest(label: str, *, optional: bool = False) -> Argument:
+    """The rest of the line, as it was typed."""
+    return Argument("rest", "file", label, optional, rest=True)
+
+
 def _of_container(fault: type[Kill | Restart | Pause | Resume], explained: str) -> Command:
-    return Command(_names(fault), N_("CONTAINER"), explained, lambda project, rest: project.strike(fault, rest))
+    return _command(
+        _names(fault), explained, lambda project, rest: project.strike(fault, rest), _rest(N_("CONTAINER")),
+        example="server-1",
+    )  # fmt: skip
 
 
+def _of_links(fault: type[Partition | Drop], explained: str, label: str, example: str) -> Command:
+    return _command(
+        _names(fault), explained, lambda project, rest: project.cut(fault, rest), _rest(label), example=example
+    )
+
+
+_CONTAINER, _COUNT = Argument("name", "role", N_("CONTAINER")), Argument("count", "role", N_("NUMBER"), optional=True)
 FAULT_COMMANDS = (
     _of_container(Kill, N_("kill a container")),
     _of_container(Restart, N_("start a container again, with the files that it had")),
     _of_container(Pause, Pause.help),
     _of_container(Resume, Resume.help),
-    Command(_names(Partition), N_("A | B,C"), Partition.help, lambda project, rest: project.cut(Partition, rest)),
-    Command(
-        _names(Drop),
-        N_("A B PERCENT"),
-        N_("drop some of the packets; TCP sends them again, later"),
-        lambda project, rest: project.cut(Drop, rest),
-    ),
-    Command(_names(Heal), N_("[A B]"), Heal.help, Project.heal),
-    Command(("faults", "falhas"), "", N_("list the active faults"), Project.faults),
+    _of_links(Partition, Partition.help, N_("A | B,C"), "server-1 | server-2,server-3"),
+    _of_links(Drop, N_("drop some of the packets; TCP sends them again, later"), N_("A B PERCENT"), "bot broker 30%"),
+    _command(_names(Heal), Heal.help, Project.heal, _rest(N_("A B"), optional=True)),
+    _command(("faults", "falhas"), N_("list the active faults"), Project.faults),
 )
 COMMANDS = (
-    Command(
-        ("status", "estado", "servers", "servidores"), "", N_("list the containers and their roles"), Project.status
-    ),
-    Command(("election", "eleicao", *COORDINATOR), "", N_("list the announcements of a coordinator"), Project.election),
-    Command(("findings", "achados"), "", N_("list what stands out"), Project.findings),
-    Command(("logs", "log"), N_("CONTAINER [NUMBER]"), N_("show what a container has printed"), Project.logs),
-    Command(
-        ("messages", "mensagens", "trace"),
-        N_("[CONTAINER] [NUMBER]"),
-        N_("show the last messages, decoded"),
-        Project.messages,
-    ),
+    _command(("status", "estado", "servers", "servidores"), N_("list the containers and their roles"), Project.status),
+    _command(("election", "eleicao", *COORDINATOR), N_("list the announcements of a coordinator"), Project.election),
+    _command(("findings", "achados"), N_("list what stands out"), Project.findings),
+    _command(("logs", "log"), N_("show what a container has printed"), Project.logs, _CONTAINER, _COUNT,
+             example="server-1 50"),
+    _command(("messages", "mensagens", "trace"), N_("show the last messages, decoded"), Project.messages,
+             Argument("name", "role", N_("CONTAINER"), optional=True), _COUNT),
     *FAULT_COMMANDS,
-    Command(("save", "salvar"), N_("FILE"), N_("save the run: FILE.html for a report, else a journal"), Project.write),
-    Command(("page", "pagina"), "", N_("show the project in the browser"), Project.page),
-    Command(("wait", "esperar"), N_("DURATION"), N_("let time pass, in a script"), Project.wait),
-    Command(("help", "ajuda", "?"), "", N_("list the commands"), _help),
-    Command(
-        ("quit", "sair", "exit"), "", N_("stop the project and remove its containers"), lambda project, rest: Leave()
-    ),
-)
+    _command(("save", "salvar"), N_("save the run: FILE.html for a report, else a journal"), Project.write,
+             _rest(N_("FILE")), example="run.html"),
+    _command(("page", "pagina"), N_("show the project in the browser"), Project.page),
+    _command(("wait", "esperar"), N_("let time pass, in a script"), Project.wait, _rest(N_("DURATION")), example="10s"),
+    _command(("help", "ajuda", "?"), N_("list the commands"), _help),
+    _command(("quit", "sair", "exit"), N_("stop the project and remove its containers"), lambda project: Leave()),
+)  # fmt: skip
 BY_NAME = {name: command for command in COMMANDS for name in command.names}

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import io
 import os
 import shutil
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
-from coreto.output.data import as_json, data_of, error_data
-from coreto.output.render import render, render_error
+from coreto.output.data import as_json, data_of
+from coreto.output.render import render
 from coreto.output.results import Done, Leave
 from coreto.output.visible import DUMB_TERMINALS, visible, write_lines
+from coreto.prompt.lines import lines_to_execute, prepared, write_failure
 from coreto.prompt.project import COMMANDS, Project
 from coreto.texts import ExplainedError
-from coreto.texts.written import bare, encoding_of
 
 NEWS_SECONDS = 0.25
 """Seconds between two looks for news."""
@@ -28,18 +27,13 @@ def run_project_prompt(project: Project, *, as_data: bool, is_plain: bool) -> in
     is_plain = is_plain or as_data or not is_person or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
     columns = shutil.get_terminal_size().columns - 1 if is_person else 0
     status = 0
-    with _script() if is_plain else _typed(project) as lines, telling_news(project):
-        for line in lines:
-            if not bare(line) or bare(line).startswith("#"):
-                continue
+    with nullcontext(prepared(sys.stdin)) if is_plain else _typed(project) as lines, telling_news(project):
+        for line in lines_to_execute(lines, live=is_person):
             try:
                 result = project.execute(line)
             except ExplainedError as error:
                 status = status or error.status
-                if as_data:
-                    write_lines(sys.stdout, [as_json(error_data(error, error.status))])
-                else:
-                    write_lines(sys.stderr, render_error(error, columns))
+                write_failure(error, sys.stdout, sys.stderr, as_data=as_data, columns=columns)
                 continue
             if isinstance(result, Leave):
                 break
@@ -76,22 +70,12 @@ def telling_news(project: Project) -> Iterator[None]:
 
 
 @contextmanager
-def _script() -> Iterator[Iterator[str]]:
-    source = sys.stdin
-    if isinstance(source, io.TextIOWrapper):
-        is_piped = not source.isatty() and isinstance(source.buffer, io.BufferedReader)
-        begin = source.buffer.peek(4) if is_piped else b""
-        source.reconfigure(errors="replace", encoding=encoding_of(begin) if begin else None)
-    yield iter(source)
-
-
-@contextmanager
 def _typed(project: Project) -> Iterator[Iterator[str]]:
     from prompt_toolkit import PromptSession
     from prompt_toolkit.completion import WordCompleter
     from prompt_toolkit.patch_stdout import patch_stdout
 
-    words = [*(f"/{command.names[0]}" for command in COMMANDS), *project.run.containers]
+    words = [*(f"/{command.name}" for command in COMMANDS), *project.run.containers]
     session: PromptSession[str] = PromptSession("tap> ", completer=WordCompleter(words, WORD=True))
     session.output.enable_cpr = False  # type: ignore[attr-defined]
 

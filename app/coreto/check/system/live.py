@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 import zmq
 
-from coreto.capture.files import CORRECTIONS_FILE, read_corrections
+from coreto.capture.files import CORRECTIONS_FILE, find_protos, read_corrections
 from coreto.check.editions import Edition
 from coreto.check.system.coordination import System
 from coreto.check.system.course import Course
@@ -115,8 +115,7 @@ def _member(container: Container) -> Member:
 
 
 def _protos(folder: Path) -> dict[str, bytes]:
-    paths = [path for path in sorted(folder.rglob("*.proto")) if not LITTER.search(path.relative_to(folder).as_posix())]
-    usable = [path for path in paths if path.is_file() and path.stat().st_size <= PROTO_BYTES_MAX]
+    usable = [path for path in find_protos(folder) if path.stat().st_size <= PROTO_BYTES_MAX]
     return {path.relative_to(folder).as_posix(): path.read_bytes() for path in usable[:PROTOS_MAX]}
 
 
