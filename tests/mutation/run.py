@@ -19,6 +19,8 @@ SUBJECTS = tomllib.loads(Path(__file__).with_name("subjects.toml").read_text("ut
 STRYKER = "@stryker-mutator/core@8.7.1"
 PYTEST_FLAGS = "--assert=plain --tb=line --disable-plugin-autoload -p timeout -p no:unraisableexception"
 """pytest starts once for each mutant; its plugins and its search for garbage would take most of the time."""
+LOOP_SECONDS = 60
+"""Tests that take this much longer than usual count as failed. A short limit would count a busy machine too."""
 SURVIVED = {0, 5, 33}
 KILLED = {1, 3, 24, -24, 36, 152, 255, -9}
 """Exit statuses that mutmut records: the tests pass or none runs the function; a test fails or never ends."""
@@ -53,6 +55,7 @@ def mutate_python(subject, folder):
         "pytest_add_cli_args_test_selection": [f"tests/{path}" for path in subject["tests"]],
         "pytest_add_cli_args": PYTEST_FLAGS.split(),
         "disable_mutation_types": ["string.wrap", "string.lower", "string.upper"],  # wording decides nothing
+        "timeout_constant": LOOP_SECONDS / 15,  # mutmut multiplies it by 15
         "use_git_change_detection": False,
     }
     lines = [f"{key} = {json.dumps(value)}" for key, value in settings.items()]
@@ -92,6 +95,7 @@ def mutate_javascript(subject, folder):
         "commandRunner": {"command": " && ".join(f"node tests/{path}" for path in subject["tests"])},
         "reporters": ["json"],
         "inPlace": True,
+        "timeoutMS": LOOP_SECONDS * 1000,
     }
     (folder / "stryker.config.json").write_text(json.dumps(settings), "utf-8")
     call(tools / "node_modules/.bin/stryker", "run", folder=folder)

@@ -1,0 +1,75 @@
+// What the page concludes from a state: who reaches whom, the majority, and the fate of a message.
+
+import { deepEqual as same } from "node:assert/strict";
+
+import * as model from "../../app/coreto/page/files/model/health.js";
+
+/** A cluster of `count` servers, in which s1 coordinates. A cut such as "s1 s2" stops that direction. */
+function cluster(count, { down = [], cuts = [], ...rest } = {}) {
+  const names = Array.from({ length: count }, (_, place) => `s${count - place}`);
+  const role = (name, kind) => [name, { name, kind, life: down.includes(name) ? "down" : "up" }];
+  return {
+    roles: Object.fromEntries([role("broker", "broker"), ...names.map((name) => role(name, "server"))]),
+    faults: Object.fromEntries(cuts.map((way) => [`cut ${way} `, {}])),
+    source: { hasParts: true },
+    broken: [],
+    epoch: 1,
+    coordinator: "s1",
+    ...rest,
+  };
+}
+const level = (state) => Object.values(model.health(state)).join(" ");
+const names = (roles) => roles.map(({ name }) => name);
+
+// Order: s2 comes before s10.
+same(names(model.servers(cluster(10))).slice(0, 3), ["s1", "s2", "s3"]);
+same(model.votersOf(cluster(3, { voters: ["s10", "s2"] })), ["s2", "s10"]);
+same(names(model.around(model.servers(cluster(5)), "s1")), ["s2", "s3", "s1", "s4", "s5"]);
+
+// A majority is more than half of the voters. Learners do not count, and a cut in one direction parts two servers.
+same([1, 2, 3, 4, 5].map(model.majorityOf), [1, 2, 2, 3, 3]);
+same(model.quorum(cluster(4, { down: ["s3", "s4"] })), { voters: 4, together: 2, group: ["s1", "s2"], enough: false });
+same(model.quorum(cluster(4, { down: ["s4"] })).enough, true);
+same(model.quorum(cluster(1, { down: ["s1"] })).group, []);
+same(model.quorum(cluster(4, { voters: ["s1", "s2", "s3"], down: ["s2", "s3"] })).group, ["s1"]);
+const s1Alone = cluster(3, { cuts: ["s1 s2", "s3 s1"] });
+const s3Alone = cluster(3, { cuts: ["s3 s2", "s1 s3"] });
+same(model.groups(s1Alone), [["s1"], ["s2", "s3"]]);
+same(model.quorum(s1Alone).group, ["s2", "s3"]);
+same(model.quorum(s3Alone).group, ["s1", "s2"]);
+same(model.groups(cluster(3, { cuts: ["s1 s2"] })), [["s1", "s2", "s3"]]);
+same(model.groups(cluster(3, { cuts: ["s1 s3"] })), [["s1", "s2", "s3"]]);
+same(model.groups(cluster(4, { cuts: ["s1 s2", "s2 s3"] })), [["s1", "s2", "s3", "s4"]]);
+
+// Only a cut makes a running server "cut off".
+const cutOff = (state) => names(model.servers(state)).filter((name) => model.isCutOff(state, name));
+same(cutOff(s1Alone), ["s1"]);
+same(cutOff(cluster(3, { down: ["s2", "s3"] })), []);
+same(cutOff(cluster(3, { down: ["s3"], cuts: ["s1 s2"] })), ["s1", "s2"]);
+same(cutOff({ ...s1Alone, voters: ["s1", "s2"] }), ["s1", "s2", "s3"]);
+
+// The health, with the fate of a message that is written now.
+same(level(cluster(3)), "healthy 3 3");
+same(level(cluster(3, { cuts: ["broker s1"] })), "degraded 3 3");
+same(level(cluster(3, { down: ["s3"] })), "degraded 2 3");
+same(level(cluster(3, { voters: ["s1", "s2", "s4"] })), "degraded 2 3");
+same(level(cluster(4, { down: ["s3", "s4"] })), "refused 2 4");
+same(level(s1Alone), "electing 2 3");
+same(level(cluster(3, { down: ["broker"] })), "unsent 3 3");
+same(level(cluster(3, { cuts: ["clients broker"] })), "unsent 3 3");
+same(level(cluster(2, { cuts: ["broker s1", "s2 broker"] })), "unsent 2 2");
+same(level(cluster(1, { roles: { s1: cluster(1).roles.s1 } })), "healthy 1 1");
+same(level(cluster(3, { epoch: 0 })), "starting 3 3");
+same(level(cluster(3, { epoch: 0, down: ["s2", "s3"] })), "refused 1 3");
+same(level(cluster(3, { broken: [{}] })), "violated 3 3");
+same(level(cluster(3, { explained: { verdict: "ok" } })), "over 3 3");
+same(level(cluster(3, { source: { hasParts: false } })), "healthy 4 4");
+same(level(cluster(3, { source: { hasParts: false }, down: ["s1"] })), "degraded 3 4");
+
+// A fault in both directions is listed once.
+function listed(...texts) {
+  const faults = texts.map((text) => text.split(" ")).map(([fault, source, target]) => ({ fault, source, target }));
+  return model.faultsInForce({ faults }).map((one) => Object.values(one).join(" ").trim());
+}
+same(listed("cut b a", "cut a b", "kill"), ["cut a b", "kill"]);
+same(listed("cut b a", "drop a b", "cut a c", "cut c b"), ["cut b a", "drop a b", "cut a c", "cut c b"]);
