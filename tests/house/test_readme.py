@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from coreto.lab.guide import chapters, documents
+
 ROOT = Path(__file__).parents[2]
 SAME_COMMANDS = ("ten-minutes", "report", "running", "lab", "jetstream", "protocol", "connect", "by-hand", "lessons/*")
 PAGES = sorted(path.relative_to(ROOT).as_posix() for name in SAME_COMMANDS for path in ROOT.glob(f"docs/en/{name}.md"))
@@ -98,6 +100,13 @@ def test_list_of_pages_contains_every_page():
     pages = {path.relative_to(ROOT / "docs").as_posix() for path in (ROOT / "docs").rglob("*.md")}
     missing = {page for page in pages if f"]({page})" not in listed and not re.match(r"\w+/(guide|lessons)/", page)}
     assert missing == {"README.md", "commands.md"}, "commands.md is a link at the released address of en/commands.md"
+
+
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_every_page_is_a_chapter_of_the_guide(language):
+    """`coreto guide` reads the list of pages, and understands only a row with one page in each language."""
+    pages = {f"{language}/{path.name}" for path in (ROOT / "docs" / language).glob("*.md")}
+    assert pages <= {chapter.path for chapter in chapters(documents(), language)}
 
 
 def test_protocol_page_advises_a_time_limit_for_replies():
