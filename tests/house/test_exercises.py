@@ -11,7 +11,9 @@ import sys
 from pathlib import Path
 
 import pytest
+from playwright.sync_api import expect
 
+from tests.support.lenses import go_to_end, tab
 from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS, environment
 
@@ -60,18 +62,31 @@ def assert_shown(expected, output):
         assert any(re.fullmatch(pattern, line.strip()) for line in lines), f"{wanted}\nis not in\n{output}"
 
 
-@pytest.mark.parametrize("title", SECTIONS)
-def test_exercise_prints_what_the_page_shows(title, tmp_path):
-    shutil.copytree(ROOT / "app/coreto", tmp_path / "app/coreto")
-    (tmp_path / ".venv").symlink_to(sys.prefix)
+def work_through(title, folder):
+    shutil.copytree(ROOT / "app/coreto", folder / "app/coreto")
+    for name, target in {".venv": sys.prefix, "docs": ROOT / "docs", "tests": ROOT / "tests"}.items():
+        (folder / name).symlink_to(target)
     for kind, block in SECTIONS[title]:
         if kind == "diff":
-            apply(block, tmp_path)
+            apply(block, folder)
         elif kind == "console":
             for step in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
                 command, *expected = step.splitlines()
-                assert_shown(expected, output_of(command, tmp_path))
+                assert_shown(expected, output_of(command, folder))
         else:
             typed = "".join(re.findall(r"^> (.*\n)", block, re.MULTILINE))
             expected = [line for line in block.splitlines() if not line.startswith("> ")]
-            assert_shown(expected, output_of(".venv/bin/coreto", tmp_path, typed))
+            assert_shown(expected, output_of(".venv/bin/coreto", folder, typed))
+
+
+@pytest.mark.parametrize("title", [title for title in SECTIONS if title != "A lens"])
+def test_exercise_prints_what_the_page_shows(title, tmp_path):
+    work_through(title, tmp_path)
+
+
+def test_lens_of_the_recipe_follows_the_playhead(browser, tmp_path):
+    work_through("A lens", tmp_path)
+    with tab(browser, (tmp_path / "run.html").as_uri()) as page:
+        page.get_by_text("Alive", exact=True).click()
+        go_to_end(page)
+        expect(page.locator("p.alive")).to_have_text("s1 s2")
