@@ -23,9 +23,10 @@ from msgspec.structs import replace
 
 from coreto.journal.file import read_journal
 from coreto.net.sockets import make_context
+from coreto.page.bundle import JOINED, joined
 from coreto.page.frames import recorded
 from coreto.page.recording import write_page
-from coreto.page.static import FILES, loaded_by
+from coreto.page.static import loaded_by, text_of
 from scripts.measuring.audience import crowd
 from scripts.measuring.flood import Flood, prepare, rate
 from scripts.measuring.key_echo import terminal
@@ -72,8 +73,13 @@ def sizes() -> bool:
 
 
 def packed(names: list[str] | tuple[str, ...]) -> float:
-    """Return the compressed size of some files of the page, in kB."""
-    return sum(len(gzip.compress((FILES / name).read_bytes())) for name in names) / 1000
+    """Return the compressed size of what a browser is sent for these files, in kB: it gets the modules joined."""
+    sent = [
+        joined(name) if name in JOINED else text_of(name)
+        for name in names
+        if name in JOINED or name.endswith((".html", ".svg"))
+    ]
+    return sum(len(gzip.compress(text.encode())) for text in sent) / 1000
 
 
 def start() -> bool:

@@ -6,7 +6,9 @@ import re
 import pytest
 
 from coreto.cli.commands import COMMANDS
+from coreto.cli.learn import MANUAL, NUMBERED
 from coreto.cli.overview import GROUPS
+from coreto.lab.path import steps
 from coreto.lab.scenarios.reading import names
 from coreto.texts import LANGUAGES
 from tests.support.program import run
@@ -39,12 +41,19 @@ def test_help_with_a_command_explains_that_command():
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_path_of_learning_has_the_tour_the_lessons_the_scenarios_and_the_scripts(language):
-    steps = json.loads(run("learn", "--json", "--lang", language).stdout)["steps"]
-    found = [step["name"] for step in steps]
+    listed = json.loads(run("learn", "--json", "--lang", language).stdout)["steps"]
+    found = [step["name"] for step in listed]
     assert found[0] == "tour"
     assert {"first-chat", "own-client", "figure-8", *names()} <= set(found)
     assert len(set(found)) == len(found)
-    assert [step["number"] for step in steps] == list(range(1, len(steps) + 1))
+    assert [step["number"] for step in listed] == list(range(1, len(listed) + 1))
+    assert {MANUAL, *(step.name for step in steps(language))} == set(NUMBERED)
+
+
+def test_scenario_is_listed_under_its_lesson():
+    lines = [line.split()[:2] for line in run("learn", "--lang", "en").stdout.splitlines()]
+    place = lines.index(["lesson", "clocks"])
+    assert lines[place - 1 : place + 2] == [["Which", "clock"], ["lesson", "clocks"], ["scenario", "clocks-and-a-liar"]]
 
 
 def test_step_runs_its_command_by_number_and_by_name():

@@ -25,7 +25,7 @@ def test_lesson_is_played_to_its_end():
     finished = run("play", LESSON, "--lang", "en", commands="\n" * 3 + "next 100\n")
     assert finished.returncode == 0
     assert "s1 gets append" in finished.stdout
-    assert "The lesson ends here. Its rule: A shorter message never shortens a log." in finished.stdout
+    assert "The script ends here. Its rule: A shorter message never shortens a log." in finished.stdout
 
 
 def test_lesson_shows_a_violation_if_its_protocol_rule_is_removed():
@@ -39,7 +39,7 @@ def test_lesson_shows_a_violation_if_its_protocol_rule_is_removed():
         ("dance", "There is no command `dance`"),
         ("next many", "`many` is not a number"),
         ("crash s9", "There is no server `s9`"),
-        ("back\nback", "The lesson begins here."),
+        ("back\nback", "The script begins here."),
         ("deliver s1 s2 letter", "Unknown message type `letter`"),
     ],
 )
@@ -54,4 +54,4 @@ def test_wrong_input_gives_a_one_sentence_error_and_the_lesson_continues(typed, 
 def test_error_for_an_unknown_lesson_lists_the_existing_ones():
     finished = run("play", "nothing", "--lang", "en")
     assert finished.returncode == 2
-    assert finished.stderr.startswith("There is no lesson called nothing. Available lessons: ")
+    assert finished.stderr.startswith("There is no script called nothing. Available scripts: ")

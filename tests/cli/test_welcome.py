@@ -28,7 +28,7 @@ def test_welcome_text_names_the_servers_and_the_first_commands(lang, processes):
     assert len(lines) == 3
     assert max(map(len, lines)) <= COLUMNS
     assert "s1, s2, s3" in lines[0]
-    assert all(command in lines[2] for command in ("/kill s3", "/tour", "/help", "/quit"))
+    assert all(command in lines[2] for command in ("/kill s3", "/learn", "/help", "/quit"))
 
 
 def test_welcome_text_suggests_to_kill_a_server_that_exists():

@@ -246,6 +246,64 @@ def test_direct_message_that_is_typed_as_a_command_puts_its_conversation_into_th
     lia.sees("até logo")
 
 
+def test_direct_message_that_is_refused_and_sent_again_stays_in_the_list(room, window):
+    with Client(room[0].broker) as client:
+        client.login("noel")
+    refuse_once = """const real = fetch;
+        globalThis.fetch = (path, options) => {
+            if (path !== "chat/send") return real(path, options);
+            globalThis.fetch = real;
+            return Promise.resolve(Response.json({ error: "no", code: "no_quorum" }));
+        };"""
+    olga = window(room[1], before=refuse_once).enter("olga")
+    olga.type("/message noel segredo")
+    expect(olga.page.locator(".chat-notice")).to_contain_text("No majority")
+    olga.open("@noel")
+    olga.tap("Send again")
+    olga.sees("segredo")
+    olga.page.wait_for_function("coreto.talk.conversations.all.get('@noel')?.joined")
+
+
+def test_phone_keeps_a_draft_folds_a_long_message_has_few_tab_stops_and_goes_back_to_the_list(room, window):
+    page = (rui := window(room[1]).enter("rui")).page
+    rui.type("/join longas")
+    rui.is_in("# longas")
+    rui.say("antes")
+    rui.type("linha\n" * 200)
+    folded = page.locator("[data-index]", has_text="linha")
+    expect(folded.locator(".chat-text")).to_have_text("linha linha linha linha …")
+    expect(page.locator("[data-index]:has([tabindex='0'])")).to_have_count(1)
+    folded.locator(".chat-more").press("ArrowUp")
+    expect(rui.message("antes").locator(".chat-more[tabindex='0']")).to_be_focused()
+    rui.tap("Show all")
+    expect(folded.locator(".chat-text")).to_have_text("linha " * 200)
+    page.fill(".chat-composer textarea", "rascunho")
+    page.reload()
+    expect(page.locator(".chat-composer textarea")).to_have_value("rascunho")
+    rui.tap("Menu")
+    expect(page.locator("dialog")).to_be_visible()
+    page.evaluate("history.back()")
+    expect(page.locator("dialog")).to_have_count(0)
+    page.evaluate("history.back()")
+    expect(page.locator(".chat-places")).to_be_visible()
+
+
+def test_phone_whose_stream_falls_silent_stops_saying_healthy_and_recovers(room, window):
+    lose_network = """const real = fetch;
+        globalThis.fetch = async (path, options) => {
+            if (path === "live" && globalThis.isLost) throw new TypeError("no network");
+            const answer = await real(path, options);
+            const transform = (part, stream) => globalThis.isLost || stream.enqueue(part);
+            return path === "live" ? new Response(answer.body.pipeThrough(new TransformStream({ transform }))) : answer;
+        };"""
+    page = window(room[1], before=lose_network).enter("sara").page
+    expect(page.locator(".pill")).to_have_text("Healthy")
+    page.evaluate("globalThis.isLost = true")
+    expect(page.locator(".pill.bad")).to_be_visible()
+    page.evaluate("globalThis.isLost = false")
+    expect(page.locator(".pill")).to_have_text("Healthy")
+
+
 def test_hostile_text_stays_text_and_commands_answer_outside_the_conversation(room, window):
     phone = window(room[1], before=NO_STORAGE).enter("<b>__proto__")
     phone.say(HOSTILE)

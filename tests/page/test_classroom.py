@@ -2,17 +2,16 @@
 
 import json
 
-import pytest
-
-from coreto.lab.cards import lessons, read_lesson
+from coreto.lab.cards import lessons
 from coreto.lab.guide import documents, questions
-from coreto.page import classroom
+from coreto.lab.path import steps
+from coreto.page import votes
 from coreto.page.classroom import Classroom
 from coreto.page.routes import Call
+from coreto.page.votes import ADDRESS_VOTERS_MAX, VOTERS_MAX, Votes
 from tests.page.test_server import Site
 
 PAGES = documents()
-PLAN = "# T\n\n[x](y)\n\nGoal.\n\n### Which?\n\n- A: one\n- B: two\n\n{result}\n\n## Questions\n\n1. **Why?** So.\n"
 
 
 def test_cards_do_the_same_in_both_languages_and_have_the_printed_sheet():
@@ -21,25 +20,57 @@ def test_cards_do_the_same_in_both_languages_and_have_the_printed_sheet():
         for lesson in found:
             plan = PAGES[f"{language}/lessons/{lesson.name}.md"].decode()
             assert [question for question, _answer in lesson.sheet] == questions(plan)
-        return [[(len(c.choices), c.answer, c.action, c.lens, c.shown) for c in lesson.cards] for lesson in found]
+        cards = [
+            [(len(c.choices), c.answer, c.action, c.lens, c.shown, c.moves, c.script) for c in one.cards]
+            for one in found
+        ]
+        return list(zip(cards, [lesson.further for lesson in found], strict=True))
 
     assert shape("en") == shape("pt")
-    assert len(shape("en")) == 5
+    assert len(shape("en")) == 8
 
 
-@pytest.mark.parametrize("result", ["**Answer C · Log.** So.", "**Log.** So.", "**Answer A · Nowhere.** So.", "So."])
-def test_card_without_a_lens_or_with_a_wrong_answer_is_an_error(result):
-    with pytest.raises(ValueError, match="Which"):
-        read_lesson("t", "T", PLAN.format(result=result))
+def test_everything_that_a_plan_names_to_go_on_with_stands_under_its_lesson():
+    parts = {step.name: step.part for step in steps("en")}
+    for lesson in lessons(PAGES, "en"):
+        assert [parts.get(name) for name in lesson.further] == [lesson.title] * len(lesson.further)
 
 
-def test_only_the_teacher_presents_and_phones_learn_the_answer_when_the_vote_has_closed(monkeypatch):
-    monkeypatch.setattr(classroom, "VOTERS_MAX", 2)
-    room = Classroom()
+def test_one_computer_cannot_fill_the_vote_and_several_cannot_lock_a_phone_out():
+    cast = Votes()
+    assert sum(cast.cast(f"0 {number}", "10.0.0.0", 0) for number in range(VOTERS_MAX)) == ADDRESS_VOTERS_MAX
+    for address in range(1, 8):
+        for number in range(ADDRESS_VOTERS_MAX):
+            cast.cast(f"{address} {number}", f"10.0.0.{address}", 0)
+    assert all(cast.cast(f"phone {number}", f"10.0.1.{number}", 1) for number in range(40))
+    assert not cast.cast("one more", "10.0.0.0", 0)
+    assert cast.counts(2, is_one_each=False) == [VOTERS_MAX - 40, 40]
+    assert cast.counts(2, is_one_each=True) == [8, 40]
+
+
+def test_card_keeps_its_messages_when_the_teacher_goes_back_to_it(tmp_path):
+    site = Site(parts=[Classroom(tmp_path)])
+
+    def show(card, **more):
+        body = {"lesson": "failover", "card": card, **more}
+        return json.loads(site.ask("/present", method="POST", body=body).body)["card"]
+
+    try:
+        stored = {"text": "oi", "code": "", "index": 7, "user": "prof"}
+        show(0, is_answered=True, outcomes=[stored])
+        assert (show(1)["earlier"], show(1)["outcomes"]) == ([stored], [])
+        assert show(0, is_answered=True)["outcomes"] == [stored]
+    finally:
+        site.server.stop()
+
+
+def test_only_the_teacher_presents_and_phones_learn_the_answer_when_the_vote_has_closed(monkeypatch, tmp_path):
+    monkeypatch.setattr(votes, "VOTERS_MAX", 2)
+    room = Classroom(tmp_path)
     site = Site(parts=[room])
 
     def news(right):
-        return json.loads(next(room.news(Call(right, "", {}))))
+        return json.loads(next(room.news(Call(right, "", {}))).splitlines()[-1])
 
     def post(path, right, **body):
         return site.ask(path, method="POST", right=right, body=body)
@@ -50,6 +81,8 @@ def test_only_the_teacher_presents_and_phones_learn_the_answer_when_the_vote_has
     try:
         assert post("/present", "watch", lesson="failover", card=1).status == 403
         assert site.ask("/cards", right="chat").status == 403
+        assert post("/cards", "watch", name="a.md", content="", lang="en").status == 403
+        assert set(json.loads(site.ask("/cards", right="watch").body)) == {"en", "pt"}
         assert post("/present", "teach", lesson="failover", card=99).status == 400
         post("/present", "teach", lesson="failover", card=1)
         poll = news("chat")["poll"]
@@ -59,5 +92,11 @@ def test_only_the_teacher_presents_and_phones_learn_the_answer_when_the_vote_has
         post("/present", "teach", lesson="failover", card=1, is_answered=True)
         assert json.loads(vote("b", 1).body) == {"error": "closed"}
         assert (news("watch")["card"]["votes"], news("chat")["poll"]["answer"]) == ([0, 1, 1], 1)
+        post("/present", "teach", lesson="failover", card=1, is_answered=True, is_one_each=True)
+        assert (news("watch")["card"]["votes"], news("watch")["card"]["most_from_one"]) == ([0, 0, 1], 2)
+        assert site.ask("/votes?lesson=failover&lang=pt", right="watch").status == 403
+        rows = site.ask("/votes?lesson=failover&lang=pt").body.decode("utf-8-sig").split("\r\n")
+        assert rows[0].startswith("aula;cartão;pergunta;")
+        assert rows[2].endswith(";B: Ela espera um instante e ganha o ✓;1;1;0")
     finally:
         site.server.stop()

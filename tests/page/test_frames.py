@@ -11,6 +11,7 @@ from coreto.journal.traffic import Applied, AppliedEntry, Item, LogChanged, Logg
 from coreto.page.frames import LOST_SECONDS, REPORT_SECONDS, SAMPLES_MAX, Frames, recorded
 from coreto.page.link import EventQueue
 from coreto.page.snapshots import REPEAT_SECONDS
+from tests.support.lenses import TALK, scripted
 
 
 def sent(number, *, to="s2", time=1.0, **more):
@@ -135,3 +136,12 @@ def test_logs_from_before_the_first_browser_reach_it_and_are_repeated_for_later_
     assert frames.frame(queue.take()[1], 10.0).reports == [listed, latest]
     assert frames.frame([], 10.1).reports == []
     assert frames.frame([], 10.0 + REPEAT_SECONDS).reports == [listed, latest]
+
+
+def test_frames_do_not_tell_who_writes_privately_to_whom():
+    frames = recorded(scripted(3, TALK)[0])
+    entries = [
+        entry for frame in frames for one in frame.reports if isinstance(one, LogChanged) for entry in one.entries
+    ]
+    named = {(entry.kind, entry.user, entry.topic) for entry in entries if entry.kind in ("message", "publish")}
+    assert named == {("message", "", ""), ("publish", "bia", "geral")}

@@ -6,6 +6,7 @@ from playwright.sync_api import expect
 
 from coreto.journal.events import ClockRound, FaultChanged, Promised, RoleChanged
 from coreto.journal.traffic import LogChanged
+from tests.support.browser import serious_accessibility_problems
 from tests.support.lenses import (
     TALK,
     check_log,
@@ -38,10 +39,12 @@ def events_on_screen(page):
     )
 
 
-def check_sums(events, *, by_the_book):
+def check_sums(events, *, by_the_book, is_from_zero=True):
     counters, carried = {}, {}
     for event in events:
         before = counters.get(event["who"], 0)
+        if not is_from_zero and event["who"] not in counters:  # its earlier events are not drawn
+            before = numbers(event["note"])[0] if "receive" in event["looks"] else event["value"] - 1
         if "receive" in event["looks"]:
             came = carried[event["message"]]
             assert event["note"] == f"max({before},{came}){'+1' if by_the_book else ''}"
@@ -69,11 +72,12 @@ def check_shading(events):
 
 
 def test_every_lamport_sum_and_the_shading_follow_from_the_lanes(browser, tmp_path):
-    with tab(browser, exported(scripted(3, TALK)[0], tmp_path)) as page:
+    more = "publish ana geral a", "publish caio geral b", "run 0.2"
+    with tab(browser, exported(scripted(3, TALK, *more)[0], tmp_path)) as page:
         press(page, "t")
         events = events_on_screen(page)
         receipts = [event["who"] for event in events if "receive" in event["looks"]]
-        assert receipts == ["bia", "ana", "caio", "ana", "caio", "bia"]
+        assert receipts == ["ana", "caio", "bia", "caio", "ana", "bia"]  # and none for a direct message
         check_sums(events, by_the_book=True)
         for place in range(len(events)):
             page.locator(".event").nth(place).press("Enter")
@@ -84,7 +88,7 @@ def test_every_lamport_sum_and_the_shading_follow_from_the_lanes(browser, tmp_pa
         check_sums(events_on_screen(page), by_the_book=False)
         page.get_by_role("button", name="Programs").click()
         assert {event["who"] for event in events_on_screen(page)} == {"broker", "s1", "s2", "s3"}
-        check_sums(events_on_screen(page), by_the_book=False)
+        check_sums(events_on_screen(page), by_the_book=False, is_from_zero=False)
 
 
 def test_message_in_the_sandbox_arrives_only_when_it_is_delivered(browser, tmp_path):
@@ -155,6 +159,14 @@ def test_berkeley_round_adds_up_and_has_the_corrections_that_were_sent(browser, 
             assert average == pytest.approx(sum(clock.offset for clock in real.clocks) / 3, abs=0.002)
 
 
+def test_recording_that_opens_at_a_turned_clock_shows_it_turned(browser, tmp_path):
+    before = scripted(3)[0]
+    events, _ = scripted(3, "clock s1 5", "run 6")
+    turned = FaultChanged(role="cluster", fault="skew", target="s1", amount=5, time=before[-1].time)
+    with tab(browser, exported([*events, turned], tmp_path)) as page:
+        expect(page.locator(".dial[data-server=s1] .ahead")).to_have_text("+5.00 s")
+
+
 def test_round_is_not_shown_beside_a_clock_that_was_turned_after_it(browser, tmp_path):
     events, _ = scripted(3, "clock s1 5", "run 6")
     turned = FaultChanged(role="cluster", fault="skew", target="s2", amount=5, time=events[-1].time + 1)
@@ -191,12 +203,31 @@ def test_election_goes_through_five_phases_and_shows_the_promises_of_the_journal
             expect(page.locator(".phases .now")).to_contain_text(phase)
             assert page.locator(".voter .roof").count() == (phase in ("First entry", "Announcement"))
             if servers == 3 and phase in ARROWS:
-                expect(page.locator(".exchange")).to_have_text([ARROWS[phase], "s2 → s3: no answer"])
+                expect(page.locator(".exchange")).to_have_text([ARROWS[phase], "s2 → s3: no answer", ""])
             if phase == "Promise":
                 assert set(page.locator(".ballot.yes").all_inner_texts()) == promised | {won.name}
                 assert numbers(page.inner_text(".tally")) == [len(promised) + 1, servers]
         ranks = [numbers(text)[0] for text in page.locator(".ring span").all_inner_texts()]
         assert ranks == [*range(1, servers + 1)]
+
+
+def test_servers_keep_their_places_when_the_last_one_coordinates(browser, tmp_path):
+    with tab(browser, exported(scripted(3, "run 1")[0], tmp_path)) as page:
+        press(page, "e")
+        expect(page.locator(".ring b")).to_have_text(["s1", "s2", "s3"])
+        expect(page.locator(".exchange")).to_have_text(["", "s3 → s2: heartbeats", "s3 → s1: heartbeats"])
+
+
+def test_same_moves_by_hand_give_bully_two_coordinators_and_the_majority_one(browser, tmp_path):
+    with tab(browser, exported(scripted(3)[0], tmp_path)) as page:
+        press(page, "e")
+        for name in ("Bully", "cut off: s3"):
+            page.get_by_role("button", name=name, exact=True).click()
+        expect(page.locator("h1")).to_have_text("Bully has two coordinators: s2 and s3. By majority, s2 coordinates.")
+        expect(page.locator(".sent li")).to_have_text(
+            ["s1 → s2, s3 (lost): ELECTION", "s2 → s1: OK", "s2 → s3 (lost): ELECTION", "s2 → s1: COORDINATOR"]
+        )
+        assert serious_accessibility_problems(page) == []
 
 
 def test_ring_of_a_follower_runs_out_when_it_suspects_the_coordinator(browser, tmp_path):
@@ -234,7 +265,7 @@ def disks_of(stage):
 @pytest.mark.parametrize(
     ("servers", "commands", "headline"),
     [
-        (1, [], "is on 1 of 1 disk and committed, so ana has the ✓"),
+        (1, ["publish ana geral a", "run 1"], "is on 1 of 1 disk and committed, so ana has the ✓"),
         (3, ["crash s3", "run 4", "publish bia geral a", "run 1"], "is on 2 of 3 disks and committed, so bia has"),
         (5, ["partition s4 s5 | s1 s2 s3", "publish bia geral a", "run 0.5"], "is on 2 of 5 disks, so bia has no ✓"),
         (9, ["crash s1", "publish bia geral a", "run 1"], "is on 8 of 9 disks and committed"),

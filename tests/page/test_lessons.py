@@ -61,8 +61,9 @@ def test_step_that_takes_too_long_is_stopped_and_the_next_one_succeeds(monkeypat
     playing = Lessons()
     try:
         with monkeypatch.context() as patched:
-            patched.setattr(lessons, "ANSWER_SECONDS", 0.001)  # less than the child needs to start
-            assert "too long" in json.loads(playing.ask(asked))["error"]
+            patched.setattr(lessons, "ANSWER_SECONDS", 0.001)
+            endless = Asked("en", NAME, (NEXT, *["run 60"] * 900))
+            assert "too long" in json.loads(playing.ask(endless))["error"]
         assert len(json.loads(playing.ask(asked))["steps"]) == 1
     finally:
         playing.close()

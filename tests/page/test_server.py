@@ -65,12 +65,12 @@ class Site:
         self.server = PageServer(feed, self.keys, self.people, parts=parts, names=[PROXY], trouble=self.troubles.append)
         self.host = f"127.0.0.1:{self.server.start(listen('127.0.0.1', 0))}"
 
-    def ask(self, path, *, right="teach", method="GET", body=None, **changes):
+    def ask(self, path, *, right="teach", method="GET", body=None, machine="127.0.0.1", **changes):
         """Send what our own page would send, with some headers changed, or left out (None); return the answer."""
         headers = {"Host": self.host, "Origin": f"http://{self.host}", "Content-Type": "application/json"}
         headers |= {KEY_HEADER: self.keys.key(right), TAB_HEADER: TAB}
         headers |= {name.replace("_", "-"): value for name, value in changes.items()}
-        connection = http.client.HTTPConnection(self.host, timeout=SECONDS)
+        connection = http.client.HTTPConnection(self.host, timeout=SECONDS, source_address=(machine, 0))
         connection.putrequest(method, path, skip_host=True)
         body = b"" if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
         for name, value in {**headers, "Content-Length": str(len(body))}.items():
@@ -94,6 +94,14 @@ LINE = {"line": "/kill s3", "lang": "en", "number": "1"}
 def test_command_from_our_own_page_is_executed(site):
     answer = site.ask("/run", method="POST", body=LINE)
     assert (answer.status, json.loads(answer.body)) == (200, {"done": "/kill s3"})
+
+
+def test_key_of_the_teacher_only_watches_from_another_computer(site):
+    assert site.ask("/run", method="POST", body=LINE, machine="127.0.0.9").status == 200
+    assert site.people.lines[-1] == ("watch", "/kill s3", "127.0.0.9")
+    body = {"name": "", "lang": "en"}
+    statuses = [site.ask("/play", method="POST", body=body, machine=one).status for one in ("127.0.0.9", "127.0.0.1")]
+    assert statuses == [403, 200]
 
 
 def test_only_commands_from_the_chat_page_carry_the_address_of_the_browser(site):
@@ -242,7 +250,8 @@ def test_guide_lists_the_lessons_and_the_scenarios_with_their_answers(site):
 
 def test_chapter_of_the_guide_can_be_read_without_a_key(site):
     listed = json.loads(site.ask("/guide?lang=pt").body)["chapters"]
-    assert {"name": "first-chat", "title": "O primeiro chat e o relógio de Lamport"} in listed
+    assert {"name": "lessons", "title": "Aulas"} in listed
+    assert not {"first-chat", "split-brain"} & {chapter["name"] for chapter in listed}
     answer = site.ask("/guide/pt/first-chat", **{KEY_HEADER: None})
     assert answer.status == 200
     assert answer.body.decode().startswith("O primeiro chat")

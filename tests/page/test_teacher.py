@@ -68,6 +68,10 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_d
     press(page, " ")
     expect(page.locator(".mode")).to_have_text("Held")
     expect(page.locator(".outcome")).to_contain_text("no ✓ yet")
+    while "has its" not in page.inner_text(".outcome"):
+        press(page, " ")
+    expect(page.locator(".outcome")).to_contain_text("On 2 of 3 disks.")
+    assert page.locator(".machine b").all_inner_texts() == ["s1", "s2", "s3"]
     press(page, "1")
     expect(page.locator(".page-notice")).to_contain_text("in the past")
     press(page, "End")
@@ -137,7 +141,7 @@ def test_figure_8_plays_in_the_lenses_with_and_without_its_rule_and_no_branch_is
     assert serious_accessibility_problems(page) == []
     page.get_by_role("button", name="Figure 8").click()
     page.get_by_role("button", name="(c) 4 of 5").click()
-    expect(page.locator("h1")).to_contain_text("Entry 3 is on 4 of 5 disks, but waits")
+    expect(page.locator("h1")).to_contain_text("“x” is on 4 of 5 disks, but waits")
     shown = log_on_screen(page)
     assert (shown["commit"], shown["rows"]["s5"]) == (1, {"1": 1, "2": 2})
     assert serious_accessibility_problems(page) == []
@@ -146,8 +150,9 @@ def test_figure_8_plays_in_the_lenses_with_and_without_its_rule_and_no_branch_is
     assert log_on_screen(page)["commit"] == 3
     press(page, " ")
     expect(page.locator(".verdict.invalid")).to_contain_text("must never happen")
-    page.get_by_role("switch", name="Rule on").click()
+    page.get_by_role("switch", name="Rule off").click()
     expect(page.locator(".story")).to_contain_text("That is legal")
+    expect(page.locator("h1")).to_contain_text("“x” is on 2 of 5 disks, but lost")
     page.get_by_role("button", name="(c) 4 of 5").click()
     expect(page.locator(".story")).to_contain_text("does not commit")
     page.get_by_text("Your move").click()
@@ -165,8 +170,7 @@ def test_figure_8_plays_in_the_lenses_with_and_without_its_rule_and_no_branch_is
 @pytest.mark.full
 def test_scenario_plays_on_its_own_cluster_with_questions_and_a_verdict(page):
     press(page, "g")
-    page.locator(".path li", has_text="Watch a scenario").locator("summary").click()
-    page.locator("button", has=page.get_by_text("The coordinator is killed", exact=True)).click()
+    page.click("[data-lesson=failover] [data-step=coordinator-killed]")
     page.get_by_role("button", name="Show the answer").first.click()
     expect(page.locator(".answer")).to_be_visible()
     expect(page.locator(".verdict.valid")).to_be_visible(timeout=200_000)

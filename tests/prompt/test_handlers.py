@@ -665,6 +665,6 @@ def test_servers_and_status_keep_their_released_json_keys(session):
     assert (status["facts"]["coordinator"], len(status["rows"])) == ("s3", 3)
 
 
-def test_first_step_of_learn_is_the_tour(run):
-    assert run("/learn").splitlines()[2].split()[:2] == ["0", "tour"]
-    assert run("/learn 0") == run("/tour") == run("/lab tour")
+def test_first_step_of_learn_lists_what_to_try_and_keeps_its_earlier_names(run):
+    assert run("/learn").splitlines()[2].split()[0] == "first-steps"
+    assert run("/learn first-steps") == run("/learn 0") == run("/tour") == run("/lab tour")

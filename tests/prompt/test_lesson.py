@@ -1,4 +1,4 @@
-"""The lab guide in a chat."""
+"""A scenario in a chat."""
 
 import pytest
 
@@ -42,6 +42,10 @@ def test_lesson_can_be_chosen_by_its_number(go_on):
     assert go_on("/learn 1") == go_on("/learn coordinator-killed")
 
 
+def test_lesson_at_the_prompt_leads_to_the_page(go_on):
+    assert "Type /page and open Learn" in " ".join(go_on("/learn bully")[0].split())
+
+
 def test_unknown_lesson_is_refused(go_on):
-    with pytest.raises(ChatError, match="type /learn to see all lessons"):
+    with pytest.raises(ChatError, match="type /learn to see all steps"):
         go_on("/learn nothing")

@@ -84,10 +84,10 @@ def test_impossible_command_gives_the_reason_and_changes_nothing(game, text, why
 
 
 def test_step_before_the_start_or_after_the_end_of_a_lesson_is_refused(game):
-    with pytest.raises(PlayError, match="The lesson begins here"):
+    with pytest.raises(PlayError, match="The script begins here"):
         game.back()
     with pytest.raises(PlayError, match="no servers are running yet"):
         game.do("tick 1")
     finish(game)
-    with pytest.raises(PlayError, match="The lesson ends here"):
+    with pytest.raises(PlayError, match="The script ends here"):
         game.next()

@@ -22,11 +22,10 @@ COLUMNS = 118
 
 WORDS: Mapping[str, Mapping[str, str]] = {
     "en": {
-        "guide": "Lab guide",
+        "guide": "Scenarios",
         "introduction": "Made by `scripts/guide` from the scenarios that come with the program. Each page says what "
-        "happens, what to watch, and asks. `coreto scenario list` names them, `coreto scenario run NAME` runs one on "
-        "a separate cluster and judges it, `coreto tour` shows three of them in two minutes. How to write one: "
-        "[scenarios](../scenarios.md).",
+        "happens, what to watch, and asks. `coreto learn` lists each under its lesson, and `coreto learn NAME` runs "
+        "one on a separate cluster and judges it. You can [write your own](../scenarios.md).",
         "other": "[Em português](../../pt/guide/{file})",
         "back": "[All scenarios](README.md)",
         "run": "Run it, and keep its journal and its picture:",
@@ -59,11 +58,10 @@ WORDS: Mapping[str, Mapping[str, str]] = {
         "the others, `{others}` all of them.",
     },
     "pt": {
-        "guide": "Guia de laboratório",
+        "guide": "Cenários",
         "introduction": "Feito por `scripts/guide` a partir dos cenários que vêm com o programa. Cada página diz o que "
-        "acontece, o que observar, e pergunta. `coreto scenario list` os nomeia, `coreto scenario run NOME` roda um "
-        "deles num cluster próprio e o julga, `coreto tour` mostra três deles em dois minutos. Como escrever um: "
-        "[cenários](../scenarios.md).",
+        "acontece, o que observar, e pergunta. `coreto learn` lista cada um sob a sua aula, e `coreto learn NOME` "
+        "roda um deles num cluster próprio e o julga. Você pode [escrever o seu](../scenarios.md).",
         "other": "[In English](../../en/guide/{file})",
         "back": "[Todos os cenários](README.md)",
         "run": "Rode-o, e guarde o diário e a figura:",

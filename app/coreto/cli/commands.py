@@ -460,8 +460,9 @@ JOURNAL_COMMANDS = (
 )  # fmt: skip
 
 LAB_COMMANDS = (
-    Command("learn", N_("follow the path: tour, lessons, experiments, the protocol"), "learn:run_learn", (
-        value("step", "STEP", None, N_("number or name of a step (default: list them all)"), nargs="?"), JSON,
+    Command("learn", N_("follow the path: lessons, scenarios and scripts"), "learn:run_learn", (
+        value("step", "STEP", None,
+              N_("name of a step, or the file of your own lesson (default: list the path)"), nargs="?"), JSON,
     )),
     Command("scenario", N_("run scenarios: a real cluster with faults, and a verdict at the end"), "",
             (JSON, OLDER_FORMS), (
@@ -483,19 +484,19 @@ LAB_COMMANDS = (
         switch("--json", N_("print only the verdict, as JSON")),
         REPORTS,
     )),
-    Command("guide", N_("read the ready-made lessons and the rest of the guide offline"),
+    Command("guide", N_("read the manual and the plans of the lessons offline"),
             "guide:run_guide", (
         value("name", "NAME", None, N_("name of the chapter (default: list them all)"), nargs="?"),
         switch("--sheet", N_("print only the questions of a lesson, as a sheet for students")),
         value("--save", "FOLDER", None, N_("write all chapters and question sheets to this new folder")),
         JSON,
     )),
-    Command("play", N_("play protocol lessons step by step"), "play:run_play", (
+    Command("play", N_("play protocol scripts step by step"), "play:run_play", (
         value("lesson", "NAME|FILE", None,
-              N_("name of the lesson, or a script of your own (default: list the lessons)"), nargs="?"),
+              N_("name of the script, or a file of your own (default: list the scripts)"), nargs="?"),
         switch("--to-the-end", N_("play every step without asking; exit status 1 if a check or an invariant fails")),
         JOURNAL, OLDER_FORMS,
-        switch("--all", N_("also list the protocol scripts that are not lessons (in English only)")),
+        switch("--all", N_("also list the scripts that are not on the path (in English only)")),
         switch("--json", N_("print the list as JSON")),
         REPORTS,
     )),

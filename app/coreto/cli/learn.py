@@ -1,72 +1,116 @@
-"""`coreto learn`: everything that teaches, as one numbered path. Each step runs the command that does the work."""
+"""`coreto learn`: lists the path of learning, runs one of its steps, or reads a teacher's own lesson."""
 
 from __future__ import annotations
 
 import argparse
 import os
+import sys
 from collections.abc import Iterator
-from typing import NamedTuple
+from pathlib import Path
+
+import msgspec
 
 from coreto.cli.parser import parse
 from coreto.cli.printing import show_data
 from coreto.cli.statuses import DONE, USAGE, CommandError
-from coreto.lab.guide import chapters, documents
-from coreto.lab.scenarios.reading import built_in
-from coreto.output.visible import visible
+from coreto.lab.cards import LENSES, LETTERS, Lesson
+from coreto.lab.guide import chapters, documents, named
+from coreto.lab.path import KINDS, Step, steps
+from coreto.output.visible import visible, write_lines
+from coreto.page.own_lessons import LessonError, read_own
 from coreto.prompt.near import nearest
-from coreto.simulator.lessons import read_lessons
 from coreto.texts import _, choose_language
+from coreto.texts.written import with_home
 
-
-class Step(NamedTuple):
-    """One step of the path."""
-
-    part: str
-    name: str
-    title: str
-    command: tuple[str, ...]
-    """The words after `coreto`."""
+COMMANDS = {"tour": (), "lesson": ("guide",), "scenario": ("scenario", "run"), "script": ("play",)}
+"""The words between `coreto` and the name of a step."""
+NUMBERED = (
+    "tour", "ten-minutes", "first-chat", "failover", "clocks", "partition", "own-client", "blank-disk",
+    "clocks-and-a-liar", "coordinator-killed", "duplicate-requests", "first-election", "highest-returns",
+    "lamport-and-wall-clock", "lossy-network", "no-majority", "paused-coordinator", "prefix-topics", "reference-lost",
+    "slow-joiner", "split-brain", "killed-before-the-reply", "highest-rank-with-an-old-log", "figure-8", "same-counter",
+    "isolated-coordinator", "late-short-append", "promise-before-sync", "erased-folder", "two-coordinators",
+    "rolled-back-write", "bully", "vector-clocks",
+)  # fmt: skip
+"""A release numbered the steps, so a step keeps its number wherever it stands on the path. New names go last."""
+MANUAL = "ten-minutes"
+"""A page of the manual that has a number too."""
 
 
 def run_learn(options: argparse.Namespace) -> int:
     language = choose_language(options.lang, os.environ)
-    path = list(_steps(language))
-    if options.step is not None:
-        chosen = parse([*_find(options.step, path).command, "--lang", language, *(["--json"] * options.json)])
-        return int(chosen.run(chosen))
-    if options.json:
-        show_data({"steps": [{"number": number, **step._asdict()} for number, step in enumerate(path, 1)]})
+    path = steps(language)
+    manual = named(MANUAL, chapters(documents(), language))
+    assert manual is not None
+    numbered = {step.name: step for step in path} | {MANUAL: Step("lesson", manual.name, manual.title, path[0].part)}
+    if options.step is None and options.json:
+        order = {step.name: place for place, step in enumerate(path, 1)}
+        show_data(
+            {"steps": [_data(number, numbered[name], order.get(name)) for number, name in enumerate(NUMBERED, 1)]}
+        )
         return DONE
-    longest, part = max(len(step.name) for step in path), ""
-    for number, step in enumerate(path, 1):
+    if options.step is None:
+        write_lines(sys.stdout, list(map(visible, _listed(path))))
+        return DONE
+    for number, name in enumerate(NUMBERED, 1):
+        if options.step.lower() in (str(number), name, numbered[name].name):
+            chosen = parse([*_command(numbered[name]), "--lang", language, *(["--json"] * options.json)])
+            return int(chosen.run(chosen))
+    return _read_file(options)
+
+
+def _command(step: Step) -> tuple[str, ...]:
+    return (*COMMANDS[step.kind], step.name)
+
+
+def _data(number: int, step: Step, order: int | None) -> dict[str, object]:
+    """`order` is the place of the step on the path."""
+    kind = step.kind if order else "page"
+    return {"number": number, **step._asdict(), "command": _command(step), "kind": kind, "order": order}
+
+
+def _listed(path: list[Step]) -> Iterator[str]:
+    kinds = {kind: _(word) for kind, word in KINDS.items()}
+    room, longest, part = max(map(len, kinds.values())), max(len(step.name) for step in path), ""
+    for step in path:
         if step.part != part:
-            print(part := step.part)
-        print(visible(f"  {number:2}  {step.name:{longest}}  {step.title}"))
-    print(_("To begin, run `coreto learn 1`. A step can also be chosen by its name."))
+            yield (part := step.part)
+        title = "" if step.kind == "lesson" else step.title
+        yield f"  {kinds[step.kind]:{room}}  {step.name:{longest}}  {title}".rstrip()
+    yield ""
+    yield _("A lesson is 50 minutes of cards, on the page under Learn; here you read its plan.")
+    yield _("A scenario runs on a real cluster. A script plays the protocol message by message.")
+    yield _("To begin, run `coreto learn tour`.")
+
+
+def _read_file(options: argparse.Namespace) -> int:
+    wanted = options.step
+    file = Path(with_home(wanted))
+    if not (os.path.lexists(file) or file.suffix or len(file.parts) > 1):
+        if near := nearest(wanted, list(NUMBERED)):
+            raise CommandError(_("There is no step {name}. Did you mean {near}?", name=wanted, near=near), USAGE)
+        raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn`.", name=wanted), USAGE)
+    try:
+        lesson = read_own(file)
+    except LessonError as error:
+        raise CommandError(str(error), USAGE) from None
+    if options.json:
+        show_data(msgspec.to_builtins(lesson))
+    else:
+        write_lines(sys.stdout, list(map(visible, _cards(lesson))))
     return DONE
 
 
-def _steps(language: str) -> Iterator[Step]:
-    part = _("First look")
-    yield Step(part, "tour", _("Everything in three minutes"), ("tour",))
-    for chapter in chapters(documents(), language):
-        if chapter.path.endswith("/ten-minutes.md"):
-            yield Step(part, chapter.name, chapter.title, ("guide", chapter.name))
-        elif "/lessons/" in chapter.path and not chapter.path.endswith("README.md"):
-            yield Step(_("Lessons of 50 minutes"), chapter.name, chapter.title, ("guide", chapter.name))
-    for name, scenario in built_in().items():
-        title = scenario.title.in_language(language)
-        yield Step(_("Experiments on a real cluster"), name, title, ("scenario", "run", name))
-    for lesson in read_lessons():
-        if lesson.is_lesson:
-            title = lesson.title.in_language(language)
-            yield Step(_("The protocol, message by message"), lesson.name, title, ("play", lesson.name))
-
-
-def _find(wanted: str, path: list[Step]) -> Step:
-    for number, step in enumerate(path, 1):
-        if wanted.lower() in (str(number), step.name):
-            return step
-    if near := nearest(wanted, [step.name for step in path]):
-        raise CommandError(_("There is no step {name}. Did you mean {near}?", name=wanted, near=near), USAGE)
-    raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn`.", name=wanted), USAGE)
+def _cards(lesson: Lesson) -> Iterator[str]:
+    """Yield what was understood of a lesson."""
+    yield from filter(None, (lesson.title, lesson.goal))
+    for number, card in enumerate(lesson.cards, 1):
+        yield from ("", f"{number}. {card.sentence}")
+        for place, choice in enumerate(card.choices):
+            yield f"   {'✓' if place == card.answer else ' '} {LETTERS[place]}: {choice}"
+        yield from (f"   {line}" for line in (*card.shown.splitlines(), *card.moves, card.script) if line)
+        yield from (f"   > {line}" for line in card.action)
+        yield f"   [{LENSES[card.lens][0]}] {card.result}"
+    for number, (question, answer) in enumerate(lesson.sheet, 1):
+        yield from ("", f"{number}) {question}", f"   {answer}")
+    yield from ("", _("The lesson has no mistakes. To give it, add the file on the page, under Learn."))

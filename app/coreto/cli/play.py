@@ -1,4 +1,4 @@
-"""`coreto play`: protocol lessons at the terminal, one step at a time."""
+"""`coreto play`: protocol scripts at the terminal, one step at a time."""
 
 from __future__ import annotations
 
@@ -41,9 +41,9 @@ BOLD, FAINT, RED, PLAIN = "\x1b[1m", "\x1b[2m", "\x1b[31m", "\x1b[0m"
 HELP = (
     ("Enter, next [N]", N_("play the next step, or the next N steps")),
     ("back", N_("undo the last step")),
-    ("why", N_("show the topic of the lesson, and the rule that it teaches")),
-    ("without", N_("play the lesson again with its rule switched off, until something goes wrong")),
-    ("with", N_("play the lesson again with the rule switched on")),
+    ("why", N_("show the topic of the script, and the rule that it teaches")),
+    ("without", N_("play the script again with its rule switched off, until something goes wrong")),
+    ("with", N_("play the script again with the rule switched on")),
     ("deliver s1 s2", N_("deliver the messages from s1 to s2; to drop them instead, type `drop s1 s2`")),
     ("tick 1", N_("let one second pass; with `run 1`, all messages arrive during that second")),
     ("crash s1", N_("kill a server; to start it again, type `restart s1`")),
@@ -65,7 +65,7 @@ def run_play(options: argparse.Namespace) -> int:
             (lesson.name, lesson.title.in_language(language), lesson.summary.in_language(language)) for lesson in listed
         )
         columns = (Column("name", _("name")), Column("title", _("title")), Column("summary", _("what happens")))
-        table = Rows(_("Lessons: {count}. Play one with `coreto play NAME`.", count=len(rows)), columns, rows)
+        table = Rows(_("Scripts: {count}. Play one with `coreto play NAME`.", count=len(rows)), columns, rows)
         show(table, data_of(table), as_json=options.json)
         return DONE
     player = _Player(_choose(options.lesson, lessons), language)
@@ -87,7 +87,7 @@ def _choose(name: str, lessons: list[Lesson]) -> Lesson:
     path = Path(with_home(name))
     if not (os.path.lexists(path) or path.suffix or len(path.parts) > 1):
         names = ", ".join(lesson.name for lesson in lessons if lesson.is_lesson)
-        sentence = _("There is no lesson called {name}. Available lessons: {names}.", name=name, names=names)
+        sentence = _("There is no script called {name}. Available scripts: {names}.", name=name, names=names)
         raise CommandError(sentence, USAGE)
     try:
         return read_script(path)
@@ -188,7 +188,7 @@ class _Player:
         if self._game.steps:
             self._show(self._game.steps[-1])
         else:
-            self._write([_("The lesson begins here.")])
+            self._write([_("The script begins here.")])
 
     def _why(self, words: list[str]) -> None:
         self._tell(self._lesson.parts[0].story.in_language(self._language))
@@ -205,7 +205,7 @@ class _Player:
                 return
         self._show(self._game.steps[-1])
         self._write(
-            [_("Type `back` to see the steps that led here, or `with` to play the lesson again with the rule.")]
+            [_("Type `back` to see the steps that led here, or `with` to play the script again with the rule.")]
         )
 
     def _with(self, words: list[str]) -> None:
@@ -221,7 +221,7 @@ class _Player:
             self._write(["", _("The script ends here, and no invariant was broken.")])
         elif self._game.steps[-1].broken is None:
             rule = self._lesson.rule.in_language(self._language)
-            self._write(["", _("The lesson ends here. Its rule: {rule}", rule=rule)])
+            self._write(["", _("The script ends here. Its rule: {rule}", rule=rule)])
             self._write([_("Type `without` to see what happens without this rule.")])
 
     # Drawing.

@@ -317,7 +317,7 @@ def _welcome(info: dict[str, Any], options: argparse.Namespace) -> list[str]:
 
 def _begin(info: dict[str, Any]) -> str:
     server = info["servers"][-1]["name"]
-    return _("Break something: /kill {server}. More to try: /tour. Commands: /help. Leave: /quit.", server=server)
+    return _("Break something: /kill {server}. More to try: /learn. Commands: /help. Leave: /quit.", server=server)
 
 
 def _neighbour(cluster: BaseCluster) -> list[str]:

@@ -19,10 +19,17 @@ _THERE = ("channel_exists", "")
 
 class Bot:
     """Publishes `rate` messages per second until it is stopped. `messages` is the maximum number of messages, or None
-    for no limit."""
+    for no limit. Without `texts` to choose from, a message is the bot's name and a number."""
 
     def __init__(
-        self, client: Client, name: str, rate: float, messages: int | None, *, channels: Sequence[str] = CHANNELS
+        self,
+        client: Client,
+        name: str,
+        rate: float,
+        messages: int | None,
+        *,
+        channels: Sequence[str] = CHANNELS,
+        texts: Sequence[str] = (),
     ) -> None:
         self._client = client
         self.name = name
@@ -31,6 +38,7 @@ class Bot:
         self._stop = threading.Event()
         self._random = random.Random(name)
         self._wanted = channels
+        self._texts = texts
         self._channels: list[str] = []
         self.sent = 0
         self.failed = 0
@@ -41,8 +49,9 @@ class Bot:
         self._enter()
         while not self._stop.is_set() and (self._messages is None or self.sent + self.failed < self._messages):
             channel = self._random.choice(self._channels)
+            text = self._random.choice(self._texts) if self._texts else f"{self.name} {self.sent + 1}"
             try:
-                self._client.publish(self.name, channel, f"{self.name} {self.sent + 1}")
+                self._client.publish(self.name, channel, text)
                 self.sent += 1
             except ClientError:
                 self.failed += 1

@@ -84,6 +84,8 @@ class Gate:
 
     def handler_of(self, route: Route) -> Handler:
         async def handle(request: web.Request) -> web.StreamResponse:
+            if route.bytes_max:
+                request = request.clone(client_max_size=route.bytes_max)
             answer = await route.handler(await self.admit(request, route.least))
             if not isinstance(answer, Content):
                 answer = Content(msgspec.json.encode(answer), "application/json")

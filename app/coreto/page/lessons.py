@@ -1,4 +1,4 @@
-"""Protocol lessons for the page, played in a separate process.
+"""Protocol scripts for the page, played in a separate process.
 
 Theory of operation. A lesson can be played without the rule that it explains. The rule is then switched off in the
 whole process, so a lesson must never run in the same process as real servers.
@@ -25,6 +25,8 @@ if TYPE_CHECKING:  # only the child needs the simulator, and loading it would de
 
 ANSWER_SECONDS = 10.0
 """A child process that needs more than this many seconds for an answer is stopped."""
+START_SECONDS = 120.0
+"""Maximum wait until a new child process is ready; on a busy machine it has a low priority."""
 MOVES_MAX = 1_000
 NEXT, END = "next", "end"
 """The moves that play the next step, and all steps that are left; any other move is a command of a script."""
@@ -74,6 +76,7 @@ class Lessons:
         if self._child is None or not self._child.is_alive():
             self._stop()
             self._child = ChildProcess(["play", "--steered"])
+            self._child.receive(START_SECONDS)
         return self._child
 
     def _stop(self) -> None:
@@ -92,6 +95,7 @@ def serve(requests: IO[bytes], answers: IO[bytes]) -> None:
     if hasattr(os, "nice"):
         os.nice(PRIORITY)
     lessons = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}
+    write_line(answers, "ready")
     for raw in requests:
         write_line(answers, answer(lessons, raw))
 
@@ -114,7 +118,7 @@ def answer(lessons: dict[str, Lesson], raw: bytes) -> dict[str, Any]:
             return {"lessons": [_summary(lesson, asked.lang) for lesson in lessons.values()]}
         lesson = lessons.get(asked.lesson)
         if lesson is None or len(asked.moves) > MOVES_MAX:
-            return {"error": _("There is no such lesson.")}
+            return {"error": _("There is no such script.")}
         game = Game(lesson, lacks_rule=asked.lacks_rule)
         try:
             for move in asked.moves:
@@ -127,8 +131,9 @@ def answer(lessons: dict[str, Lesson], raw: bytes) -> dict[str, Any]:
             "place": game.place,
             "count": len(lesson.parts),
             "is_over": game.is_over,
-            "chapters": _chapters(lesson, asked.lang),
+            "chapters": chapters_of(lesson, asked.lang),
             "story": _story(game, asked.lang),
+            "watched": lesson.parts[game.place - 1].watched if game.place else "",
         }
 
 
@@ -154,7 +159,7 @@ def _frames(game: Game) -> list[Frame]:
     return made
 
 
-def _chapters(lesson: Lesson, lang: str) -> list[dict[str, object]]:
+def chapters_of(lesson: Lesson, lang: str) -> list[dict[str, object]]:
     """Return the title of each chapter, and the number of steps at its end. Each text begins a chapter."""
     begins = [place for place, part in enumerate(lesson.parts) if part.story.en or not place]
     ends = [*begins[1:], len(lesson.parts)]

@@ -33,6 +33,8 @@ from coreto.page.server import PageServer
 
 BOTS = ("bot1", "bot2")
 BOTS_CHANNEL = "bots"
+BOT_TEXTS = ("oi!", "bom dia", "alguém aí?", "tudo bem?", "tudo ótimo", "vamos almoçar?", "já vou", "até logo")
+"""In Portuguese, like the messages of the lessons."""
 BOT_RATE = 1.0
 """Messages per second from each bot."""
 BOTS_SECONDS = 600.0
@@ -68,7 +70,7 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
         feed,
         setup.keys,
         People(connect, control),
-        parts=[ChatDesk(connect, control), Classroom()],
+        parts=[ChatDesk(connect, control), Classroom(folder)],
         names=setup.names,
         folder=folder,
         refresh=lambda: events.refresh(is_shared=bool(server.phone)),
@@ -176,7 +178,7 @@ class Bots:
 
     def _run_bot(self, name: str) -> None:
         with self._client() as client, suppress(ClientError):  # a user already has this name
-            bot = Bot(client, name, BOT_RATE, None, channels=(BOTS_CHANNEL,))
+            bot = Bot(client, name, BOT_RATE, None, channels=(BOTS_CHANNEL,), texts=BOT_TEXTS)
             self._bots.append(bot)
             bot.run()
 

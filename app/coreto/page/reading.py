@@ -8,11 +8,11 @@ from coreto.texts import speaking
 
 
 def listed(lang: str) -> list[dict[str, str]]:
-    """Return the name and the title of each chapter, except the chapters about scenarios."""
+    """Return the name and the title of each chapter. Lessons and scenarios have their own places under Learn."""
     return [
         {"name": chapter.name, "title": chapter.title}
         for chapter in chapters(documents(), lang)
-        if not chapter.path.startswith("guide/")
+        if chapter.path.count("/") == 1 or chapter.path.endswith("/README.md")
     ]
 
 

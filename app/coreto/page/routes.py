@@ -77,6 +77,8 @@ class Route(NamedTuple):
     least: Right | None
     """The lowest access level that may use the route; None if it needs no key."""
     handler: Callable[[Call], Awaitable[Answer]]
+    bytes_max: int = 0
+    """Maximum size of the body, if it differs from that of all other requests."""
 
 
 class Part:

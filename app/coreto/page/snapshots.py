@@ -14,6 +14,8 @@ from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.journal.traffic import LogChanged, LoggedEntry, Snapshot, snapshot_subject
 
+DIRECT = "message"
+"""The kind of the entry of a direct message."""
 REPEAT_SECONDS = 2.0
 SUBJECTS_MAX = 300
 """Maximum snapshots that are repeated; far more than the servers of a cluster need."""
@@ -66,6 +68,8 @@ class Snapshots:
         return snapshots
 
     def _keep(self, snapshot: Snapshot) -> None:
+        if isinstance(snapshot, LogChanged) and any(entry.kind == DIRECT for entry in snapshot.entries):
+            snapshot = msgspec.structs.replace(snapshot, entries=tuple(map(_without_names, snapshot.entries)))
         self._new.append(snapshot)
         subject = snapshot_subject(snapshot)
         self._latest.pop(subject, None)
@@ -94,6 +98,11 @@ class Snapshots:
     def _epoch_at(self, index: int) -> tuple[int, str]:
         """Return the epoch of a committed entry and its coordinator, or 0 if it began before the journal."""
         return next(((event.epoch, event.name) for event in reversed(self._epochs) if event.index <= index), (0, ""))
+
+
+def _without_names(entry: LoggedEntry) -> LoggedEntry:
+    """Who writes privately, and to whom, must not reach a projector."""
+    return msgspec.structs.replace(entry, user="", topic="") if entry.kind == DIRECT else entry
 
 
 def _joined(applied: list[ev.Applied]) -> ev.Applied:

@@ -10,6 +10,9 @@ from coreto.page.feed import SEND_BYTES
 
 WRITE_SECONDS = 10.0
 """The stream of a browser that reads nothing for this many seconds is closed."""
+QUIET_SECONDS = 3.0
+"""A stream without news gets `ALIVE` after this many seconds: a phone that has lost its network notices no error."""
+ALIVE = b'{"alive":true}\n'
 
 
 class Stream:
@@ -26,6 +29,7 @@ class Stream:
         self._news = news
         self._read = time.monotonic()
         """The last time at which the browser had read everything."""
+        self._written = self._read
         self.over: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     def push(self) -> None:
@@ -40,7 +44,8 @@ class Stream:
             except Exception as error:  # of any kind: only this stream fails
                 self.over.set_exception(error)
                 return
-            if part:
+            if part or self._read > self._written + QUIET_SECONDS:
+                part, self._written = part or ALIVE, self._read
                 self._transport.write(b"%x\r\n%b\r\n" % (len(part), part) if self._is_chunked else part)
             if len(part) < SEND_BYTES:
                 return

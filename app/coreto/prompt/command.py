@@ -54,7 +54,7 @@ KINDS: dict[str, Kind] = {
     N_("FILE"): "file",
     N_("FILE.svg"): "file",
     N_("COMMAND"): "command",
-    N_("LESSON"): "lesson",
+    N_("STEP"): "lesson",
     N_("TEXT"): "text",
     N_("TIME"): "moment",
 }
@@ -69,7 +69,7 @@ MEANINGS: dict[Kind, str] = {
     "number": N_("a number from 1 to 500"),
     "file": N_("a new file"),
     "command": N_("a command, or a group of commands"),
-    "lesson": N_("a lesson, or its number (to see all, type /learn)"),
+    "lesson": N_("a step of the path (to see all, type /learn)"),
     "text": N_("any text, to the end of the line"),
     "moment": N_("12:00:00, 2025-03-01T12:00:00 or `now`"),
     "roles": N_(

@@ -1,4 +1,4 @@
-"""The lessons of the lab guide at the prompt. They come from the built-in scenarios (`coreto.lab.scenarios`)."""
+"""Plays a built-in scenario (`coreto.lab.scenarios`) at the prompt, step by step, on the user's own cluster."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class _AnyLine:
 
 
 FIRST = ("coordinator-killed", "no-majority", "clocks-and-a-liar")
-"""The recommended first lessons."""
+"""The scenarios that have the numbers 1 to 3, which a release showed."""
 
 
 def lessons() -> dict[str, Scenario]:
@@ -64,7 +64,7 @@ class Lesson:
         by_number = {str(number): name for number, name in enumerate(known, 1)}
         self._name = by_number.get(wanted, wanted)
         if self._name not in known:
-            raise ChatError(_("There is no lesson {name}: type /learn to see all lessons.", name=wanted))
+            raise ChatError(_("There is no step {name}: type /learn to see all steps.", name=wanted))
         self._scenario = known[self._name]
         self._steps = [step.do for step in self._scenario.steps if step.do]
         self._servers: dict[str, str] = {}
@@ -82,8 +82,8 @@ class Lesson:
         scenario, lang = self._scenario, language()
         watch = (_("Watch:"), *(f"- {text}" for text in scenario.watch.in_language(lang)))
         begin = _(
-            "During the lesson, send messages to the channel and watch what happens to them. To begin the first step, "
-            "type /learn."
+            "During the scenario, send messages to the channel and watch what happens to them. To begin the first "
+            "step, type /learn."
         )
         yield Part(scenario.title.in_language(lang), (scenario.explanation.in_language(lang), *watch, begin))
         for number, lines in enumerate(self._steps, 1):
@@ -92,7 +92,7 @@ class Lesson:
             commands = tuple(str(named(line, servers)) for line in lines)
             self._done += commands
             title = _("Step {number} of {total}", number=number, total=len(self._steps))
-            typed = _("The lesson now types this for you: {commands}", commands="   ".join(commands))
+            typed = _("The scenario now types this for you: {commands}", commands="   ".join(commands))
             go_on = _("Write a message and see what happens. Then type /learn to continue.")
             yield Part(title, (typed, go_on), commands)
         questions = (*scenario.questions.in_language(lang), _("Think first. To see the answers, type /learn."))

@@ -92,7 +92,7 @@ class ChatSession:
         """Whether the `coreto up` that ran the cluster was closed."""
         self._looking = threading.Lock()
         self.lesson: Lesson | None = None
-        """The lesson of the lab guide that is in progress."""
+        """The scenario of /learn that is in progress."""
         self.question = ""
         """The command that is executed if the user answers yes."""
         self.typed: deque[str] = deque()

@@ -34,7 +34,7 @@ EXPECT = "expect"
 SCRIPT_BYTES_MAX = 1_000_000
 """Maximum size of a script."""
 TWIN = "pt:"
-_KEY = re.compile(r"^(lesson|rule|mutation|verdict|chapter|without|ending|ending-without): (.+)$")
+_KEY = re.compile(r"^(lesson|rule|mutation|verdict|watch|chapter|without|ending|ending-without): (.+)$")
 _NUMBER = re.compile(r"^[A-Z]+\d+\. ")
 
 
@@ -103,6 +103,8 @@ class Part(msgspec.Struct, frozen=True):
     """The title of the chapter that begins here."""
     story_without: Words = Words()
     """The text that replaces `story` if the rule is switched off."""
+    watched: str = ""
+    """The entry that the page's Log lens follows from here on."""
 
 
 class Lesson(msgspec.Struct, frozen=True):
@@ -164,7 +166,8 @@ def _lesson(file: Path, text: str) -> Lesson:
             parts[-1] = msgspec.structs.replace(parts[-1], checks=(*parts[-1].checks, command))
         else:
             own = _keys(comments)
-            parts.append(Part(command, story, (), _pair(own.get("chapter", "")), _pair(own.get("without", ""))))
+            title, other = _pair(own.get("chapter", "")), _pair(own.get("without", ""))
+            parts.append(Part(command, story, (), title, other, own.get("watch", parts[-1].watched if parts else "")))
             story = Words()
     first = parts[0].story
     summary = Words(first.en.partition("\n")[0], first.pt.partition("\n")[0])
@@ -261,14 +264,14 @@ class Game:
     def next(self) -> Step:
         """Execute the next command of the lesson; raise `PlayError` if there is none."""
         if self.is_over:
-            raise PlayError(Line(N_("The lesson ends here.")))
+            raise PlayError(Line(N_("The script ends here.")))
         return self._take(self.lesson.parts[self.place])
 
     def do(self, text: str) -> Step:
         """Execute a command that the player typed; raise `PlayError` if the command is unknown or cannot be used
         now."""
         if self.steps and self.steps[-1].broken:
-            raise PlayError(Line(N_("The lesson ends here.")))
+            raise PlayError(Line(N_("The script ends here.")))
         try:
             (item,) = parse(text)
         except (ScriptError, ValueError):
@@ -282,7 +285,7 @@ class Game:
     def back(self) -> None:
         """Undo the last step; raise `PlayError` if there is none."""
         if not self._done:
-            raise PlayError(Line(N_("The lesson begins here.")))
+            raise PlayError(Line(N_("The script begins here.")))
         done = self._done[:-1]
         self.steps, self._done, self._run = [], [], Run(self._events.append)
         for part in done:

@@ -2,7 +2,7 @@ r"""Reads text that people wrote: files from any editor, and words copied from c
 
 Some Windows programs save files as UTF-16, or as UTF-8 with a byte order mark, and end lines with `\r\n`. Copied text
 might contain invisible characters, curly quotes, and one long dash instead of two hyphens. This module accepts all of
-that. It refuses files in other encodings.
+that. It refuses files in other encodings, unless the caller names one.
 """
 
 from __future__ import annotations
@@ -49,16 +49,22 @@ class UnreadableError(ValueError):
 # Files.
 
 
-def read_file(path: Path, bytes_max: int) -> str:
-    r"""Return the text of a file with `\n` line endings; raise `OSError` or `UnreadableError` if it cannot be read."""
+def read_file(path: Path, bytes_max: int, otherwise: str = "") -> str:
+    r"""Return the text of a file with `\n` line endings; raise `OSError` or `UnreadableError` if it cannot be read.
+
+    `otherwise` is the encoding to assume if the file has no byte order mark and is not UTF-8.
+    """
     with path.open("rb") as file:
         raw = file.read(bytes_max + 1)
     if raw.startswith(_DOCUMENTS):
         raise UnreadableError(_('the file is a document: save it again with "Save as", as plain text'))
     if len(raw) > bytes_max:
         raise UnreadableError(_("the file has more than {limit} bytes", limit=bytes_max))
+    encoding = encoding_of(raw)
+    # A file with one damaged byte among its UTF-8 letters is not in another encoding.
+    is_other = otherwise and encoding == "utf-8" and raw.decode("utf-8", "ignore").isascii()
     try:
-        text = raw.decode(encoding_of(raw))
+        text = raw.decode(otherwise if is_other else encoding)
     except UnicodeDecodeError as error:
         reason = _('the file is not in UTF-8: save it again with "Save as" and the encoding UTF-8')
         raise UnreadableError(reason, raw.count(b"\n", 0, error.start) + 1) from None

@@ -6,6 +6,7 @@ import { applyTheme, toggleTheme } from "./base/preferences.js";
 import { html, render, useMemo } from "./base/view.js";
 import { Ballot } from "./cards/ballot.js";
 import { ring } from "./chat/actions.js";
+import { followBack } from "./chat/back.js";
 import { Chat } from "./chat/chat.js";
 import { Talk } from "./chat/talk.js";
 import { LANGUAGES, language, setLanguage } from "./texts/catalogue.js";
@@ -29,6 +30,7 @@ function draw() {
     document.title = unread ? `(${unread}) Coreto` : "Coreto";
     document.documentElement.lang = language();
     render(html`<${Phone} />`, document.body);
+    offerBack();
   });
 }
 
@@ -45,6 +47,7 @@ const link = new Link(takeKey(), onLine, (now) => {
 });
 const talk = new Talk((path, data) => link.post(path, data), draw);
 talk.onCalled = () => ring(talk);
+const offerBack = followBack(talk);
 
 function Tools() {
   /** @param {"pt" | "en"} lang */

@@ -1,4 +1,4 @@
-"""The commands for experiments: the lab guide, and one command for each fault."""
+"""The commands of the lab: the path of learning, and one command for each fault."""
 
 from __future__ import annotations
 
@@ -19,37 +19,59 @@ from coreto.texts import N_, _, language
 from coreto.texts.quantities import UnreadableError
 
 Wanted = TypeVar("Wanted", bound=Request)
-TOUR = ("0", "tour")
-"""The number and the name of the first step of /learn."""
+FIRST_STEPS = ("first-steps", "tour", "0")
+"""The name of the list of what to try first, and its earlier names."""
 _READERS: dict[str, Callable[..., Request]] = {}
 """For each command that is a fault: the function from its arguments to its request."""
 
 
 @command(
-    "/learn [LESSON]",
-    N_("a tour and experiments, in this chat"),
+    "/learn [STEP]",
+    N_("follow the path: lessons, scenarios and scripts"),
     "/learn coordinator-killed",
     also="lab aprender guide guia experimento",
 )
 def _lab(session: ChatSession, lesson: str = "") -> Rows | Done:
+    from coreto.lab.path import steps
     from coreto.prompt.lesson import Lesson, lessons  # many files, which only this command needs
 
-    if lesson.lower() in TOUR:
+    if lesson.lower() in FIRST_STEPS:
         return tour(session)
     if lesson:
+        if lesson not in lessons() and any(step.name == lesson for step in steps(language())):
+            sentence = _(
+                "{name} does not run in this chat. Type /page and open Learn, or run `coreto learn {name}` in a shell.",
+                name=lesson,
+            )
+            return Done(sentence)
         session.lesson = Lesson(lesson)
     elif session.lesson is None:
-        columns = Column("number", ""), Column("name", _("name")), Column("title", _("lesson"))
-        found = enumerate(lessons().items(), 1)
-        rows = tuple((number, name, scenario.title.in_language(language())) for number, (name, scenario) in found)
-        first = (int(TOUR[0]), TOUR[1], _("What to try first, and what to watch"))
-        return Rows(_("A tour, and experiments for this chat. To begin, type /learn 0."), columns, (first, *rows))
+        return _path()
     part = session.lesson.go_on(session.seen_cluster())
     if part is None:
         told, session.lesson = session.lesson.write_page(session.need_journal()), None
         return Done(" ".join(told))
     session.typed.extend(part.commands)
     return Rows(part.title, (Column("text", ""),), tuple((sentence,) for sentence in part.sentences))
+
+
+def _path() -> Rows:
+    from coreto.lab.path import KINDS, steps
+    from coreto.prompt.lesson import lessons
+
+    numbers = {name: number for number, name in enumerate(lessons(), 1)}
+    columns = (
+        Column("number", "", is_shown=False),
+        Column("name", _("name")),
+        Column("title", _("title")),
+        Column("kind", _("kind")),
+    )
+    first = (0, FIRST_STEPS[0], _("What to try first, and what to watch"), "")
+    rows = [(numbers.get(step.name), step.name, step.title, _(KINDS[step.kind])) for step in steps(language())[1:]]
+    title = _("The path. To begin, type /learn first-steps.")
+    return Rows(
+        title, columns, (first, *rows), _("Scenarios run in this chat; lessons and scripts on the page: /page.")
+    )
 
 
 @command("/faults", N_("list the active faults"), "/faults", also="falhas")

@@ -54,15 +54,15 @@ FIRST_SCREEN = {
         "heal": N_("mend the network"),
         "why": N_("explain what happened"),
     },
-    N_("Learn"): {"page": N_("see it in the browser"), "learn": N_("a tour, and experiments")},
+    N_("Learn"): {"page": N_("see it in the browser"), "learn": N_("lessons and scenarios")},
 }
 """The commands that /help shows, under their headings, each with a shorter help text if it needs one."""
 
 
-@command("/tour", N_("list what to try first, and what to watch"), "/tour", also="passeio roteiro")
+@command("/tour", N_("the same as /learn first-steps"), "/tour", also="passeio roteiro")
 def tour(_session: ChatSession) -> Rows:
     columns = Column("type", _("type this")), Column("watch", _("and watch"))
-    footer = _("To see all of this in three minutes, run `{program} tour` in a shell.", program=typed_program())
+    footer = _("To see all of this in three minutes, run `{program} learn tour` in a shell.", program=typed_program())
     return Rows(_("Try this, line by line:"), columns, _translated(TOUR), footer)
 
 

@@ -4,6 +4,7 @@ import { keepInTab, keptInTab } from "./tab-storage.js";
 
 const AGAIN_MS = [300, 1000, 3000]; // pauses before the next attempt to reach Coreto
 const SEND_MS = 60_000; // how long a request is repeated; Coreto remembers its answer for longer
+const SILENCE_MS = 10_000; // Coreto writes at least every 3 s; without a network, a stream stays open and silent
 const UNREACHABLE = [502, 503, 504]; // from a proxy, or from Coreto with too many connections
 
 /** @typedef {"yes" | "no" | "refused"} Contact */
@@ -51,16 +52,27 @@ export class Link {
     if (this.stop) return;
     const stop = (this.stop = new AbortController());
     for (let tries = 0; !stop.signal.aborted; tries += 1) {
+      const attempt = new AbortController();
+      const giveUp = () => attempt.abort();
+      let timer = setTimeout(giveUp, SILENCE_MS);
+      const heard = () => {
+        clearTimeout(timer);
+        timer = setTimeout(giveUp, SILENCE_MS);
+      };
+      stop.signal.addEventListener("abort", giveUp);
       try {
-        const answer = await fetch("live", { headers: this.headers, signal: stop.signal });
+        const answer = await fetch("live", { headers: this.headers, signal: attempt.signal });
         if (answer.status === 403) return this.onContact("refused");
         if (answer.ok && answer.body) {
           tries = 0;
           this.onContact("yes");
-          if (await this.#read(answer.body)) continue;
+          if (await this.#read(answer.body, heard)) continue;
         }
       } catch {
-        // The connection broke, or this tab was hidden.
+        // The connection broke or fell silent, or this tab was hidden.
+      } finally {
+        clearTimeout(timer);
+        stop.signal.removeEventListener("abort", giveUp);
       }
       if (stop.signal.aborted) return;
       this.onContact("no");
@@ -76,19 +88,21 @@ export class Link {
   /**
    * Read until the end; return whether Coreto requests a new connection, because it now shows something else.
    * @param {ReadableStream} body
+   * @param {() => void} heard
    */
-  async #read(body) {
+  async #read(body, heard) {
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();
     let rest = "";
     for (;;) {
       const { done, value } = await reader.read();
       if (done) return false;
+      heard();
       const lines = (rest + value).split("\n");
       rest = lines.pop() ?? "";
       for (const line of lines) {
         const data = JSON.parse(line);
         if (data.again) return true;
-        this.onLine(data);
+        if (!data.alive) this.onLine(data);
       }
     }
   }

@@ -6,6 +6,7 @@ import { recall, remember } from "../base/preferences.js";
 import { html, useState } from "../base/view.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
 import { language } from "../texts/catalogue.js";
+import { marked } from "./marked.js";
 
 /** The name under which this browser votes, from all its tabs. */
 function voter() {
@@ -32,11 +33,11 @@ export function Ballot({ poll: { round, texts, answer }, post }) {
   };
   if (answer !== null) {
     const look = mine < 0 ? "" : mine === answer ? "right" : "wrong";
-    return html`<p class="poll-result ${look}" role="status"><b>${words.answer(letterOf(answer))}</b> ${choices[answer]}. ${mine >= 0 && (mine === answer ? words.right : words.voted(letterOf(mine)))}</p>`;
+    return html`<p class="poll-result ${look}" role="status">${marked(question)} <b>${words.answer(letterOf(answer))}</b> ${marked(choices[answer].replace(/\.$/, ""))}. ${mine >= 0 && (mine === answer ? words.right : words.voted(letterOf(mine)))}</p>`;
   }
   if (isFolded) return html`<button class="primary poll-return" onClick=${() => setFolded(false)}>${words.toVote}</button>`;
-  return html`<section class="poll" aria-label=${words.vote}><h1>${question.replaceAll("`", "")}</h1>
-    ${choices.map((text, number) => html`<button class="poll-choice" aria-pressed=${number === mine} onClick=${() => vote(number)}><span class="num">${letterOf(number)}</span>${text}</button>`)}
+  return html`<section class="poll" aria-label=${words.vote}><h1>${marked(question)}</h1>
+    ${choices.map((text, number) => html`<button class="poll-choice" aria-pressed=${number === mine} onClick=${() => vote(number)}><span class="num">${letterOf(number)}</span><span>${marked(text)}</span></button>`)}
     <p class="poll-state" role="status">${state ? html`<b class=${state === "failed" ? "bad" : "soft"}>${words[state]}</b>`
       : mine >= 0 && html`<b class="ok"><${Icon} name="ok" /> ${words.voted(letterOf(mine))}</b><br /><span class="soft">${words.change}</span>`}</p>
     <button onClick=${() => setFolded(true)}>${words.toChat}</button>

@@ -1,39 +1,85 @@
-// Puts the five lessons into the frame: first on the path under Learn, and as a band above the lenses.
+// Puts the lessons into the frame: on the path under Learn, and as a band above the lenses.
 
-import { html } from "../base/view.js";
+import { html, useEffect, useState } from "../base/view.js";
 import { page } from "../frame/app.js";
 import { addKey, addLearnSection, addListener, addPanel } from "../frame/registry.js";
+import { Steps } from "../learn/steps.js";
 import { language } from "../texts/catalogue.js";
 import { lessonTexts } from "../texts/lessons.js";
-import { Band, LargeCard, marked } from "./card.js";
-import { advance, allLessons, back, follow, hasUsualServers, lessonNow, mayPresent, presenter, start } from "./presenter.js";
+import { Band, LargeCard } from "./card.js";
+import { addLesson, listing, loadLessons, saveVotes } from "./listing.js";
+import { marked } from "./marked.js";
+import {
+  advance,
+  back,
+  follow,
+  hasUsualServers,
+  isElsewhere,
+  lessonNow,
+  mayPresent,
+  presenter,
+  start,
+} from "./presenter.js";
 
-function Lessons() {
+/** @param {{ lesson: import("./types.js").Lesson, number: number }} props `number` is 0 for a teacher's own lesson */
+function Item({ lesson: { name, title, goal, further }, number }) {
   const words = lessonTexts();
-  if (!page.isLive) return null;
-  if (lessonNow()) return html`<${LargeCard} />`;
+  const cannot = !hasUsualServers() || presenter.isWorking || presenter.isEnding;
+  return html`<li class="row" data-lesson=${name}>${number > 0 && html`<span class="num">${number}</span>`}
+    <div><h3>${marked(title)}</h3><p class="soft">${marked(goal)}</p><${Steps} names=${further} /></div>
+    ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${words.saveVotes}</button>`}
+    ${number ? html`<a href="guide/${language()}/${name}" target="_blank">${words.plan}</a>` : html`<code class="soft">${name}</code>`}
+    ${mayPresent() && html`<button class="primary" disabled=${cannot} onClick=${() => start(name)}>${words.start}</button>`}</li>`;
+}
+
+function List() {
+  const words = lessonTexts();
+  useEffect(() => {
+    loadLessons();
+    addEventListener("focus", loadLessons); // the teacher comes back from an editor
+    return () => removeEventListener("focus", loadLessons);
+  }, [language(), page.right]);
   return html`<section class="lesson-list"><h2>${words.title}</h2><p class="soft">${words.help}</p>
     ${mayPresent() && !hasUsualServers() && html`<p class="notice">${words.needsThree}</p>`}
-    <ol>${allLessons().map(({ name, title, goal }, number) => html`<li class="row" data-lesson=${name}><span class="num">${number + 1}</span>
-      <div><h3>${title}</h3><p class="soft">${marked(goal)}</p></div>
-      <a href="guide/${language()}/${name}" target="_blank">${words.plan}</a>
-      ${mayPresent() && html`<button class="primary" disabled=${!hasUsualServers()} onClick=${() => start(name)}>${words.start}</button>`}</li>`)}</ol>
+    <ol>${listing[language()].map((lesson, place) => html`<${Item} lesson=${lesson} number=${place + 1} />`)}</ol>
   </section>`;
 }
 
-const isPresented = () => Boolean(presenter.shown) && !page.play && !page.isScript;
+function OwnLessons() {
+  const words = lessonTexts().own;
+  const [problem, setProblem] = useState("");
+  if (!hasLessons() || !mayPresent()) return null;
+  /** @param {{ target: HTMLInputElement }} event */
+  const add = async ({ target }) => {
+    const [file] = target.files ?? [];
+    if (file) setProblem(await addLesson(file));
+    target.value = ""; // so that the same file can be chosen again after it is corrected
+  };
+  return html`<section class="lesson-list own"><h2>${words.title}</h2>
+    <ol>${listing.own.map((lesson) => html`<${Item} lesson=${lesson} number=${0} />`)}</ol>
+    ${[...listing.problems, problem].map((text) => text && html`<p class="notice bad" role="alert">${text}</p>`)}
+    <p class="row wrapped"><label class="lesson-add">${words.add}<input class="unseen" type="file" onChange=${add} /></label>
+      <a href="guide/${language()}/lessons" target="_blank">${words.how}</a></p>
+    ${listing.own.length + listing.problems.length > 0 && html`<p class="soft">${words.kept} <code>${listing.folder}</code></p>`}
+  </section>`;
+}
 
-addLearnSection({ order: 10, View: Lessons });
+const hasLessons = () => page.isLive && page.state.source.hasChat;
+const isPresented = () => Boolean(presenter.shown) && !isElsewhere();
+
+addLearnSection({ order: 10, View: () => hasLessons() && html`<${lessonNow() ? LargeCard : List} />` });
+addLearnSection({ order: 20, View: OwnLessons });
 addPanel({ name: "card", place: "top", isShown: () => isPresented() && page.tab !== "learn", View: Band });
 addListener((line) => {
-  if (line.hello?.live && line.hello.right === "watch") allLessons(); // a screen follows the first card too
+  if ("lesson" in line) presenter.lesson = line.lesson;
   if ("card" in line) follow(line.card);
 });
 
 // On a lens, Space belongs to the lens's steps. A presenter's remote control sends Page Down and Page Up.
 addKey((key) => {
   if (!isPresented() || !mayPresent()) return false;
-  if (key === "n" || (key === " " && page.tab === "learn") || (key === "pagedown" && !page.walk)) advance();
+  const hasSteps = page.tab !== "learn" && !page.isScript;
+  if (key === "n" || (key === " " && !hasSteps) || (key === "pagedown" && !page.walk)) advance();
   else if (key === "pageup" && !page.walk) back();
   else return false;
   return true;

@@ -8,6 +8,10 @@ export interface Card {
   lens: string;
   result: string;
   shown: string;
+  /** What happens in the sandbox of the lens. */
+  moves: string[];
+  /** The name of a script and the number of a chapter, or "". */
+  script: string;
 }
 
 export interface Lesson {
@@ -17,6 +21,28 @@ export interface Lesson {
   cards: Card[];
   /** Questions with their answers. */
   sheet: [string, string][];
+  /** The names of the scenarios and scripts that go with it. */
+  further: string[];
+}
+
+/** Our lessons in each language. Only the teacher gets the rest. */
+export interface Listing {
+  en: Lesson[];
+  pt: Lesson[];
+  own: Lesson[];
+  /** What is wrong with the files in `folder` that are no lesson. */
+  problems: string[];
+  folder: string;
+  /** The lessons that have votes to save. */
+  voted: string[];
+}
+
+/** What became of a card's message. One that was stored has an `index` in the log, and no `code`. */
+export interface Outcome {
+  text: string;
+  code: string;
+  index: number;
+  user: string;
 }
 
 /** The card that is presented. The sheet follows the last card. */
@@ -24,9 +50,13 @@ export interface Presented {
   lesson: string;
   card: number;
   is_answered: boolean;
-  /** What became of the card's messages; `code` is empty for one that was stored. */
-  outcomes: { text: string; code: string }[];
+  outcomes: Outcome[];
+  /** The stored messages of the cards before it. */
+  earlier: Outcome[];
   votes: number[];
+  /** The largest number of votes from one address, and whether `votes` has only one from each. */
+  most_from_one: number;
+  is_one_each: boolean;
 }
 
 /** What a phone knows of a card with a vote. `answer` is null while the vote is open. */

@@ -4,7 +4,6 @@ import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { changeChannel, confirmRemoval, join, leave, markRead, moderate, toggleIgnored } from "./actions.js";
 import { folded } from "./rows.js";
-import { isDirect } from "./stretch.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 /** @typedef {import("./types.js").Command} Command */
@@ -76,9 +75,6 @@ const IN_BROWSER = {
 async function writeElsewhere(talk, place, text) {
   const answer = await talk.write(place, text);
   if (place !== talk.place) talk.change({ notice: answer.error ? sentenceOf(answer) : chatTexts().sentTo(place) });
-  if (answer.error || !isDirect(place) || talk.conversations.all.has(place)) return;
-  await talk.ask("mark", { place, joined: true, read: 0 }); // the servers list a direct chat by themselves only for its receiver
-  await talk.sync();
 }
 
 /**

@@ -2,16 +2,18 @@
 
 import { personClass } from "../base/colours.js";
 import { Icon } from "../base/icons.js";
-import { html, useLayoutEffect, useRef } from "../base/view.js";
+import { html, useLayoutEffect, useRef, useState } from "../base/view.js";
 import { language, timeOfDay } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { dayOf, partsOf, rowsOf } from "./rows.js";
+import { HOME } from "./talk.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 /** @typedef {import("./types.js").Message} Message */
 
 const END_PIXELS = 30; // this close to the end, the reader follows new messages
 const AHEAD_PIXELS = 600; // this close to an edge of the stretch, the next page is read
+const LONG = { lines: 8, letters: 700 }; // a longer message is folded, so that it cannot fill a projector
 const DAY_SECONDS = 86_400;
 
 /** @param {number} time Unix seconds */
@@ -28,28 +30,42 @@ export const Name = ({ user }) => html`<bdi class="chat-name tinted ${personClas
 /** @param {number} time */
 export const minuteOf = (time) => timeOfDay(time).slice(0, 5);
 
-/** @param {Talk} talk @param {{ user: string, text: string }} message */
-function textOf(talk, { user, text }) {
+/** @param {string} text */
+const isLong = (text) => text.length > LONG.letters || text.split("\n").length > LONG.lines;
+
+/** @param {string} text */
+const beginningOf = (text) => `${[...text.split("\n", LONG.lines / 2).join("\n")].slice(0, LONG.letters / 2).join("")} …`;
+
+/** @param {Talk} talk */
+const pinOf = ({ place, pinned }) => (place === HOME ? pinned : null);
+
+/** @param {Talk} talk @param {{ user: string, text: string }} message @param {number} [stop] the `tabindex` of its links */
+function textOf(talk, { user, text }, stop) {
   const parts = partsOf(text, talk.lobby.channels).map(({ text, address, channel }) => {
-    if (address) return html`<a href=${address} target="_blank" rel="noopener noreferrer">${text}</a>`;
-    return channel ? html`<button class="chat-link" onClick=${() => talk.open(channel)}>${text}</button>` : text;
+    if (address) return html`<a href=${address} tabindex=${stop} target="_blank" rel="noopener noreferrer">${text}</a>`;
+    return channel ? html`<button class="chat-link" tabindex=${stop} onClick=${() => talk.open(channel)}>${text}</button>` : text;
   });
   return html`<bdi class="chat-text ${text.startsWith(`* ${user} `) ? "action" : ""}">${parts}</bdi>`;
 }
 
-/** @param {Talk} talk @param {Message} message @param {string} key */
-function stored(talk, message, key) {
+/** @param {{ talk: Talk, message: Message, isCurrent: boolean }} props Tab stops only at the current message */
+function Stored({ talk, message, isCurrent }) {
+  const [isOpened, setOpened] = useState(false);
+  const stop = isCurrent ? 0 : -1;
+  const isFolded = isLong(message.text) && !isOpened;
   const words = chatTexts();
   const { time, lamport, byClock } = talk.options;
   /** @param {"message" | "journey"} kind */
   const show = (kind) => () => talk.change({ sheet: { kind, message } });
-  return html`<li key=${key} data-index=${message.index} class="chat-said ${message.mention ? "mention" : ""} ${message.index === talk.stretch.found ? "found" : ""}">
+  return html`<li data-index=${message.index} class="chat-said ${message.mention ? "mention" : ""} ${message.index === talk.stretch.found ? "found" : ""} ${message.index === pinOf(talk)?.index ? "pinned" : ""}">
     <div class="row"><${Name} user=${message.user} />
       ${time && html`<time class="soft">${byClock ? timeOfDay(message.time) : minuteOf(message.time)}</time>`}
       ${(lamport || byClock) && html`<span class="chat-lamport">Lamport ${message.clock}</span>`}
       ${message.mention && html`<span class="warn">${words.forYou}</span>`}
-      <button class="chat-plain chat-more end" aria-label=${words.aboutMessage} onClick=${show("message")}>⋯</button></div>
-    <p>${textOf(talk, message)}${message.user === talk.user && html`<button class="chat-plain chat-stored ok" aria-label=${words.storedHelp} title=${words.storedHelp} onClick=${show("journey")}><${Icon} name="ok" /></button>`}</p>
+      <button class="chat-plain chat-more end" tabindex=${stop} aria-label=${words.aboutMessage} onClick=${show("message")}>⋯</button></div>
+    <p>${textOf(talk, isFolded ? { ...message, text: beginningOf(message.text) } : message, stop)}
+      ${isLong(message.text) && html` <button class="chat-link" tabindex=${stop} aria-expanded=${isOpened} onClick=${() => setOpened(!isOpened)}>${isOpened ? words.showLess : words.showAll}</button>`}
+      ${message.user === talk.user && html`<button class="chat-plain chat-stored ok" tabindex=${stop} aria-label=${words.storedHelp} title=${words.storedHelp} onClick=${show("journey")}><${Icon} name="ok" /></button>`}</p>
   </li>`;
 }
 
@@ -72,9 +88,9 @@ function notShown(talk, unsent) {
   </li>`;
 }
 
-/** @param {Talk} talk @param {import("./types.js").Row} row */
-function rowView(talk, row) {
-  if (row.kind === "message") return stored(talk, row.message, row.key);
+/** @param {Talk} talk @param {import("./types.js").Row} row @param {number | undefined} current the index of a message */
+function rowView(talk, row, current) {
+  if (row.kind === "message") return html`<${Stored} key=${row.key} talk=${talk} message=${row.message} isCurrent=${row.message.index === current} />`;
   if (row.kind === "unsent") return notShown(talk, row.unsent);
   return html`<li key=${row.key} class="chat-rule ${row.kind}">${row.kind === "day" ? dayName(row.time) : chatTexts().unread(row.count)}</li>`;
 }
@@ -92,8 +108,9 @@ function look(talk, list) {
   const { stretch } = talk;
   if (!list.clientHeight || document.hidden) return;
   if (stretch.hasOlder && list.scrollTop < AHEAD_PIXELS) talk.loadMore("older");
+  else if (pinOf(talk)?.isLast) return;
   else if (stretch.hasNewer && list.scrollHeight - list.scrollTop - list.clientHeight < AHEAD_PIXELS) talk.loadMore("newer");
-  if (stretch.follows) talk.seeEnd();
+  if (stretch.follows && !pinOf(talk)?.isLast) talk.seeEnd();
 }
 
 /** @param {Talk} talk @param {HTMLElement} list @returns {boolean} whether the reader has reached or left the end */
@@ -103,12 +120,33 @@ function notePosition({ stretch }, list) {
   return followed !== stretch.follows;
 }
 
+/** The messages to show. That of a card is among them even after the stretch has moved on. @param {Talk} talk */
+function shownOf(talk) {
+  const { messages } = talk.stretch;
+  const pin = pinOf(talk);
+  if (!pin) return messages;
+  pin.message = messages.find(({ index }) => index === pin.index) ?? pin.message;
+  const others = messages.filter(({ index }) => index < pin.index || (index > pin.index && !pin.isLast));
+  return pin.message ? [...others, pin.message] : others;
+}
+
+/** ↑ and ↓ lead from a button of one message to the next message. @param {KeyboardEvent} event */
+function moveFocus(event) {
+  const way = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+  const from = /** @type {HTMLElement} */ (event.target).closest("[data-index]");
+  if (!way || !from) return;
+  const all = [.../** @type {HTMLElement} */ (event.currentTarget).querySelectorAll("[data-index]")];
+  /** @type {HTMLElement | null | undefined} */ (all[all.indexOf(from) + way]?.querySelector(".chat-more"))?.focus();
+  event.preventDefault();
+}
+
 /** @param {{ talk: Talk }} props */
 export function Messages({ talk }) {
   const { stretch, user, ignored, readUntil, place } = talk;
   const words = chatTexts();
   const ref = useRef(/** @type {HTMLElement | null} */ (null));
   const own = useRef({ top: -1, shown: /** @type {object | null} */ (null) }); // the position that we set, and for which stretch
+  const [focused, setFocused] = useState(0);
   const anchor = stretch.follows ? null : anchorIn(ref.current);
   useLayoutEffect(() => {
     const list = /** @type {HTMLElement} */ (ref.current);
@@ -133,13 +171,18 @@ export function Messages({ talk }) {
     if (notePosition(talk, list)) talk.change();
     look(talk, list);
   };
-  const rows = rowsOf(stretch, talk.unsent.filter((one) => one.place === place), { user, ignored, readUntil, byClock: talk.options.byClock });
+  const messages = shownOf(talk);
+  const rows = rowsOf({ messages, hasOlder: stretch.hasOlder && messages.length > 0, hasNewer: stretch.hasNewer }, talk.unsent.filter((one) => one.place === place), { user, ignored, readUntil, byClock: talk.options.byClock });
+  const indexes = rows.flatMap((row) => (row.kind === "message" ? [row.message.index] : []));
+  const current = indexes.includes(focused) ? focused : indexes.at(-1);
+  /** @param {{ target: HTMLElement }} event */
+  const onFocus = ({ target }) => setFocused(Number(target.closest("li")?.dataset.index));
   const waiting = talk.conversations.all.get(place)?.unread ?? 0;
   return html`<div class="chat-scroll">
     <div class="chat-messages" ref=${ref} onScroll=${onScroll} tabindex="0" role="log" aria-live=${stretch.follows && stretch.isLoaded ? "polite" : "off"} aria-label=${words.messages}>
       ${!rows.length && html`<p class="chat-empty soft">${stretch.isLoaded ? words.empty : words.loading}</p>`}
-      <ol>${rows.map((row) => rowView(talk, row))}</ol>
+      <ol onKeyDown=${moveFocus} onfocusin=${onFocus}>${rows.map((row) => rowView(talk, row, current))}</ol>
     </div>
-    ${!stretch.follows && html`<button class="primary chat-to-end" onClick=${() => talk.goToEnd()}>↓ ${waiting ? words.unread(waiting) : words.toEnd}</button>`}
+    ${(!stretch.follows || pinOf(talk)?.isLast) && html`<button class="primary chat-to-end" onClick=${() => talk.goToEnd()}>↓ ${waiting ? words.unread(waiting) : words.toEnd}</button>`}
   </div>`;
 }

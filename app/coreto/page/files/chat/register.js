@@ -42,7 +42,7 @@ app.chat = {
   enter: (name) => talk.enter(name),
   async publish(text) {
     const answer = await talk.write(HOME, text);
-    return answer.error ? { error: sentenceOf(answer) } : {};
+    return answer.error ? { error: sentenceOf(answer) } : answer;
   },
 };
 

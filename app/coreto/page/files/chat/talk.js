@@ -5,6 +5,7 @@ import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { Conversations, isForReader } from "./conversations.js";
+import { Drafts } from "./drafts.js";
 import { Outbox } from "./outbox.js";
 import { Stretch, cursorOf, isDirect } from "./stretch.js";
 
@@ -31,8 +32,9 @@ export class Talk {
   lobby = { health: "unknown", voters: [], rules: {}, channels: [], topics: {}, here: [] };
   /** Who did something in the last ten minutes. @type {string[]} */
   active = [];
-  /** What was typed and not sent, by conversation. @type {Map<string, string>} */
-  drafts = new Map();
+  drafts = new Drafts();
+  /** The message of a lesson's card in `HOME`, which stays in view. With `isLast`, later ones are not shown yet. @type {{ index: number, isLast: boolean, message?: Message } | null} */
+  pinned = null;
   /** @type {import("./types.js").Sheet | null} */
   sheet = null;
   notice = "";
@@ -150,8 +152,8 @@ export class Talk {
   renamed(former, place) {
     this.conversations.rename(former, place);
     for (const one of [...this.#recent, ...this.outbox.all]) if (one.place === former) one.place = place;
-    if (this.drafts.has(former)) this.drafts.set(place, this.drafts.get(former) ?? "");
-    this.drafts.delete(former);
+    this.drafts.set(place, this.drafts.get(former) ?? this.drafts.get(place) ?? "");
+    this.drafts.set(former, "");
     if (this.place === former) this.change({ place, notice: chatTexts().renamed(former, place) });
     this.sync();
   }
@@ -281,7 +283,8 @@ export class Talk {
   #become(user) {
     keepInTab("user", user);
     remember("user", user);
-    Object.assign(this, { user, place: "", sheet: null, notice: "", drafts: new Map() });
+    Object.assign(this, { user, place: "", sheet: null, notice: "" });
+    this.drafts.clear();
     this.#forget();
   }
 
@@ -328,12 +331,13 @@ export class Talk {
   }
 
   goToEnd() {
+    if (this.pinned?.isLast) this.pinned = null;
     this.stretch.follows = true;
     this.change();
     if (this.stretch.hasNewer) this.loadLatest();
   }
 
-  /** @param {string} place @param {string} text @returns {Promise<Failure>} */
+  /** @param {string} place @param {string} text @returns {Promise<Failure & { index?: number }>} */
   write(place, text) {
     const isOpen = place === this.place;
     const known = [...this.#recent.filter((one) => one.place === place), ...(isOpen ? this.stretch.messages : [])];
@@ -351,6 +355,11 @@ export class Talk {
     if (answer.rule === "sender_unknown" && !(await this.#enter(unsent.user)).error) answer = await send();
     if (answer.rule === "channel_unknown" && place === this.place) await this.loadLatest(); // it finds a new name
     if (answer.rule === "channel_unknown" && unsent.place !== place) answer = await send();
+    if (!answer.error && isDirect(place) && !this.conversations.all.get(place)?.joined) {
+      // The servers list a direct chat by themselves only for its receiver.
+      await this.ask("mark", { user: unsent.user, place, joined: true, read: 0 });
+      await this.sync();
+    }
     if (!answer.error && unsent.place !== this.place) this.outbox.drop((one) => one === unsent);
     return answer;
   }

@@ -8,7 +8,7 @@ import { language } from "../texts/catalogue.js";
  * @typedef {object} Chat What the frame needs of the chat.
  * @property {() => string} user
  * @property {(name: string) => Promise<{ error?: string }>} enter
- * @property {(text: string) => Promise<{ error?: string }>} publish
+ * @property {(text: string) => Promise<{ error?: string, index?: number }>} publish
  */
 
 /**
@@ -48,6 +48,12 @@ export const page = {
   message: null,
   /** The steps that the presenter is going through. @type {{ tab: string, steps: import("./registry.js").Step[], place: number } | null} */
   walk: null,
+  /**
+   * The messages of the lesson that is presented: those that were stored so far, the text of the card's own if it was
+   * refused, and whether the last stored one is the card's own.
+   * @type {{ stored: import("../model/pinned.js").Stored[], refused: string, isOwn: boolean } | null}
+   */
+  pinned: null,
   /** Whether the letters are large, for a projector. */
   isLarge: false,
 };

@@ -7,11 +7,14 @@ import { app, page, showTab } from "./app.js";
 import { addPanel } from "./registry.js";
 import { hold } from "./timeline.js";
 
+const TURNED_SECONDS = 0.5; // a dial shows that its clock was turned only after the server's next report
+
 /** @param {number} place the index of a chapter */
 export function openChapter(place) {
   const chapter = page.recording?.chapters[place];
   if (!chapter) return;
-  hold(chapter.time);
+  const next = page.recording?.chapters[place + 1]?.time ?? Infinity;
+  hold(chapter.tab === "clocks" ? Math.min(chapter.time + TURNED_SECONDS, (chapter.time + next) / 2) : chapter.time);
   const { source, epoch } = app.player.history.newest;
   if (page.tab !== "network") showTab(epoch || !source.hasParts ? chapter.tab : "lanes"); // a check has only messages
 }

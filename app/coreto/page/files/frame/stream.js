@@ -14,6 +14,8 @@ let shown = null;
 /** Called with the sample messages that were just sent. @type {((messages: import("../model/types.js").Message[]) => void)[]} */
 export const messageWatchers = [];
 
+export const clusterHistory = () => clusterPlayer.history;
+
 /** Show the cluster again, after a protocol script. */
 export const showCluster = () => void (app.player = clusterPlayer);
 

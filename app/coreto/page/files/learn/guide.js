@@ -17,9 +17,11 @@ const guides = new Map();
 
 /** @param {string} lang */
 async function load(lang) {
-  guides.set(lang, EMPTY);
+  if (!guides.has(lang)) guides.set(lang, EMPTY);
   try {
-    guides.set(lang, { ...EMPTY, ...JSON.parse(await app.link.get("/guide", { lang })) });
+    const answer = JSON.parse(await app.link.get("/guide", { lang }));
+    guides.set(lang, { ...EMPTY, ...answer });
+    if (answer.error) setTimeout(() => load(lang), AGAIN_MS); // the scripts are missing
     app.draw();
   } catch {
     setTimeout(() => guides.delete(lang), AGAIN_MS); // there was no contact

@@ -60,7 +60,7 @@ function Story() {
     <div class="card reader story" aria-live="polite" data-place=${game.place} data-moves=${game.moves.length}>
       ${step.broken && html`<p class="verdict invalid" role="alert">✕ ${step.broken}</p>`}
       ${text.replaceAll("`", "").split("\n").map((paragraph) => html`<p>${paragraph}</p>`)}</div>
-    <div class="card reader"><label class="row"><input type="checkbox" role="switch" checked=${!game.lacksRule} onChange=${toggleRule} /><b>${words.rule}</b></label>
+    <div class="card reader"><label class="row"><input type="checkbox" role="switch" checked=${!game.lacksRule} onChange=${toggleRule} /><b>${game.lacksRule ? words.ruleOff : words.ruleOn}</b></label>
       <p class=${game.lacksRule ? "lifted soft" : ""}>${script()?.rule}</p></div>
     ${!step.broken && html`<${Moves} step=${step} />`}
     <details class="card reader"><summary>${words.happened}</summary><code>${step.command}</code>

@@ -2,7 +2,7 @@
 
 import { app, change, page, showTab } from "../frame/app.js";
 import { showCluster } from "../frame/stream.js";
-import { scriptLabels } from "../lenses/entries.js";
+import { scriptEntries } from "../lenses/entries.js";
 import { Player } from "../model/player.js";
 import { language } from "../texts/catalogue.js";
 
@@ -28,6 +28,7 @@ import { language } from "../texts/catalogue.js";
  * @property {number} place how many commands of the script have been played
  * @property {boolean} isOver
  * @property {string} story the text that is true now, or ""
+ * @property {string} watched the entry that the Log lens follows, or ""
  */
 
 export const NEXT = "next";
@@ -37,9 +38,13 @@ const WAITING_MAX = 3; // actions that wait for an earlier answer; a key that is
 let game = null;
 let last = Promise.resolve();
 let waiting = 0;
+/** Set while a card of a lesson leads the script, instead of the player. @type {object | null} */
+let leader = null;
 
-/** The script that is being played, or null. */
-export const gameNow = () => game;
+/** The script that somebody plays by hand, or null. */
+export const gameNow = () => (leader ? null : game);
+
+export const isCardScript = () => leader !== null;
 
 /** Act as soon as all earlier actions have been answered. @param {(current: Game) => Promise<void> | false} act */
 function then(act) {
@@ -52,10 +57,11 @@ function then(act) {
 function show(current) {
   game = current;
   app.player = new Player();
-  scriptLabels.clear();
+  scriptEntries.labels.clear();
+  scriptEntries.watched = current.watched;
   for (const { frame, servers } of current.steps) {
     app.player.history.add(frame);
-    for (const { entries } of servers) entries.forEach(([epoch, text], place) => scriptLabels.set(`${place + 1} ${epoch}`, text));
+    for (const { entries } of servers) entries.forEach(([epoch, text], place) => scriptEntries.labels.set(`${place + 1} ${epoch}`, text));
   }
 }
 
@@ -68,8 +74,8 @@ async function go(before, moves, lacksRule = before.lacksRule) {
   if (game !== before) return; // it was closed meanwhile
   if (!answer.error) {
     const steps = [...before.steps.slice(0, known), ...answer.steps];
-    const { chapters, place, is_over: isOver, story } = answer;
-    show({ name: before.name, lang, moves: moves.slice(0, steps.length), lacksRule, steps, chapters, place, isOver, story });
+    const { chapters, place, is_over: isOver, story, watched } = answer;
+    show({ name: before.name, lang, moves: moves.slice(0, steps.length), lacksRule, steps, chapters, place, isOver, story, watched });
   }
   change({ notice: answer.error ?? "" });
 }
@@ -107,17 +113,32 @@ export function followLanguage() {
   if (game && game.lang !== language() && !waiting && !page.notice) then((current) => go(current, current.moves));
 }
 
+/** @param {string} name @param {string} tab */
+function begin(name, tab) {
+  show({ name, lang: language(), moves: [], lacksRule: false, steps: [], chapters: [], place: 0, isOver: false, story: "", watched: "" });
+  change({ isScript: true, walk: null });
+  showTab(tab);
+}
+
 /** @param {string} name */
 export function openScript(name) {
-  show({ name, lang: language(), moves: [], lacksRule: false, steps: [], chapters: [], place: 0, isOver: false, story: "" });
-  change({ isScript: true, walk: null });
-  showTab("log");
+  leader = null;
+  begin(name, "log");
   then((current) => go(current, [NEXT]));
   then((current) => current.chapters.length > 0 && go(current, scripted(current.chapters[0].end)));
 }
 
+/** For a card: show the end of a chapter, without the script's own texts and keys. @param {string} name @param {number} number from 1 @param {string} tab */
+export async function showChapter(name, number, tab) {
+  const mine = (leader = {});
+  begin(name, tab);
+  if (game) await go(game, []);
+  const chapter = game?.chapters[number - 1];
+  if (game && chapter && leader === mine) await go(game, scripted(chapter.end));
+}
+
 export function closeScript() {
-  game = null;
+  game = leader = null;
   showCluster();
   change({ isScript: false, notice: "" });
   showTab("learn");

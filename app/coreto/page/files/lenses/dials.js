@@ -74,8 +74,7 @@ export function Dials({ dials, markers, label }) {
   const faced = [...dials].sort((one, other) => interestOf(other) - interestOf(one)).slice(0, Math.floor(width / SLOT_MIN));
   const axis = axisOf([...markers.map(({ ahead }) => ahead), ...dials.flatMap(({ ahead, before = ahead }) => [ahead, before])], Math.floor(width / 5));
   const place = (/** @type {number} */ ahead) => 2.2 + ((ahead - axis.from) / (axis.to - axis.from)) * (width - 4.4);
-  // Clocks that are about equal keep the order of their names, so that jitter does not swap them.
-  const sorted = dials.filter((dial) => faced.includes(dial)).sort((one, other) => Math.round(one.ahead * 20) - Math.round(other.ahead * 20));
+  const sorted = dials.filter((dial) => faced.includes(dial)); // by name, wherever the clocks stand
   const slot = width / Math.max(1, sorted.length);
   const labels = labelPlaces(markers, place, width);
   return html`<div class="dials" ref=${ref} role="group" aria-label=${label}>

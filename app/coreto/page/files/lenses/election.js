@@ -10,10 +10,11 @@ import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
 import { hold } from "../frame/timeline.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
 import { ANNOUNCEMENT, PRE_VOTE, ballotOf, exchangeOf, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
-import { around, majorityOf, quorum, servers, votersOf } from "../model/health.js";
+import { isCut, majorityOf, quorum, servers, votersOf } from "../model/health.js";
 import { decimal, language, withUnits } from "../texts/catalogue.js";
 import { electionTexts } from "../texts/election.js";
 import { frameTexts } from "../texts/frame.js";
+import { BullySandbox, isBullyShown, showBully } from "./bully.js";
 
 /** @typedef {import("../model/types.js").Role} Role */
 /** @typedef {import("../model/types.js").Told} Told */
@@ -94,29 +95,34 @@ function Voter({ role, full, speaks }) {
   </li>`;
 }
 
-/** The arrow between the server in the middle and the one on a side. @param {{ middle: Role, other: Role, told?: Told, side: "before" | "after" }} props */
-function Exchange({ middle, other, told, side }) {
+/**
+ * The arrow between two servers, if the election is about one of them.
+ * @param {{ ends: Role[], middle?: Role, told?: Told, look?: string }} props `ends`: the left one first
+ */
+function Exchange({ ends, middle, told, look = "" }) {
+  if (!middle || !ends.includes(middle)) {
+    const cut = isCut(page.state, ends[0].name, ends[1].name) && electionTexts().arrows.cut;
+    return html`<li class="exchange ${cut ? "bad" : "idle"} ${look}"><b>${cut}</b></li>`;
+  }
+  const other = ends[0] === middle ? ends[1] : ends[0];
   const { says, to } = exchangeOf(page.state, middle, other, told?.event);
-  const direction = !to ? "" : (to === "middle") === (side === "before") ? "forward" : "backward";
   const [source, target] = to === "middle" ? [other, middle] : [middle, other];
-  return html`<li class="exchange ${says ? direction : "idle"} ${ARROW_LOOKS[says] ?? "act"}" data-with=${other.name}>
-    ${says && html`<span class="unseen">${source.name} → ${target.name}: </span><b>${electionTexts().arrows[says]}</b>`}</li>`;
+  const direction = !to ? "" : source === ends[0] ? "forward" : "backward";
+  return html`<li class="exchange ${says ? direction : "idle"} ${ARROW_LOOKS[says] ?? "act"} ${look}" data-with=${other.name}>
+    ${says && html`<p><span class=${look ? "" : "unseen"}>${source.name} → ${target.name}: </span><b>${electionTexts().arrows[says]}</b></p>`}</li>`;
 }
 
-/** Up to three servers stand around the winner, or around the highest rank that runs. @param {{ story?: Story, told?: Told, full: number, hasArrows: boolean }} props */
+/** The servers keep their places. Up to three have arrows to the winner, or to the highest rank that runs. @param {{ story?: Story, told?: Told, full: number, hasArrows: boolean }} props */
 function Voters({ story, told, full, hasArrows }) {
   const all = servers(page.state);
   const highest = all.filter(({ life }) => life === "up").sort((one, other) => one.rank - other.rank).at(-1);
-  const row = hasArrows ? around(all, story?.winner || (highest?.name ?? "")) : all;
-  const middle = Math.floor(row.length / 2);
+  const middle = all.find(({ name }) => name === story?.winner) ?? highest;
   const speaks = told !== undefined && (!hasArrows || (phaseOf(told.event) > 0 && phaseOf(told.event) <= PRE_VOTE));
-  /** @param {Role} other @param {"before" | "after"} side */
-  const arrow = (other, side) => html`<${Exchange} key="to ${other.name}" middle=${row[middle]} other=${other} told=${told} side=${side} />`;
-  return html`<ul class="voters ${hasArrows ? "linked" : ""}">${row.flatMap((role, place) => [
-    hasArrows && place > middle && arrow(role, "after"),
+  const hasFar = hasArrows && all.length === IN_A_ROW_MAX;
+  return html`<ul class="voters ${hasArrows ? "linked" : ""}">${all.flatMap((role, place) => [
+    hasArrows && place > 0 && html`<${Exchange} key="before ${role.name}" ends=${[all[place - 1], role]} middle=${middle} told=${told} />`,
     html`<${Voter} key=${role.name} role=${role} full=${full} speaks=${speaks && !(hasArrows && role.said?.event === "call_started")} />`,
-    hasArrows && place < middle && arrow(role, "before"),
-  ])}</ul>`;
+  ])}${hasFar && html`<${Exchange} ends=${[all[0], all[2]]} middle=${middle} told=${told} look="far" />`}</ul>`;
 }
 
 /** All events of a story; each leads to its moment. @param {{ story: Story }} props */
@@ -131,6 +137,7 @@ function Events({ story }) {
 
 function ElectionLens() {
   const [showsEvents, setShowsEvents] = useState(false);
+  if (isBullyShown() && !page.isScript) return html`<${BullySandbox} />`;
   const words = electionTexts();
   const story = storyAt(app.player.history, app.player.at);
   const told = currentEvent(story);
@@ -152,12 +159,13 @@ function ElectionLens() {
     </div>
     <div class="card headline caption"><h1 aria-live="polite">${sentenceOf(told)}</h1>
       ${story && html`<button aria-expanded=${showsEvents} onClick=${() => setShowsEvents(!showsEvents)}>${words.events}</button>`}
+      ${!page.isScript && html`<button onClick=${() => showBully([])}>Bully</button>`}
       <${NextButton} begin=${words.begin} /></div>`;
 }
 
 function steps() {
   const story = storyAt(app.player.history, app.player.at);
-  return story ? stepsOf(story) : [];
+  return story && !isBullyShown() ? stepsOf(story) : [];
 }
 
 addTab({

@@ -3,28 +3,57 @@
 import { app, page, textOf } from "../frame/app.js";
 import { votersOf } from "../model/health.js";
 import { isMessage, journeyOf } from "../model/log.js";
+import { entryOfStored } from "../model/pinned.js";
 import { logTexts } from "../texts/log.js";
 
 /** @typedef {import("../model/types.js").Entry} Entry */
 
-/** The names that a protocol script gives its entries, by index, epoch and owner. @type {Map<string, string>} */
-export const scriptLabels = new Map();
+/** The names that a script gives its entries, by index, epoch and owner; and the name of the one that it is about. */
+export const scriptEntries = { labels: /** @type {Map<string, string>} */ (new Map()), watched: "" };
 
 /** @param {Entry} entry */
 export const isBot = ({ user }) => /^bot\d+$/.test(user);
 
+/** The messages of the lesson, while the page shows the cluster to which they were written. */
+export const pinned = () => (page.isScript || page.play ? null : page.pinned);
+
+/** @param {Entry} entry */
+function ownText({ index, user, kind }) {
+  return kind === "publish" && pinned()?.stored.find((one) => one.index === index && one.user === user)?.text;
+}
+
 /** The text of a public message if the chat knows it, and otherwise the kind of the entry. @param {Entry} entry */
 export function labelOf(entry) {
   const { kinds } = logTexts();
-  const text = page.isScript && entry.kind !== "noop" && entry.kind !== "open" ? scriptLabels.get(`${entry.index} ${entry.epoch}.${entry.owner}`) : textOf(entry);
+  const text =
+    page.isScript && entry.kind !== "noop" && entry.kind !== "open"
+      ? scriptEntries.labels.get(`${entry.index} ${entry.epoch}.${entry.owner}`)
+      : textOf(entry) || ownText(entry);
   const kind = Object.hasOwn(kinds, entry.kind) ? kinds[entry.kind] : entry.kind;
-  return { text: text || (["join", "leave"].includes(entry.kind) ? `${kind} #${entry.topic}` : kind), isText: Boolean(text) };
+  const about = ["join", "leave"].includes(entry.kind) ? `${kind} #${entry.topic}` : kind;
+  return { text: text || about, isText: Boolean(text) };
 }
 
-/** The latest message up to the shown moment; a person's goes before those of the bots that came soon after it. */
+/** The entry that a card or a script is about. */
+export function pinnedEntry() {
+  const { history } = app.player;
+  if (page.isScript) {
+    const isWatched = (/** @type {Entry} */ entry) => labelOf(entry).text === scriptEntries.watched;
+    return history.writes.all.findLast(({ entry }) => isWatched(entry))?.entry;
+  }
+  const message = pinned()?.stored.at(-1);
+  return message && entryOfStored(history, message);
+}
+
+/** The message of the card, or the latest one up to the shown moment; a person's goes before those of the bots. */
 export function latestMessage() {
-  const messages = app.player.history.writes.until(app.player.at).slice(-60).filter(({ entry }) => isMessage(entry));
-  return messages.findLast(({ entry }) => !isBot(entry)) ?? messages.at(-1);
+  const { writes } = app.player.history;
+  const own = !page.isScript && pinnedEntry();
+  const messages = writes
+    .until(app.player.at)
+    .slice(-60)
+    .filter(({ entry, isLate }) => isMessage(entry) && !isLate);
+  return (own && writes.wayOf(own)) || (messages.findLast(({ entry }) => !isBot(entry)) ?? messages.at(-1));
 }
 
 /** The steps of the latest message. */

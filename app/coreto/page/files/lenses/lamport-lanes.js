@@ -8,7 +8,7 @@ import { lamportTexts } from "../texts/lamport.js";
 
 /** @typedef {import("../model/lamport.js").Counted} Counted */
 /** @typedef {import("../model/lamport.js").Rule} Rule */
-/** @typedef {{ x: (event: Counted) => number, y: (who: string) => number, below: Set<Counted>, hasRoom: (event: Counted) => boolean, width: number, height: number }} Plan */
+/** @typedef {{ x: (event: Counted) => number, y: (who: string) => number, below: Set<Counted>, hasRoom: (event: Counted) => boolean, radius: (event: Counted) => number, width: number, height: number }} Plan */
 
 // All lengths are in rem.
 const RADIUS = 1.15;
@@ -24,13 +24,13 @@ export const receiptSum = ({ before, came }, rule) => `max(${before}, ${came})${
 
 /** The sum of a receipt, or the beginning of what was sent. @param {Counted} event @param {Rule} rule */
 function noteOf(event, rule) {
-  if (event.type === "receive") return rule === "wire" ? "" : receiptSum(event, rule).replaceAll(" ", "");
+  if (event.type === "receive") return rule === "wire" || rule === "vector" ? "" : receiptSum(event, rule).replaceAll(" ", "");
   const letters = [...event.label];
   return letters.length > LABEL_MAX ? `${letters.slice(0, LABEL_MAX - 1).join("")}…` : event.label;
 }
 
-/** @param {Counted} event */
-const radiusOf = ({ value, shown }) => Math.max(RADIUS, 0.33 * String(shown ?? value).length + 0.35);
+/** @param {Counted} event @param {Rule} rule */
+const numberOf = ({ value, vector, shown }, rule) => shown ?? (rule === "vector" ? vector.join(",") : rule === "wire" && !value ? "?" : String(value));
 
 /**
  * The outline of the past or the future: in each lane, it ends between an event that belongs to it and one that does not.
@@ -52,7 +52,7 @@ function Zone({ events, lanes, selected, plan, zone }) {
 function Arrow({ event, sent, plan, look }) {
   const [x, y] = [plan.x(sent), plan.y(sent.who)];
   const [across, down] = [plan.x(event) - x, plan.y(event.who) - y];
-  const end = Math.hypot(across, down) - radiusOf(event) - 0.1;
+  const end = Math.hypot(across, down) - plan.radius(event) - 0.1;
   return html`<g class="arrow ${look}" transform="translate(${x} ${y}) rotate(${(Math.atan2(down, across) * 180) / Math.PI})">
     <path class="shaft" d="M0 0H${end - 0.5}" /><path d="M${end} 0l-0.7-0.33v0.66z" /></g>`;
 }
@@ -60,11 +60,10 @@ function Arrow({ event, sent, plan, look }) {
 /** @param {{ event: Counted, plan: Plan, look: string, relation: ReturnType<typeof relationOf>, rule: Rule, select: (id: string) => void }} props */
 function Spot({ event, plan, look, relation, rule, select }) {
   const words = lamportTexts();
-  const shown = event.shown ?? (rule === "wire" && !event.value ? "?" : event.value);
   return html`<g class="event ${look} ${relation} ${event.type}" transform="translate(${plan.x(event)} ${plan.y(event.who)})" role="button" tabindex="0"
     data-who=${event.who} data-message=${event.message} aria-pressed=${relation === "selected"} onClick=${() => select(event.id)}
     aria-description="${event.who} ${words.does[event.type](event.label)}, ${words.zones[relation]}">
-    <rect x=${-radiusOf(event)} y=${-RADIUS} width=${2 * radiusOf(event)} height=${2 * RADIUS} rx=${RADIUS} /><text class="value" y="0.4">${shown}</text>
+    <rect x=${-plan.radius(event)} y=${-RADIUS} width=${2 * plan.radius(event)} height=${2 * RADIUS} rx=${RADIUS} /><text class="value" y="0.4">${numberOf(event, rule)}</text>
     <text class="note" visibility=${plan.hasRoom(event) ? undefined : "hidden"} y=${plan.below.has(event) ? RADIUS + 1.15 : -RADIUS - 0.45}>${noteOf(event, rule)}</text>
   </g>`;
 }
@@ -72,7 +71,8 @@ function Spot({ event, plan, look, relation, rule, select }) {
 /** @param {{ events: Counted[], lanes: string[], selected?: Counted, rule: Rule, select: (id: string) => void }} props */
 export function Lanes({ events, lanes, selected, rule, select }) {
   const { ref, width: room, height: tall, rem } = useSize();
-  const longest = Math.max(RADIUS, ...events.map(radiusOf));
+  const radius = (/** @type {Counted} */ event) => Math.max(RADIUS, 0.33 * numberOf(event, rule).length + 0.35);
+  const longest = Math.max(RADIUS, ...events.map(radius));
   const below = labelledBelow(events, lanes);
   const [scrolled, setScrolled] = useState(0);
   const widths = new Map(events.map((event) => [event, widthOf(noteOf(event, rule), 650)]));
@@ -85,7 +85,7 @@ export function Lanes({ events, lanes, selected, rule, select }) {
   /** Half a sum would be misread, so a label that is scrolled partly out of sight is hidden. @param {Counted} event */
   const hasRoom = (event) => Math.abs(x(event) - (scrolled + room / 2) / rem) + (widths.get(event) ?? 0) / 2 <= room / 2 / rem;
   /** @type {Plan} */
-  const plan = { x, y: (who) => lane * (lanes.indexOf(who) + 0.5), below, hasRoom, width, height };
+  const plan = { x, y: (who) => lane * (lanes.indexOf(who) + 0.5), below, hasRoom, radius, width, height };
   const middle = selected ? plan.x(selected) * rem : 0;
   useLayoutEffect(() => {
     const sheet = ref.current;
@@ -93,7 +93,7 @@ export function Lanes({ events, lanes, selected, rule, select }) {
     setScrolled(sheet?.scrollLeft ?? 0);
   }, [middle, room]);
   return html`<div class="lanes" style=${{ "--lanes": String(lanes.length) }}>
-    <ul class="lane-names">${lanes.map((who) => html`<li class="tinted ${laneClass(lanes, who)}"><b>${who}</b>${rule !== "wire" && html`<span class="soft">0</span>`}</li>`)}</ul>
+    <ul class="lane-names">${lanes.map((who) => html`<li class="tinted ${laneClass(lanes, who)}"><b>${who}</b>${rule !== "wire" && rule !== "vector" && html`<span class="soft">${events.find((event) => event.who === who)?.before ?? 0}</span>`}</li>`)}</ul>
     <div class="sheet" ref=${ref} tabindex="0" role="group" aria-label=${lamportTexts().diagram} onScroll=${() => setScrolled(ref.current?.scrollLeft ?? 0)}>
       ${room > 0 && lanes.length > 0 && html`<svg width=${Math.floor(width * rem)} height=${height * rem} viewBox="0 0 ${width} ${height}" class=${selected ? "hatched" : ""}>
         ${selected && ["past", "future"].map((zone) => html`<${Zone} events=${events} lanes=${lanes} selected=${selected} plan=${plan} zone=${zone} />`)}

@@ -10,122 +10,221 @@ import { partLook, partOf, wearsRoof } from "../frame/roles.js";
 import { NextButton, currentStep } from "../frame/walk.js";
 import { majorityOf, quorum, servers } from "../model/health.js";
 import { columnsOf, commitOf, entryOf, focusOf, isMessage, lengthOf, standingAt, standingOf } from "../model/log.js";
+import { pinnedColumns } from "../model/pinned.js";
 import { frameTexts } from "../texts/frame.js";
 import { logTexts } from "../texts/log.js";
-import { journeySteps, labelOf } from "./entries.js";
+import { journeySteps, labelOf, pinned, pinnedEntry } from "./entries.js";
 
 /** @typedef {import("../model/types.js").Role} Role */
 /** @typedef {import("../model/types.js").Entry} Entry */
 
+/**
+ * @typedef {object} Picture What the lens draws.
+ * @property {import("../model/types.js").State} state
+ * @property {number[]} indexes
+ * @property {Entry[]} entries all that are drawn
+ * @property {Entry[]} epochs an entry of each epoch
+ * @property {number} line the index after which the commit line is drawn
+ * @property {Entry | undefined} marked the entry that a card or a script is about
+ * @property {string} refused the message of a card, if it was refused: it has a column, but no index
+ */
+
 const HEAD_REM = 9.5; // the column of names
 const COLUMN_REM = 9.2;
 const ROOMY_MAX = 4; // with more servers, an entry has one line
+const QUOTED_MAX = 30; // letters of a message in the headline
 
-/** Two candidates can use one number, so the hue also depends on the server. @param {Entry} entry @param {Entry[]} epochs */
-const hueOf = (entry, epochs) => hueClass(entry.epoch + 3 * epochs.filter(({ epoch }) => epoch === entry.epoch).findIndex(({ owner }) => owner === entry.owner));
+/** @param {string} text */
+const quoted = (text) => `“${[...text].slice(0, QUOTED_MAX).join("")}${[...text].length > QUOTED_MAX ? "…" : ""}”`;
 
-/** @param {import("../model/log.js").Standing} standing */
-function sentenceOf({ entry, disks, voters, verdict }) {
+/** The epochs that have the number of an entry's epoch: two candidates can use one number. @param {Entry} entry @param {Picture} picture */
+const namesakes = (entry, { epochs }) => epochs.filter(({ epoch }) => epoch === entry.epoch);
+
+/** @param {Entry} entry @param {Picture} picture */
+const hueOf = (entry, picture) =>
+  hueClass(entry.epoch + 3 * namesakes(entry, picture).findIndex(({ owner }) => owner === entry.owner));
+
+/** An epoch is a number and a server; the number is enough if it is used once. @param {Entry} entry @param {Picture} picture */
+const epochOf = (entry, picture) =>
+  namesakes(entry, picture).length > 1 ? `${entry.epoch}.${entry.owner}` : entry.epoch;
+
+/** @param {Entry} entry @param {Picture} picture */
+const isMarked = (entry, { marked }) =>
+  entry.index === marked?.index && entry.epoch === marked.epoch && entry.owner === marked.owner;
+
+/** @param {import("../model/log.js").Standing} standing @param {Picture} picture */
+function sentenceOf({ entry, disks, voters, verdict }, picture) {
+  const words = logTexts();
   const user = isMessage(entry) && !page.isScript ? entry.user : "";
-  return logTexts().verdicts[verdict]({ ...entry, user, disks: disks.length, voters, majority: majorityOf(voters) });
+  const name = isMarked(entry, picture) ? quoted(labelOf(entry).text) : words.entry(entry.index);
+  return words.verdicts[verdict]({ ...entry, name, user, disks: disks.length, voters, majority: majorityOf(voters) });
 }
 
-/** @param {{ role: Role, entry: Entry, epochs: Entry[] }} props */
-function Cell({ role, entry, epochs }) {
+/** @param {{ role: Role, entry: Entry, picture: Picture }} props */
+function Cell({ role, entry, picture }) {
   const { text, isText } = labelOf(entry);
-  const { verdict } = standingOf(page.state, entry);
+  const { verdict } = standingOf(picture.state, entry);
   const isUnwritten = entry.index > (role.log?.durable ?? 0);
-  const who = entry.user ? (page.isScript ? "" : entry.user) : ["open", "noop"].includes(entry.kind) ? entry.kind : "";
-  const epoch = entry.epoch ? frameTexts().epoch(entry.epoch) : "";
-  return html`<div class="entry ${hueOf(entry, epochs)} ${verdict === "committed" ? "" : `open ${verdict}`} ${role.life === "down" ? "off" : ""} ${isUnwritten ? "unwritten" : ""} ${who && !entry.user ? "bare" : ""}" title="${who} ${text}, ${epoch}">
-    <b class="who">${who}</b><span class="epoch">${epoch}</span><span class="number" aria-hidden="true">${entry.epoch || ""}</span>
+  const isBare = !entry.user && ["open", "noop"].includes(entry.kind);
+  const who = isBare ? entry.kind : page.isScript ? "" : entry.user;
+  const epoch = entry.epoch ? frameTexts().epoch(epochOf(entry, picture)) : "";
+  const looks = [
+    hueOf(entry, picture),
+    verdict !== "committed" && `open ${verdict}`,
+    role.life === "down" && "off",
+    isUnwritten && "unwritten",
+    isBare && "bare",
+    isMarked(entry, picture) && "pinned",
+  ];
+  return html`<div class="entry ${looks.filter(Boolean).join(" ")}" title="${who} ${text}, ${epoch}">
+    <b class="who">${who}</b><span class="epoch">${epoch}</span><span class="number" aria-hidden="true">${epochOf(entry, picture) || ""}</span>
     <span class="text ${isText ? "" : "kind"}">${isUnwritten ? logTexts().notOnDisk : text}</span>
   </div>`;
 }
 
-/** @param {{ role: Role, indexes: number[], epochs: Entry[], commit: number }} props */
-function Row({ role, indexes, epochs, commit }) {
+/** @param {number | undefined} index @param {Picture} picture */
+const lineAt = (index, { line }) => (index === line ? "line" : "");
+
+/** @param {{ role: Role, picture: Picture }} props */
+function Row({ role, picture }) {
   const words = logTexts();
+  const { state, indexes, refused } = picture;
   const held = indexes.filter((index) => index <= lengthOf(role));
   const lacking = indexes.slice(held.length);
-  const owed = lacking.filter((index) => index <= commit);
-  const lack = !held.length && role.log ? words.endsAt(lengthOf(role)) : role.life === "down" ? words.copiesLater : words.lacks;
-  const line = (/** @type {number | undefined} */ index) => (index === commit ? "line" : "");
+  const owed = lacking.filter((index) => index <= commitOf(state));
+  const lack =
+    !held.length && role.log ? words.endsAt(lengthOf(role)) : role.life === "down" ? words.copiesLater : words.lacks;
+  /** @param {number} index */
+  const cell = (index) => {
+    const entry = entryOf(state, role, index);
+    return html`<td class=${lineAt(index, picture)} data-index=${index}>${entry ? html`<${Cell} role=${role} entry=${entry} picture=${picture} />` : "…"}</td>`;
+  };
   return html`<tr data-server=${role.name}>
     <th scope="row"><button class="server" onClick=${() => toggleRole(role.name)} aria-pressed=${page.selected === role.name}>
       <b>${role.name}</b>${wearsRoof(role) && html`<${Roof} />`}<span class=${partLook(role)}>${partOf(role)}</span></button></th>
-    ${held.map((index) => {
-      const entry = entryOf(page.state, role, index);
-      return html`<td class=${line(index)} data-index=${index}>${entry ? html`<${Cell} role=${role} entry=${entry} epochs=${epochs} />` : "…"}</td>`;
-    })}
-    ${owed.length > 0 && html`<td class="lack soft ${line(owed.at(-1))}" colspan=${owed.length}>${lack}</td>`}
+    ${held.map(cell)}
+    ${owed.length > 0 && html`<td class="lack soft ${lineAt(owed.at(-1), picture)}" colspan=${owed.length}>${lack}</td>`}
     ${lacking.length > owed.length && html`<td colspan=${lacking.length - owed.length}></td>`}
+    ${refused && html`<td class="turned-away bad">${words.notStored}</td>`}
   </tr>`;
 }
 
-/** @param {{ index: number, commit: number }} props */
-function Count({ index, commit }) {
-  const standing = standingAt(page.state, index);
+/** @param {{ index: number, picture: Picture }} props */
+function Count({ index, picture }) {
+  const { state, marked } = picture;
+  // Below a marked entry that is lost, the count of the entry that replaces it would be misread.
+  const own = marked?.index === index ? standingOf(state, marked) : undefined;
+  const isLost = own?.verdict === "replaced" && own.disks.length > 0;
+  const standing = isLost ? own : standingAt(state, index);
   const isCommitted = standing?.verdict === "committed";
-  return html`<td class="count strong ${isCommitted ? "ok" : "warn"} ${index === commit ? "line" : ""}" data-index=${index}>
-    ${isCommitted && "✓ "}${standing && frameTexts().of(standing.disks.length, standing.voters)}</td>`;
+  return html`<td class="count strong ${isCommitted ? "ok" : "warn"} ${lineAt(index, picture)}" data-index=${index}>
+    ${isCommitted && "✓ "}${isLost && `${labelOf(own.entry).text}: `}${standing && frameTexts().of(standing.disks.length, standing.voters)}</td>`;
 }
 
-/** @param {{ indexes: number[], epochs: Entry[], scroll: import("../base/view.js").View }} props */
-function Grid({ indexes, epochs, scroll }) {
+/** @param {number[]} indexes @param {number} place */
+const isJump = (indexes, place) => place > 0 && indexes[place] > indexes[place - 1] + 1;
+
+/** @param {{ picture: Picture, scroll: import("../base/view.js").View }} props */
+function Grid({ picture, scroll }) {
   const words = logTexts();
-  const all = servers(page.state);
-  const commit = commitOf(page.state);
+  const { state, indexes, refused } = picture;
+  const all = servers(state);
+  const commit = commitOf(state);
   const done = indexes.filter((index) => index <= commit).length;
+  /** @param {number} index @param {number} place */
+  const heading = (index, place) =>
+    html`<th scope="col" class="${lineAt(index, picture)} ${isJump(indexes, place) ? "jump" : ""}">${index}</th>`;
   return html`<table class="log-grid ${all.length > ROOMY_MAX ? "tight" : ""}" aria-label=${words.table}>
-    <colgroup><col class="names" /><col span=${indexes.length} /></colgroup>
+    <colgroup><col class="names" /><col span=${indexes.length + (refused ? 1 : 0)} /></colgroup>
     <thead>
       <tr class="zones"><td>${scroll}</td>
-        ${done > 0 && html`<td colspan=${done} class="commit ok strong ${indexes.includes(commit) ? "line" : ""}"><span>${words.committedUpTo(commit)}</span></td>`}
-        ${done < indexes.length && html`<td colspan=${indexes.length - done} class="soft strong">${words.mayBeLost}</td>`}</tr>
-      <tr><th scope="col" class="soft">${words.index}</th>${indexes.map((index) => html`<th scope="col" class=${index === commit ? "line" : ""}>${index}</th>`)}</tr>
+        ${done > 0 && html`<td colspan=${done} class="commit ok strong ${lineAt(indexes[done - 1], picture)}"><span>${words.committedUpTo(commit)}</span></td>`}
+        ${done < indexes.length && html`<td colspan=${indexes.length - done} class="soft strong">${words.mayBeLost}</td>`}
+        ${refused && html`<td class="turned-away bad strong">${words.wasRefused}</td>`}</tr>
+      <tr><th scope="col" class="soft">${words.index}</th>${indexes.map(heading)}
+        ${refused && html`<th scope="col" class="turned-away bad">${quoted(refused)}</th>`}</tr>
     </thead>
-    <tbody>${all.map((role) => html`<${Row} key=${role.name} role=${role} indexes=${indexes} epochs=${epochs} commit=${commit} />`)}</tbody>
-    <tfoot><tr><th scope="row" class="soft">${words.onDisks}</th>${indexes.map((index) => html`<${Count} index=${index} commit=${commit} />`)}</tr></tfoot>
+    <tbody>${all.map((role) => html`<${Row} key=${role.name} role=${role} picture=${picture} />`)}</tbody>
+    <tfoot><tr><th scope="row" class="soft">${words.onDisks}</th>${indexes.map((index) => html`<${Count} index=${index} picture=${picture} />`)}
+      ${refused && html`<td class="turned-away bad strong">${frameTexts().of(0, quorum(state).voters)}</td>`}</tr></tfoot>
   </table>`;
 }
 
-/** @param {{ epochs: Entry[], isSkipping: boolean, isReplaced: boolean, warning: string }} props */
-function Legend({ epochs, isSkipping, isReplaced, warning }) {
+/** @param {{ picture: Picture, warning: string }} props */
+function Legend({ picture, warning }) {
   const words = logTexts().legend;
+  const { state, indexes, entries, epochs } = picture;
+  const verdicts = entries.map((entry) => standingOf(state, entry).verdict);
+  const bare = /** @type {const} */ (["noop", "open"]).filter((kind) => entries.some((entry) => entry.kind === kind));
   return html`<ul class="legend">
-    ${epochs.filter(({ epoch }) => epoch).map((entry) => html`<li><i class="entry ${hueOf(entry, epochs)}" />${words.epoch(entry.epoch, entry.owner)}</li>`)}
-    <li><i class="entry open" />${words.open}</li>
-    ${isReplaced && html`<li><s>abc</s>${words.replaced}</li>`}
-    ${servers(page.state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${words.down}</li>`}
-    ${isSkipping && html`<li class="soft">${words.skipped}</li>`}
+    ${epochs.map((entry) => entry.epoch > 0 && html`<li><i class="entry ${hueOf(entry, picture)}" />${words.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
+    ${verdicts.some((verdict) => verdict !== "committed") && html`<li><i class="entry open" />${words.uncommitted}</li>`}
+    ${verdicts.includes("replaced") && html`<li><s>abc</s>${words.replaced}</li>`}
+    ${servers(state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${words.down}</li>`}
+    ${page.isScript && bare.map((kind) => html`<li><b>${kind}</b>${words[kind]}</li>`)}
+    ${indexes.some((_index, place) => isJump(indexes, place)) && html`<li class="soft">${words.skipped}</li>`}
     ${warning && html`<li class="bad strong">${warning}</li>`}
   </ul>`;
 }
 
+/** @param {Pick<Picture, "state" | "indexes" | "line" | "marked" | "refused">} chosen @returns {Picture} */
+function pictureOf(chosen) {
+  const { state, indexes } = chosen;
+  const entries = servers(state).flatMap((role) => indexes.flatMap((index) => entryOf(state, role, index) ?? []));
+  const epochs = [...new Map(entries.map((entry) => [`${entry.epoch} ${entry.owner}`, entry])).values()];
+  epochs.sort((one, other) => one.epoch - other.epoch || one.owner.localeCompare(other.owner));
+  return { ...chosen, entries, epochs };
+}
+
+/** The headline, and the warning of the legend. @param {Picture} picture @returns {[string, string]} */
+function sentencesOf(picture) {
+  const words = logTexts();
+  const { state, indexes, marked, refused } = picture;
+  const { voters, together, enough } = quorum(state);
+  const lacksMajority = !page.isScript && voters > 0 && !enough;
+  if (refused) {
+    return [words.ownRefused(quoted(refused), lacksMajority ? words.needs(together, majorityOf(voters)) : ""), ""];
+  }
+  const refusal = lacksMajority ? words.refused(words.needs(together, majorityOf(voters))) : "";
+  const followed = currentStep()?.subject;
+  const coordinators = servers(state).filter(wearsRoof);
+  if (marked) return [sentenceOf(standingOf(state, marked), picture), refusal];
+  if (!followed && coordinators.length > 1) return [words.rivals(coordinators.map(({ name }) => name)), refusal];
+  const focus = followed ? standingAt(state, followed) : focusOf(state, indexes);
+  if (refusal && !followed && (!focus || focus.verdict === "committed" || !isMessage(focus.entry))) {
+    return [refusal, ""];
+  }
+  return [focus ? sentenceOf(focus, picture) : words.empty, refusal];
+}
+
 function LogLens() {
   const words = logTexts();
-  const { state } = page;
   const { ref, width, rem } = useSize();
   const [end, setEnd] = useState(0); // the last index that is shown; 0 follows the log
-  const isNarrow = width < 30 * rem;
-  const count = Math.max(2, Math.floor((width / rem - HEAD_REM) / (COLUMN_REM * (page.isScript ? 0.8 : servers(state).length > ROOMY_MAX ? 1.2 : 1))));
+  const [released, release] = useState(/** @type {object | null} */ (null)); // the pin that the viewer has let go of
+  const room = COLUMN_REM * (page.isScript ? 0.7 : servers(page.state).length > ROOMY_MAX ? 1.2 : 1);
+  const count = Math.max(2, Math.floor((width / rem - HEAD_REM) / room));
   const followed = currentStep()?.subject ?? 0;
-  const { indexes, older, newer } = columnsOf(state, count, followed || end);
-  const focus = followed ? standingAt(state, followed) : focusOf(state, indexes);
-  const entries = servers(state).flatMap((role) => indexes.flatMap((index) => entryOf(state, role, index) ?? []));
-  const epochs = [...new Map(entries.map((entry) => [`${entry.epoch} ${entry.owner}`, entry])).values()].sort((one, other) => one.epoch - other.epoch || one.owner.localeCompare(other.owner));
-  const isReplaced = entries.some((entry) => standingOf(state, entry).verdict === "replaced");
-  const isSkipping = indexes.some((index, place) => place > 0 && index > indexes[place - 1] + 1);
-  const { voters, together, enough } = quorum(state);
-  const refusal = !page.isScript && voters > 0 && !enough ? words.refused(together, majorityOf(voters)) : "";
-  const isRefusalFirst = refusal && !followed && (!focus || focus.verdict === "committed");
+  const lesson = (followed ? followed === pinned()?.stored.at(-1)?.index : app.player.live) ? pinned() : null;
+  const pin = lesson === released ? null : lesson;
+  const refused = (!followed && pin?.refused) || "";
+  const marked = (pin && !refused) || page.isScript ? pinnedEntry() : undefined;
+  const columns = columnsOf(page.state, count, followed || end);
+  const { state, indexes } = pin
+    ? pinnedColumns(app.player.history, page.state, pin.stored, count - (refused ? 1 : 0))
+    : { state: page.state, indexes: columns.indexes };
+  const line = pin ? (indexes.findLast((index) => index <= commitOf(state)) ?? 0) : commitOf(state);
+  const picture = pictureOf({ state, indexes, line, marked, refused });
+  const [headline, warning] = sentencesOf(picture);
+  const { older, newer } = columns;
+  const goOn = () => setEnd(end && !columnsOf(state, count, newer).newer ? 0 : newer);
   const scroll = html`<span class="row">
     <button aria-label=${words.older} disabled=${!older || followed > 0} onClick=${() => setEnd(older)}><${Icon} name="back" /></button>
-    <button aria-label=${words.newer} disabled=${!newer || followed > 0} onClick=${() => setEnd(end && !columnsOf(state, count, newer).newer ? 0 : newer)}><${Icon} name="next" /></button></span>`;
-  return html`<div class="headline"><h1>${isRefusalFirst ? refusal : focus ? sentenceOf(focus) : words.empty}</h1><${NextButton} begin=${words.follow} /></div>
-    <div class="card log-card ${isNarrow ? "narrow" : ""}" ref=${ref}>${indexes.length > 0 && html`<${Grid} indexes=${indexes} epochs=${epochs} scroll=${scroll} />`}</div>
-    <${Legend} epochs=${epochs} isSkipping=${isSkipping} isReplaced=${isReplaced} warning=${isRefusalFirst ? "" : refusal} />`;
+    <button aria-label=${words.newer} disabled=${!newer || followed > 0} onClick=${goOn}><${Icon} name="next" /></button></span>`;
+  const whole = html`<button aria-pressed=${!pin} onClick=${() => release(pin)}>${pin ? words.whole : words.toPinned}</button>`;
+  return html`<div class="headline"><h1>${headline}</h1>${lesson && !followed && whole}${!refused && html`<${NextButton} begin=${words.follow} />`}</div>
+    <div class="card log-card ${width < 30 * rem ? "narrow" : ""}" ref=${ref}>${indexes.length > 0 && html`<${Grid} picture=${picture} scroll=${!pin && scroll} />`}</div>
+    <${Legend} picture=${picture} warning=${warning} />`;
 }
 
 addTab({

@@ -8,21 +8,39 @@ import { breakByKey, canBreak, toggleRole } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
 import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
 import { NextButton, currentStep, nextStep } from "../frame/walk.js";
-import { around, majorityOf, servers, votersOf } from "../model/health.js";
+import { health, majorityOf, servers, votersOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
-import { entryOf, standingOf } from "../model/log.js";
+import { entryOf, isReported, standingOf } from "../model/log.js";
 import { logTexts } from "../texts/log.js";
 import { journeySteps, labelOf, latestMessage } from "./entries.js";
 
 /** @typedef {import("../model/types.js").Role} Role */
 /** @typedef {import("../model/log.js").Standing} Standing */
 
-const IN_A_ROW_MAX = 3; // more servers stand without arrows between them
+const ROOMY_MAX = 3; // more servers are drawn smaller
+const SLOW_DISK = "700ms";
+const REPORT_MS = 3000; // maximum wait for the frames that show the message
 
 /** How far this visitor has come. */
-const progress = { wrote: "", isSending: false, hasWatched: false };
+const progress = { wrote: "", slowed: "", isSending: false, hasWatched: false };
 
 const userName = () => app.chat?.user() ?? "";
+
+/** Disks on one machine are equally fast, so one is slowed: otherwise the ✓ may come only when all have the message. @param {string} text */
+async function publish(text) {
+  const { state } = page;
+  const voters = votersOf(state);
+  const maySlow = canBreak() && health(state).level === "healthy" && !state.hasStream && voters.length > majorityOf(voters.length);
+  const slow = (maySlow && voters.find((name) => name !== state.coordinator)) || "";
+  progress.slowed = slow && !(await runCommand(`/slow-disk ${slow} ${SLOW_DISK}`)).error ? slow : "";
+  const answer = await (app.chat?.publish(text) ?? runCommand(`/publish geral ${text}`));
+  if (!progress.slowed) return answer;
+  for (const last = Date.now() + REPORT_MS; answer.index && !isReported(app.player.history.newest, answer.index) && Date.now() < last; ) {
+    await new Promise((done) => setTimeout(done, 50));
+  }
+  await runCommand(`/slow-disk ${slow} 0`);
+  return answer;
+}
 
 /** @param {SubmitEvent} event */
 async function write(event) {
@@ -33,7 +51,7 @@ async function write(event) {
   progress.isSending = true;
   app.draw();
   const entered = userName() ? {} : await (app.chat?.enter(name) ?? runCommand(`/login "${name.replaceAll('"', "")}"`));
-  const { error = "" } = entered.error ? entered : await (app.chat?.publish(text) ?? runCommand(`/publish geral ${text}`));
+  const { error = "" } = entered.error ? entered : await publish(text);
   Object.assign(progress, { wrote: error ? "" : text, isSending: false });
   change({ notice: error });
 }
@@ -47,9 +65,9 @@ function WriteForm() {
   </form>`;
 }
 
-/** @param {{ number: number, now: number, title: string, children: import("../base/view.js").View }} props */
+/** A step shows no number, because the fault keys below have numbers. @param {{ number: number, now: number, title: string, children: import("../base/view.js").View }} props */
 const Step = ({ number, now, title, children }) => html`<li class="card step ${number < now ? "done" : number === now ? "now" : ""}">
-  <span class="num">${number < now ? "✓" : number}</span><h2>${title}</h2>${children}</li>`;
+  <span class="num" aria-hidden="true">${number < now ? "✓" : number === now ? "→" : ""}</span><h2>${title}</h2>${children}</li>`;
 
 function Steps() {
   const words = logTexts().overview;
@@ -66,7 +84,7 @@ function Steps() {
     <${Step} number=${1} now=${now} title=${words.write}>
       ${canWrite && !progress.wrote && !page.walk ? html`<${WriteForm} />` : html`<p class="soft">${progress.wrote ? words.wrote(progress.wrote) : words.others}</p>`}<//>
     <${Step} number=${2} now=${now} title=${words.watch(majorityOf(voters), voters)}>
-      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))}</p><${NextButton} begin=${words.follow} />`}<//>
+      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))} ${progress.slowed && words.slowed(progress.slowed)}</p><${NextButton} begin=${words.follow} />`}<//>
     <${Step} number=${3} now=${now} title=${words.kill}>
       <p class="row"><span class="soft">${isReplaced ? words.tookOver(page.state.coordinator) : words.who}</span>
         ${isReplaced && html`<button onClick=${seeHow}>${words.how}</button>`}</p>
@@ -76,14 +94,14 @@ function Steps() {
 
 /** @param {Role} role @param {Standing | undefined} standing */
 const isOnDisk = (role, standing) =>
-  Boolean(standing && (role.log?.durable ?? 0) >= standing.entry.index && isSame(entryOf(page.state, role, standing.entry.index), standing.entry));
+  standing?.disks.includes(role.name) || Boolean(standing && (role.log?.durable ?? 0) >= standing.entry.index && isSame(entryOf(page.state, role, standing.entry.index), standing.entry));
 
 /** @param {{ role: Role, standing?: Standing }} props */
 function Server({ role, standing }) {
   const has = isOnDisk(role, standing);
   const text = !standing ? "" : has ? labelOf(standing.entry).text : logTexts().overview.notYet;
   return html`<div class="machine ${role.life}" data-server=${role.name}>
-    ${wearsRoof(role) && html`<${Roof} />`}
+    ${wearsRoof(role) ? html`<${Roof} />` : html`<${Copy} role=${role} standing=${standing} />`}
     <button class="server" aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}><b>${role.name}</b><span class=${partLook(role)}>${partOf(role)}</span></button>
     <div class="disk ${has ? "has" : ""}">
       <svg viewBox="0 0 160 94" preserveAspectRatio="none" aria-hidden="true"><path d="M3 18v58a77 15 0 0 0 154 0V18" /><ellipse cx="80" cy="18" rx="77" ry="15" /></svg>
@@ -91,37 +109,31 @@ function Server({ role, standing }) {
   </div>`;
 }
 
-/** The arrow from the coordinator to a neighbour. @param {{ role: Role, standing?: Standing, side: string }} props */
-function Copy({ role, standing, side }) {
+/** Whether a follower has its copy. @param {{ role: Role, standing?: Standing }} props */
+function Copy({ role, standing }) {
   const words = logTexts().overview;
-  const isShown = standing && page.state.coordinator && role.life === "up";
+  if (!standing || !page.state.coordinator || role.life !== "up" || standing.entry.owner === role.name) return null;
   const has = isOnDisk(role, standing);
-  return html`<div class="copy ${side} ${!isShown ? "idle" : has ? "ok" : "soft"}">${isShown && (has ? words.copied : words.copying)}</div>`;
+  return html`<p class="copy ${has ? "ok" : "soft"}">${has ? words.copied(standing.entry.owner) : words.copying}</p>`;
 }
 
 function Picture() {
   const words = logTexts().overview;
   const { state } = page;
   const followed = currentStep()?.subject;
-  const write = followed ? app.player.history.writes.until(app.player.at).findLast(({ entry }) => entry.index === followed) : latestMessage();
-  const standing = write && standingOf(state, write.entry);
+  const latest = latestMessage();
+  const write = followed && followed !== latest?.entry.index ? app.player.history.writes.until(app.player.at).findLast(({ entry }) => entry.index === followed) : latest;
+  // In a busy chat, the message soon leaves the ends of the logs.
+  const settled = new Map(write && write.committed < Infinity ? [[write.entry.index, write.entry]] : []);
+  const standing = write && standingOf({ ...state, settled }, write.entry);
   const all = servers(state);
-  const middle = Math.floor(all.length / 2);
-  const hasArrows = all.length <= IN_A_ROW_MAX;
-  const row = hasArrows ? around(all, state.coordinator) : all;
   const isCommitted = standing?.verdict === "committed";
   return html`<div class="card journey">
     <p class="bubble">${standing
       ? html`<b class="tinted ${personClass(standing.entry.user)}">${standing.entry.user}</b><span>${labelOf(standing.entry).text}</span>
           <span class=${isCommitted ? "ok" : "soft"}><${Icon} name=${isCommitted ? "ok" : "wait"} /></span>`
       : words.nobody}</p>
-    <div class="machines ${hasArrows ? "" : "many"}">
-      ${row.map((role, place) => [
-        hasArrows && place > middle && html`<${Copy} role=${role} standing=${standing} side="right" />`,
-        html`<${Server} role=${role} standing=${standing} />`,
-        hasArrows && place < middle && html`<${Copy} role=${role} standing=${standing} side="left" />`,
-      ])}
-    </div>
+    <div class="machines ${all.length > ROOMY_MAX ? "many" : ""}">${all.map((role) => html`<${Server} role=${role} standing=${standing} />`)}</div>
     ${standing && html`<p class="outcome"><b class=${isCommitted ? "ok" : "warn"}>${words.onDisks(standing.disks.length, standing.voters)}</b> ${words.because[standing.verdict]}</p>`}
     <p class="status soft" role="status">${statusSentence()}</p>
   </div>`;

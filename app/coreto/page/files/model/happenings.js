@@ -1,85 +1,154 @@
 // The events that the Lamport lens counts: those of people, from the log, or those of programs, from their messages.
+//
+// Every event is counted once, when it becomes known, and keeps its number. The lens draws only the latest few.
+
+import { Counter, giveVectors } from "./lamport.js";
+import { keyOf } from "./writes.js";
 
 /** @typedef {import("./lamport.js").Happening} Happening */
-/** @typedef {import("./writes.js").Write} Write */
+/** @typedef {import("./lamport.js").Counted} Counted */
+/** @typedef {import("./lamport.js").Rule} Rule */
 /** @typedef {import("./types.js").Entry} Entry */
 
 const ACTS_MAX = 14; // the latest things that people did, or the latest messages of programs
+const LOOKED_AT_MAX = 10 * ACTS_MAX;
 const HOME = "geral"; // the channel that everybody is in after logging in
-const ACTS = ["login", "join", "channel", "publish", "message"];
+const ACTS = ["login", "join", "channel", "publish"]; // direct messages are private
 
-/** The latest items that together name at most so many lanes. @template T @param {T[]} items @param {number} most @param {(item: T) => string[]} namesOf */
-function latestOf(items, most, namesOf) {
+/** A message is known only when it has arrived, which may take a second. Its send must be counted before later events. */
+export const PROGRAMS_LATE_SECONDS = 1.5;
+
+/** The items after the one that was read last; all, if that one was forgotten. @template T @param {T[]} items @param {T | undefined} last */
+const unread = (items, last) => items.slice(last ? items.lastIndexOf(last) + 1 : 0);
+
+/** A message is sent when it enters the log. When it is committed, everybody else in its channel gets it. */
+export class PeopleCounter extends Counter {
+  /** @type {import("./writes.js").Change | undefined} */
+  #last;
+  /** Who is in which channel, as far as the entries tell. @type {Map<string, Set<string>>} */
+  #members = new Map();
+
+  /** Count what is new. @param {import("./writes.js").Change[]} changes @param {number} since earlier events do not count */
+  follow(changes, since) {
+    for (const { write, isCommit, time } of unread(changes, this.#last)) {
+      const { entry } = write;
+      const { kind, user, topic } = entry;
+      if (!isCommit) this.#noteMembership(entry);
+      if (time <= since || !user || !ACTS.includes(kind) || (topic === HOME && kind !== "publish")) continue;
+      const id = keyOf(entry);
+      const common = { message: id, label: "", stamp: entry.stamp, entry, time };
+      if (!isCommit) this.add({ ...common, id, who: user, type: kind === "publish" ? "send" : "local" });
+      else if (this.hasSent(id)) {
+        for (const who of this.#membersOf(topic)) {
+          if (who !== user) this.add({ ...common, id: `${id} ${who}`, who, type: "receive" });
+        }
+      }
+    }
+    this.#last = changes.at(-1);
+    return this.events;
+  }
+
+  /** @param {string} channel */
+  #membersOf(channel) {
+    const members = this.#members.get(channel) ?? new Set();
+    this.#members.set(channel, members);
+    return members;
+  }
+
+  /** @param {Entry} entry */
+  #noteMembership({ kind, user, topic }) {
+    if (!user) return;
+    if (kind === "login") this.#membersOf(HOME).add(user);
+    else if (kind === "leave") this.#membersOf(topic).delete(user);
+    else if (ACTS.includes(kind)) this.#membersOf(topic).add(user);
+  }
+}
+
+/** A publication that several programs get is one send. */
+export class ProgramsCounter extends Counter {
+  /** @type {import("./types.js").Delivery | undefined} */
+  #last;
+  /** Events that an earlier one may still precede, by id. @type {Map<string, Happening & { time: number }>} */
+  #waiting = new Map();
+  #counted = -Infinity;
+
+  /**
+   * Count what is new, up to a moment. A message from before an earlier such moment is left out.
+   * @param {import("./types.js").Delivery[]} deliveries
+   * @param {{ since: number, until: number }} options
+   */
+  follow(deliveries, { since, until }) {
+    for (const [source, target, kind, sent, received, stamp] of unread(deliveries, this.#last)) {
+      if (sent <= Math.max(since, this.#counted) || source === target) continue;
+      const id = `${source} ${sent} ${stamp}`;
+      const common = { message: id, label: kind, stamp };
+      this.#waiting.set(id, { ...common, id, who: source, type: "send", time: sent });
+      const receipt = `${id} ${target}`;
+      this.#waiting.set(receipt, { ...common, id: receipt, who: target, type: "receive", time: received });
+    }
+    this.#last = deliveries.at(-1);
+    const due = [...this.#waiting.values()].filter(({ time }) => time <= until);
+    for (const happening of due.sort((one, other) => one.time - other.time)) {
+      this.#waiting.delete(happening.id);
+      this.#counted = happening.time;
+      this.add(happening);
+    }
+    return this.events;
+  }
+}
+
+/**
+ * The events to draw: the latest that together need at most `most` lanes, with their sends and receipts in these lanes.
+ * @param {Counted[]} events all that are counted, up to the shown moment
+ * @param {number} most
+ * @param {(event: Counted) => boolean} isWanted
+ */
+export function latestOf(events, most, isWanted) {
   /** @type {Set<string>} */
   const lanes = new Set();
-  /** @type {T[]} */
-  const kept = [];
-  for (const item of items.slice(-10 * ACTS_MAX).reverse()) {
-    if (kept.length === ACTS_MAX || new Set([...lanes, ...namesOf(item)]).size > most) continue;
-    namesOf(item).forEach((name) => lanes.add(name));
-    kept.unshift(item);
+  /** @type {Set<Counted>} */
+  const kept = new Set();
+  for (let [place, seen, acts] = [events.length - 1, 0, 0]; place >= 0; place -= 1) {
+    const event = events[place];
+    if (!isWanted(event)) continue;
+    if (acts === ACTS_MAX || (seen += 1) > LOOKED_AT_MAX) break;
+    const ends = event.sent ? [event.sent, event] : [event];
+    if (new Set([...lanes, ...ends.map(({ who }) => who)]).size > most) continue;
+    ends.forEach((one) => (kept.add(one), lanes.add(one.who)));
+    acts += 1;
   }
-  return { kept, lanes: [...lanes] };
+  // A path from one drawn event to another may lead through people who have no lane.
+  const span = kept.size ? events.slice(events.findIndex((event) => kept.has(event))) : [];
+  giveVectors(span, [...lanes]);
+  return span.filter((event) => kept.has(event) || (event.sent && kept.has(event.sent) && lanes.has(event.who)));
 }
 
-/** Who is in which channel, as far as these entries tell. @param {Set<string>} members @param {Entry} entry */
-function noteMembership(members, { kind, user, topic }) {
-  if (kind === "login") members.add(`${HOME} ${user}`);
-  if (kind === "leave") members.delete(`${topic} ${user}`);
-  else if (["join", "channel", "publish"].includes(kind)) members.add(`${topic} ${user}`);
-}
+/** @typedef {Happening & { to?: string }} Move A move in the sandbox. */
 
-/** @param {{ time: number, happening: Happening }[]} timed */
-const inOrderOfTime = (timed) => timed.sort((one, other) => one.time - other.time).map(({ happening }) => happening);
+/** The messages that were sent by hand and not yet delivered. @param {Move[]} moves */
+export const undelivered = (moves) =>
+  moves.filter(
+    ({ type, id }) => type === "send" && !moves.some((other) => other.type === "receive" && other.message === id),
+  );
 
 /**
- * A message is sent when it enters the log. When it is committed, its receiver gets it, or everybody else in its channel.
- * @param {Write[]} writes up to `moment`
- * @param {{ since: number, moment: number, most: number, labelOf: (entry: Entry) => string }} options `most`: the maximum of lanes
+ * The events of a sandbox.
+ * @param {string[]} lines `event ana`, `send ana bia`, or `deliver ana bia`, which delivers the oldest such message
+ *   unless its id follows
+ * @param {string} label of an event of one's own
  */
-export function ofPeople(writes, { since, moment, most, labelOf }) {
-  const isAct = (/** @type {Write} */ { entry, added }) =>
-    added > since && entry.user !== "" && ACTS.includes(entry.kind) && !(entry.topic === HOME && entry.kind !== "publish");
-  const { kept, lanes } = latestOf(writes.filter(isAct), most, ({ entry }) => (entry.kind === "message" ? [entry.user, entry.topic] : [entry.user]));
-  /** @type {Set<string>} */
-  const members = new Set();
-  /** @type {{ time: number, happening: Happening }[]} */
-  const timed = [];
-  for (const write of writes) {
-    const { entry, added, committed } = write;
-    noteMembership(members, entry);
-    if (!kept.includes(write)) continue;
-    const id = `${entry.index} ${entry.epoch} ${entry.owner}`;
-    const common = { message: id, label: labelOf(entry), stamp: entry.stamp };
-    const isSend = entry.kind === "publish" || entry.kind === "message";
-    timed.push({ time: added, happening: { ...common, id, who: entry.user, type: isSend ? "send" : "local" } });
-    const gets = (/** @type {string} */ name) => name !== entry.user && (entry.kind === "message" ? name === entry.topic : members.has(`${entry.topic} ${name}`));
-    for (const who of isSend && committed <= moment ? lanes.filter(gets) : []) {
-      timed.push({ time: committed, happening: { ...common, id: `${id} ${who}`, who, type: "receive" } });
-    }
+export function movesOf(lines, label) {
+  /** @type {Move[]} */
+  const moves = [];
+  for (const [verb, who, to, wanted] of lines.map((line) => line.split(" "))) {
+    const id = String(moves.length);
+    const common = { id, message: id, stamp: 0 };
+    const number = moves.filter(({ type }) => type === "send").length + 1;
+    if (verb === "event") moves.push({ ...common, who, type: "local", label });
+    if (verb === "send") moves.push({ ...common, who, to, type: "send", label: `m${number}` });
+    if (verb !== "deliver") continue;
+    const sent = undelivered(moves).find((one) => one.who === who && one.to === to && one.id === (wanted ?? one.id));
+    if (sent) moves.push({ ...common, who: to, type: "receive", message: sent.id, label: sent.label });
   }
-  return inOrderOfTime(timed);
+  return moves;
 }
-
-/**
- * The latest messages between programs. A publication that several programs get is one send.
- * @param {import("./types.js").Delivery[]} deliveries
- * @param {{ since: number, moment: number, most: number, isLane: (name: string) => boolean }} options `most`: the maximum of lanes
- */
-export function ofPrograms(deliveries, { since, moment, most, isLane }) {
-  const end = deliveries.findLastIndex(([, , , , received]) => received <= moment) + 1;
-  const recent = deliveries.slice(Math.max(0, end - 500), end);
-  const known = recent.filter(([source, target, , sent, received]) => sent > since && received <= moment && source !== target && isLane(source) && isLane(target));
-  /** @type {Map<string, { time: number, happening: Happening }>} */
-  const timed = new Map();
-  for (const [source, target, kind, sent, received, stamp] of latestOf(known, most, ([source, target]) => [source, target]).kept) {
-    const id = `${source} ${sent} ${stamp}`;
-    const common = { message: id, label: kind, stamp };
-    timed.set(id, { time: sent, happening: { ...common, id, who: source, type: "send" } });
-    timed.set(`${id} ${target}`, { time: received, happening: { ...common, id: `${id} ${target}`, who: target, type: "receive" } });
-  }
-  return inOrderOfTime([...timed.values()]);
-}
-
-/** The messages that were sent by hand and not yet delivered. @param {(Happening & { to?: string })[]} happenings */
-export const undelivered = (happenings) => happenings.filter(({ type, id }) => type === "send" && !happenings.some((other) => other.type === "receive" && other.message === id));

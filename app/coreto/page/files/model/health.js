@@ -16,13 +16,6 @@ export const servers = (state) => rolesOf(state).filter((one) => one.kind === SE
 /** @param {State} state */
 export const votersOf = (state) => [...(state.voters ?? servers(state).map((one) => one.name))].sort(inOrder);
 
-/** The roles in their order, but with one of them in the middle. @param {import("./types.js").Role[]} all @param {string} name */
-export function around(all, name) {
-  const others = all.filter((one) => one.name !== name);
-  const middle = Math.floor(all.length / 2);
-  return [...others.slice(0, middle), ...all.filter((one) => one.name === name), ...others.slice(middle)];
-}
-
 /** @param {number} voters */
 export const majorityOf = (voters) => Math.floor(voters / 2) + 1;
 

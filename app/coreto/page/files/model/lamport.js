@@ -8,6 +8,8 @@
  * @property {string} message the id of the send, for a receipt
  * @property {string} label
  * @property {number} stamp the Lamport value that the real message carried, or 0
+ * @property {number} [time] Unix seconds
+ * @property {import("./types.js").Entry} [entry] of the log, for an event of a person
  */
 
 /**
@@ -15,45 +17,91 @@
  * @property {number} before the counter before the event
  * @property {number} came the value in the message, for a receipt
  * @property {number} value the counter after the event
- * @property {string} [shown] what the diagram writes instead of the value
- * @property {Map<string, number>} vector how many events of each lane came before it or are itself
+ * @property {number[]} vector how many events of each lane came before it or are itself
+ * @property {string} [shown] what the diagram prints instead of the value
  * @property {Counted | undefined} sent the send, for a receipt
  */
 
 /** @typedef {Happening & Counts} Counted */
-/** @typedef {"book" | "course" | "wire"} Rule */
+/** @typedef {"book" | "course" | "wire" | "vector"} Rule */
+
+const EVENTS_MAX = 20_000; // of a counter; the oldest are forgotten, and the count goes on
 
 /**
- * Count from 0. By the book, every event adds 1, after taking the maximum if it is a receipt. In the course, only a send
- * adds 1. On the wire, a send has the value that it really carried, and a receipt the least that it can leave behind.
- * @param {Happening[]} happenings
- * @param {Rule} rule
- * @returns {Counted[]}
+ * Counts from 0, one event after the other. By the book, every event adds 1, after taking the maximum if it is a
+ * receipt. In the course, only a send adds 1. On the wire, a send has the value that it really carried, and a receipt
+ * the least that it can leave behind.
  */
-export function count(happenings, rule) {
+export class Counter {
+  /** @type {Counted[]} */
+  events = [];
+  /** @type {Map<string, number>} */
+  #values = new Map();
   /** @type {Map<string, Counted>} */
-  const latest = new Map();
-  /** @type {Map<string, Counted>} */
-  const sends = new Map();
-  return happenings.map((happening) => {
+  #sends = new Map();
+
+  /** @param {Rule} rule */
+  constructor(rule) {
+    this.rule = rule;
+  }
+
+  /** @param {string} message */
+  hasSent(message) {
+    return this.#sends.has(message);
+  }
+
+  /** @param {Happening} happening */
+  add(happening) {
     const { who, type } = happening;
-    const previous = latest.get(who);
-    const sent = type === "receive" ? sends.get(happening.message) : undefined;
-    const [before, came] = [previous?.value ?? 0, sent?.value ?? 0];
-    const vector = new Map(previous?.vector);
-    for (const [lane, number] of sent?.vector ?? []) vector.set(lane, Math.max(number, vector.get(lane) ?? 0));
-    vector.set(who, (vector.get(who) ?? 0) + 1);
-    const adds = rule === "book" || type === "send" ? 1 : 0;
-    const value = rule === "wire" && type === "send" ? happening.stamp : Math.max(before, came) + adds;
-    const counted = { ...happening, before, came, value, vector, sent };
-    latest.set(who, counted);
-    if (type === "send") sends.set(happening.id, counted);
+    const sent = type === "receive" ? this.#sends.get(happening.message) : undefined;
+    const [before, came] = [this.#values.get(who) ?? 0, sent?.value ?? 0];
+    const adds = type === "send" || this.rule === "book" || this.rule === "vector" ? 1 : 0;
+    const value = this.rule === "wire" && type === "send" ? happening.stamp : Math.max(before, came) + adds;
+    /** @type {Counted} */
+    const counted = { ...happening, before, came, value, vector: [], sent };
+    this.#values.set(who, value);
+    if (type === "send") this.#sends.set(happening.id, counted);
+    if (this.events.length >= 2 * EVENTS_MAX) {
+      for (const { id } of this.events.splice(0, EVENTS_MAX)) this.#sends.delete(id);
+    }
+    this.events.push(counted);
     return counted;
-  });
+  }
 }
 
-/** Whether `one` happened before `other`, or is it. @param {Counted} one @param {Counted} other */
-const leadsTo = (one, other) => (one.vector.get(one.who) ?? 0) <= (other.vector.get(one.who) ?? 0);
+/**
+ * Give consecutive events their vector clocks, from zeros. Those of somebody without a lane only pass on what they know.
+ * @param {Counted[]} events
+ * @param {string[]} lanes
+ */
+export function giveVectors(events, lanes) {
+  /** The latest vector of each person, and the vector of each send. @type {Map<string | Counted, number[]>} */
+  const known = new Map();
+  for (const event of events) {
+    const [own, came] = [known.get(event.who), event.sent && known.get(event.sent)];
+    event.vector = lanes.map(
+      (lane, place) => Math.max(own?.[place] ?? 0, came?.[place] ?? 0) + Number(lane === event.who),
+    );
+    known.set(event.who, event.vector);
+    if (event.type === "send") known.set(event, event.vector);
+  }
+}
+
+/**
+ * Count a whole list of events.
+ * @param {Happening[]} happenings
+ * @param {Rule} rule
+ * @param {string[]} lanes in the order of a vector's places
+ */
+export function count(happenings, rule, lanes = [...new Set(happenings.map(({ who }) => who))]) {
+  const counter = new Counter(rule);
+  const events = happenings.map((happening) => counter.add(happening));
+  giveVectors(events, lanes);
+  return events;
+}
+
+/** Whether `one` happened before `other`, or is it: its vector is nowhere larger. @param {Counted} one @param {Counted} other */
+const leadsTo = (one, other) => one.vector.every((number, place) => number <= other.vector[place]);
 
 /** @param {Counted} event @param {Counted} selected @returns {"selected" | "past" | "future" | "concurrent"} */
 export function relationOf(event, selected) {
@@ -61,15 +109,16 @@ export function relationOf(event, selected) {
   return leadsTo(event, selected) ? "past" : leadsTo(selected, event) ? "future" : "concurrent";
 }
 
-/** An event that is concurrent with the selected one, if possible with a smaller number. @param {Counted[]} events @param {Counted} selected */
-export function counterExample(events, selected) {
+/** An event that is concurrent with the selected one; if possible one whose number suggests a cause. @param {Counted[]} events @param {Counted} selected @param {Rule} rule */
+export function counterExample(events, selected, rule) {
   const concurrent = events.filter((event) => relationOf(event, selected) === "concurrent");
-  return concurrent.findLast(({ value }) => value < selected.value) ?? concurrent.at(0);
+  return concurrent.findLast(({ value }) => rule === "vector" || value < selected.value) ?? concurrent.at(0);
 }
 
 /** The events whose label stands below them, because their arrows are above. @param {Counted[]} events @param {string[]} lanes from the top */
 export function labelledBelow(events, lanes) {
-  const isAbove = (/** @type {Counted} */ one, /** @type {Counted} */ other) => lanes.indexOf(one.who) < lanes.indexOf(other.who);
+  const isAbove = (/** @type {Counted} */ one, /** @type {Counted} */ other) =>
+    lanes.indexOf(one.who) < lanes.indexOf(other.who);
   const goesUp = (/** @type {Counted} */ send) => {
     const receipts = events.filter(({ sent }) => sent === send);
     return receipts.length > 0 && receipts.every((receipt) => isAbove(receipt, send));
@@ -90,7 +139,11 @@ export function placesOf(events, below, { near, travel, widthOf }) {
   let begun = 0; // sends keep the order in which they happened
   for (const event of events) {
     const earlier = [...places.keys()].filter(({ who }) => who === event.who);
-    const free = earlier.map((other) => placeOf(other) + Math.max(near, below.has(other) === below.has(event) ? (widthOf(other) + widthOf(event)) / 2 : 0));
+    const free = earlier.map(
+      (other) =>
+        placeOf(other) +
+        Math.max(near, below.has(other) === below.has(event) ? (widthOf(other) + widthOf(event)) / 2 : 0),
+    );
     const place = Math.max(event.sent ? placeOf(event.sent) + travel : begun, ...free);
     if (!event.sent) begun = place;
     places.set(event, place);

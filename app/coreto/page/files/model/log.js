@@ -19,19 +19,27 @@ import { entryAt, isSame } from "./log-tail.js";
 /** The highest index that any server knows to be committed. @param {State} state */
 export const commitOf = (state) => Math.max(0, ...servers(state).map(({ log }) => log?.commit ?? 0));
 
+/** Whether the reports so far show an index as committed, and on a majority of the disks. @param {State} state @param {number} index */
+export const isReported = (state, index) =>
+  commitOf(state) >= index && (state.hasStream || servers(state).filter(({ log }) => (log?.durable ?? 0) >= index).length >= majorityOf(votersOf(state).length));
+
 /** A server that is down has only what reached its disk. @param {Role} role */
 export const lengthOf = ({ log, life }) => (!log ? 0 : life === "down" ? Math.min(log.last, log.durable) : log.last);
 
 /** The committed entry at an index, if some report has listed it. @param {State} state @param {number} index */
 function committedAt(state, index) {
   const knowing = servers(state).flatMap(({ log }) => (log && log.commit >= index ? [entryAt(log, index)] : []));
-  return knowing.find(Boolean);
+  return knowing.find(Boolean) ?? (knowing.length ? state.settled?.get(index) : undefined);
 }
 
 /** The entry of a server at an index. @param {State} state @param {Role} role @param {number} index */
 export function entryOf(state, role, index) {
   if (!role.log || index > lengthOf(role)) return undefined;
-  return entryAt(role.log, index) ?? (index <= role.log.commit ? committedAt(state, index) : undefined);
+  const listed = entryAt(role.log, index);
+  if (listed) return listed;
+  // A later entry of the same epoch came from the same coordinator's log.
+  const committed = committedAt(state, index);
+  return index <= role.log.commit || isSame(role.log.entries[0], committed) ? committed : undefined;
 }
 
 /** The server whose log counts: the running one with the latest epoch of its own. @param {State} state */

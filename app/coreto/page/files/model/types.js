@@ -91,6 +91,7 @@
  * @property {string[]} talked in a tapped system, the pairs of containers that have exchanged a message
  * @property {boolean} hasStream whether the log is in a stream of NATS
  * @property {import("./sources.js").Source} source
+ * @property {Map<number, Entry>} [settled] committed entries that a lens knows although the logs' ends no longer list them
  * @property {Told[]} broken the latest violations of rules
  * @property {Explained | null} explained the latest explanation by the tour or a scenario
  */

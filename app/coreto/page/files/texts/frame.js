@@ -13,7 +13,7 @@ const en = {
   lostContact: "No contact with Coreto. The page keeps trying …",
   noKey: "Open this page with the whole address that Coreto printed: the part after # is the key.",
   of: (/** @type {number} */ count, /** @type {number} */ all) => `${count} of ${all}`,
-  epoch: (/** @type {number} */ number) => `epoch ${number}`,
+  epoch: (/** @type {number | string} */ number) => `epoch ${number}`,
   health: { starting: "Starting", healthy: "Healthy", degraded: "Degraded", electing: "Electing", refused: "No majority", unsent: "No broker", over: "Finished", violated: "Rule broken" },
   /** @type {Record<string, string>} */
   parts: { coordinator: "coordinator", establishing: "elected", candidate: "candidate", follower: "follower", learner: "learner", down: "down", cutOff: "cut off", paused: "paused", "": "starting" },

@@ -1,8 +1,8 @@
 // The texts of the Overview and of the Log lens.
 
-import { section } from "./catalogue.js";
+import { listOf, section } from "./catalogue.js";
 
-/** @typedef {{ index: number, disks: number, voters: number, user: string, owner: string, epoch: number, majority: number }} Facts */
+/** @typedef {{ name: string, disks: number, voters: number, user: string, owner: string, epoch: number, majority: number }} Facts */
 
 const NUMBERS = {
   en: ["no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"],
@@ -17,19 +17,20 @@ const en = {
   empty: "No server has reported its log yet.",
   /** @type {Record<import("../model/log.js").Standing["verdict"], (facts: Facts) => string>} */
   verdicts: {
-    committed: ({ index, disks, voters, majority, user }) =>
-      `Entry ${index} is ${disks < majority ? "committed" : `on ${share("en", disks, voters)} and committed`}${user ? `, so ${user} has the\u00a0✓` : ""}.`,
-    few: ({ index, disks, voters, user }) => `Entry ${index} is on ${share("en", disks, voters)}, so ${user ? `${user} has no\u00a0✓ yet` : "it may still be lost"}.`,
-    unheard: ({ index, disks, voters, owner }) => `Entry ${index} is on ${share("en", disks, voters)}, but ${owner} does not know that yet.`,
-    old: ({ index, disks, voters }) => `Entry ${index} is on ${share("en", disks, voters)}, but waits for the noop of a newer epoch.`,
-    stream: ({ index }) => `Entry ${index} waits until NATS has stored it.`,
-    replaced: ({ index }) => `Entry ${index} was never committed, and another entry has taken its place.`,
+    committed: ({ name, disks, voters, majority, user }) =>
+      `${name} is ${disks < majority ? "committed" : `on ${share("en", disks, voters)} and committed`}${user ? `, so ${user} has the\u00a0✓` : ""}.`,
+    few: ({ name, disks, voters, user }) => `${name} is on ${share("en", disks, voters)}, so ${user ? `${user} has no\u00a0✓ yet` : "it may still be lost"}.`,
+    unheard: ({ name, disks, voters, owner }) => `${name} is on ${share("en", disks, voters)}, but ${owner} does not know that yet.`,
+    old: ({ name, disks, voters }) => `${name} is on ${share("en", disks, voters)}, but waits for the noop of a newer epoch.`,
+    stream: ({ name }) => `${name} waits until NATS has stored it.`,
+    replaced: ({ name, disks, voters }) =>
+      disks ? `${name} is on ${share("en", disks, voters)}, but lost: another entry is committed in its place.` : `${name} was never committed, and is rolled back: no disk has it.`,
   },
   /** @type {Record<string, string>} */
   kinds: {
     noop: "first entry",
     config: "voters",
-    open: "broker starts",
+    open: "new client",
     login: "logs in",
     channel: "new channel",
     change_channel: "edits channel",
@@ -54,13 +55,23 @@ const en = {
   newer: "Newer entries",
   follow: "follow a message",
   legend: {
-    epoch: (/** @type {number} */ number, /** @type {string} */ owner) => `epoch ${number}, under ${owner}`,
-    open: "not committed",
+    epoch: (/** @type {number | string} */ number, /** @type {string} */ owner) => `epoch ${number}, under ${owner}`,
+    uncommitted: "not committed",
     down: "server is down",
     replaced: "will be replaced",
-    skipped: "“has read” is skipped",
+    skipped: "⋯ entries left out",
+    noop: "begins an epoch",
+    open: "registers a client",
   },
-  refused: (/** @type {number} */ together, /** @type {number} */ majority) => `New messages are refused: they need ${majority} disks, and reach ${together}.`,
+  entry: (/** @type {number} */ index) => `Entry ${index}`,
+  rivals: (/** @type {string[]} */ names) => `${listOf(names)} each believe that they coordinate.`,
+  needs: (/** @type {number} */ together, /** @type {number} */ majority) => `a message needs ${majority} disks, and reaches ${together}`,
+  refused: (/** @type {string} */ why) => `Writing is refused: ${why}.`,
+  ownRefused: (/** @type {string} */ name, /** @type {string} */ why) => `${name} was refused${why && `: ${why}`}.`,
+  wasRefused: "refused",
+  notStored: "not stored",
+  whole: "Whole log",
+  toPinned: "Card's message",
   overview: {
     tab: "Overview",
     headline: (/** @type {number} */ count) => `A real chat on ${spelled("en", count)} ${count === 1 ? "server" : "servers"}, made for you to break.`,
@@ -80,8 +91,9 @@ const en = {
     tookOver: (/** @type {string} */ name) => `${name} took over.`,
     how: "See how",
     nobody: "Nobody has written yet.",
-    copying: "copying",
-    copied: "copied",
+    copying: "copying …",
+    copied: (/** @type {string} */ name) => `copied from ${name}`,
+    slowed: (/** @type {string} */ name) => `For this message, the disk of ${name} was slowed.`,
     notYet: "not yet",
     onDisks: (/** @type {number} */ count, /** @type {number} */ voters) => `On ${share("en", count, voters)}.`,
     /** @type {Record<import("../model/log.js").Standing["verdict"], string>} */
@@ -102,18 +114,19 @@ const en = {
 const pt = {
   empty: "Nenhum servidor informou o seu log ainda.",
   verdicts: {
-    committed: ({ index, disks, voters, majority, user }) =>
-      `Entrada ${index} confirmada${disks < majority ? "" : `, em ${share("pt", disks, voters)}`}${user ? `: ${user} tem o\u00a0✓` : ""}.`,
-    few: ({ index, disks, voters, user }) => `A entrada ${index} está em ${share("pt", disks, voters)}: ${user ? `${user} ainda não tem o\u00a0✓` : "ainda pode se perder"}.`,
-    unheard: ({ index, disks, voters, owner }) => `A entrada ${index} está em ${share("pt", disks, voters)}, mas ${owner} ainda não sabe disso.`,
-    old: ({ index, disks, voters }) => `A entrada ${index} está em ${share("pt", disks, voters)}, mas espera o noop de uma época mais nova.`,
-    stream: ({ index }) => `A entrada ${index} espera o NATS guardá-la.`,
-    replaced: ({ index }) => `A entrada ${index} nunca foi confirmada, e outra ficou no lugar dela.`,
+    committed: ({ name, disks, voters, majority, user }) =>
+      `${name} está confirmada${disks < majority ? "" : `, em ${share("pt", disks, voters)}`}${user ? `: ${user} tem o\u00a0✓` : ""}.`,
+    few: ({ name, disks, voters, user }) => `${name} está em ${share("pt", disks, voters)}: ${user ? `${user} ainda não tem o\u00a0✓` : "ainda pode se perder"}.`,
+    unheard: ({ name, disks, voters, owner }) => `${name} está em ${share("pt", disks, voters)}, mas ${owner} ainda não sabe disso.`,
+    old: ({ name, disks, voters }) => `${name} está em ${share("pt", disks, voters)}, mas espera o noop de uma época mais nova.`,
+    stream: ({ name }) => `${name} espera o NATS guardá-la.`,
+    replaced: ({ name, disks, voters }) =>
+      disks ? `${name} está em ${share("pt", disks, voters)}, mas se perdeu: outra foi confirmada no lugar dela.` : `${name} nunca foi confirmada, e foi desfeita: nenhum disco a tem.`,
   },
   kinds: {
     noop: "abre a época",
     config: "votantes",
-    open: "broker inicia",
+    open: "novo cliente",
     login: "faz login",
     channel: "novo canal",
     change_channel: "altera canal",
@@ -139,12 +152,22 @@ const pt = {
   follow: "seguir mensagem",
   legend: {
     epoch: (number, owner) => `época ${number}, de ${owner}`,
-    open: "não confirmada",
+    uncommitted: "não confirmada",
     down: "servidor fora do ar",
     replaced: "será substituída",
-    skipped: "“leu” fica de fora",
+    skipped: "⋯ entradas omitidas",
+    noop: "abre uma época",
+    open: "registra um cliente",
   },
-  refused: (together, majority) => `Nada novo é aceito: são precisos ${majority} discos, e há ${together} ao alcance.`,
+  entry: (index) => `A entrada ${index}`,
+  rivals: (names) => `${listOf(names)} acham, cada um, que coordenam.`,
+  needs: (together, majority) => `são precisos ${majority} discos, e há ${together} ao alcance`,
+  refused: (why) => `Nada novo é aceito: ${why}.`,
+  ownRefused: (name, why) => `${name} foi recusada${why && `: ${why}`}.`,
+  wasRefused: "recusada",
+  notStored: "não guardada",
+  whole: "Log inteiro",
+  toPinned: "Mensagem do cartão",
   overview: {
     tab: "Início",
     headline: (count) => `Um chat de verdade em ${spelled("pt", count)} ${count === 1 ? "servidor" : "servidores"}, feito para você quebrar.`,
@@ -163,8 +186,9 @@ const pt = {
     tookOver: (name) => `${name} assumiu.`,
     how: "Ver como",
     nobody: "Ninguém escreveu ainda.",
-    copying: "copiando",
-    copied: "copiada",
+    copying: "copiando …",
+    copied: (name) => `copiada do ${name}`,
+    slowed: (name) => `Para esta mensagem, o disco do ${name} ficou lento.`,
     notYet: "ainda não",
     onDisks: (count, voters) => `Em ${share("pt", count, voters)}.`,
     because: {

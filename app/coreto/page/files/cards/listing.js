@@ -1,0 +1,48 @@
+// The lessons that Coreto has: ours, and for the teacher the own ones. Also the files that go in and out.
+
+import { app, change } from "../frame/app.js";
+import { language } from "../texts/catalogue.js";
+import { lessonTexts } from "../texts/lessons.js";
+
+const AGAIN_MS = 2000;
+const FILE_BYTES_MAX = 100_000; // as page/own_lessons.py
+
+/** @type {import("./types.js").Listing} */
+export const listing = { en: [], pt: [], own: [], problems: [], voted: [], folder: "" };
+
+let asked = 0;
+
+/** Ask Coreto, until it has answered: a teacher's file may have changed. */
+export async function loadLessons() {
+  const mine = (asked += 1);
+  const text = await app.link.get("cards", { lang: language() }).catch(() => "");
+  if (mine !== asked) return;
+  if (text) Object.assign(listing, JSON.parse(text));
+  else setTimeout(() => mine === asked && loadLessons(), AGAIN_MS);
+  app.draw();
+}
+
+/** Hand a teacher's file to Coreto as it is, in any encoding. Return what is wrong with it, or "". @param {File} file */
+export async function addLesson(file) {
+  // One byte too many is enough for Coreto to name the limit.
+  const buffer = await file
+    .slice(0, FILE_BYTES_MAX + 1)
+    .arrayBuffer()
+    .catch(() => null);
+  if (!buffer) return lessonTexts().own.unreadable(file.name);
+  const content = btoa(Array.from(new Uint8Array(buffer), (byte) => String.fromCharCode(byte)).join(""));
+  const { error = "" } = await app.link.post("cards", { name: file.name, content, lang: language() });
+  await loadLessons();
+  return String(error);
+}
+
+/** Download the votes of a lesson as a table. @param {string} lesson */
+export async function saveVotes(lesson) {
+  const table = await app.link.get("votes", { lesson, lang: language() }).catch(() => "");
+  if (!table) return change({ notice: lessonTexts().noVotes });
+  const file = new Blob(["\ufeff", table], { type: "text/csv" }); // reading the answer has removed the byte order mark
+  const download = `${lessonTexts().votesFile}-${lesson.replace(/\.\w+$/, "")}.csv`;
+  const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(file), download });
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}

@@ -1,0 +1,21 @@
+// The two marks that a lesson's texts may have. Everything else in them stays text.
+
+import { html } from "../base/view.js";
+import { withUnits } from "../texts/catalogue.js";
+
+// An asterisk marks stress only around words, so that `2 * 3` and `a*b*c` keep theirs.
+const MARK = /`([^`]+)`|(^|[\s(“"])(\*{1,2})([^\s*](?:[^*]*[^\s*])?)\3(?![\p{L}\p{N}])/gu;
+
+/** Backticks mark code, and asterisks stress. @param {string} text */
+export function marked(text) {
+  const parts = [];
+  let end = 0;
+  for (const { 0: whole, 1: code, 2: before = "", 4: stressed, index } of text.matchAll(MARK)) {
+    parts.push(
+      withUnits(text.slice(end, index) + before),
+      code ? html`<code>${code}</code>` : html`<em>${stressed}</em>`,
+    );
+    end = index + whole.length;
+  }
+  return [...parts, withUnits(text.slice(end))];
+}

@@ -1,0 +1,74 @@
+// Sets the page to what a card shows: its lens, its sandbox or script, and its own message.
+
+import { talk } from "../chat/register.js";
+import { HOME } from "../chat/talk.js";
+import { app, goLive, page, showTab } from "../frame/app.js";
+import { walkTo } from "../frame/walk.js";
+import { closeScript, showChapter } from "../learn/script.js";
+import { showBully } from "../lenses/bully.js";
+import { journeySteps, latestMessage } from "../lenses/entries.js";
+import { showLamport } from "../lenses/lamport.js";
+import { majorityOf, votersOf } from "../model/health.js";
+
+/** @typedef {import("./types.js").Card} Card */
+/** @typedef {import("./types.js").Presented} Presented */
+
+const UNCERTAIN = ["unknown", "no_contact", "silence"]; // codes of errors after which a message may be stored
+
+/** @type {Record<string, import("../model/lamport.js").Rule>} */
+const RULES = { lamport: "book", "lamport-by-course": "course", "lamport-by-vectors": "vector" };
+
+/** Tell the lenses which messages are the lesson's own. @param {Presented | null} shown */
+export function pin(shown) {
+  const { earlier = [], outcomes = [] } = shown ?? {};
+  const stored = [...earlier, ...outcomes].filter(({ index }) => index);
+  const { code = "", text = "" } = outcomes.at(-1) ?? {};
+  const refused = code && !UNCERTAIN.includes(code) ? text : "";
+  page.pinned = stored.length || refused ? { stored, refused, isOwn: outcomes.some(({ index }) => index) } : null;
+}
+
+/** Show a tab with the running cluster. @param {string} tab */
+export function showPlain(tab) {
+  if (page.isScript) closeScript();
+  if (!app.player.live) goLive();
+  showBully(null);
+  talk.change({ options: { ...talk.options, byClock: false }, sheet: null, pinned: null });
+  showTab(tab === "network" ? "stage" : tab);
+}
+
+/** @param {Card} card */
+export const tabOf = ({ lens }) => lens.split("-")[0];
+
+/** Show the lens of a card whose action is done. @param {Card} card */
+export function showResult(card) {
+  const { lens, moves, script } = card;
+  showPlain(tabOf(card));
+  if (script) showChapter(script.split(" ")[0], Number(script.split(" ")[1]), tabOf(card));
+  else if (lens === "election-bully") showBully(moves);
+  else if (lens === "log-at-commit") holdCommit();
+  else if (tabOf(card) === "lamport") showLamport(RULES[lens], moves);
+  else if (tabOf(card) === "chat") showChat(card);
+}
+
+/** Hold the first moment at which the message is committed, and a majority has reported it on disk. */
+function holdCommit() {
+  const write = page.pinned && latestMessage();
+  if (!write) return;
+  const moment = Math.max(write.committed, write.disks[majorityOf(votersOf(page.state).length) - 1]?.time ?? Infinity);
+  const steps = journeySteps();
+  const place = steps.findIndex(({ time }) => time >= moment);
+  if (place >= 0) walkTo(steps, place);
+}
+
+/** An answer about the order of messages is true only of the chat as it was then. @param {Card} card */
+function showChat({ lens, choices }) {
+  const byClock = lens === "chat-by-clock";
+  const message = byClock || page.pinned?.isOwn ? page.pinned?.stored.at(-1) : undefined;
+  if (talk.user && talk.place !== HOME) talk.open(HOME);
+  talk.stretch.follows = true;
+  talk.change({
+    options: { ...talk.options, byClock },
+    readUntil: Infinity,
+    pinned: message ? { index: message.index, isLast: byClock || choices.length > 0 } : null,
+  });
+}

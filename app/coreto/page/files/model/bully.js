@@ -1,0 +1,80 @@
+// The sandbox of the Election lens: the same faults under Bully, and under Coreto's election by majority.
+//
+// Bully is the textbook's form: an election begins when a server misses its coordinator, or starts again. For Coreto
+// this gives only the state after everything has settled; a test compares it with the real servers.
+
+import { majorityOf } from "./health.js";
+
+/** @typedef {{ source: string, kind: "ELECTION" | "OK" | "COORDINATOR", targets: { name: string, arrives: boolean }[] }} Sent */
+/** @typedef {(one: string, other: string) => boolean} Reaches */
+
+/** From the lowest rank to the highest. */
+export const RANKED = ["s1", "s2", "s3"];
+
+/**
+ * Hold Bully's elections until each has a winner.
+ * @param {string[]} names
+ * @param {string[]} starters
+ * @param {Reaches} reaches
+ * @returns {Sent[]}
+ */
+function elect(names, starters, reaches) {
+  /** @type {Sent[][]} */
+  const [asked, announced] = [[], []];
+  /** @param {string} source @param {Sent["kind"]} kind @param {string[]} targets @returns {Sent[]} */
+  const sent = (source, kind, targets) =>
+    targets.length
+      ? [{ source, kind, targets: targets.map((name) => ({ name, arrives: reaches(source, name) })) }]
+      : [];
+  const running = new Set(starters);
+  for (const name of running) {
+    const place = names.indexOf(name);
+    const higher = names.slice(place + 1);
+    const answering = higher.filter((other) => reaches(name, other));
+    asked.push(...sent(name, "ELECTION", higher), ...answering.flatMap((other) => sent(other, "OK", [name])));
+    answering.forEach((other) => running.add(other));
+    if (answering.length) continue;
+    const lower = names.slice(0, place);
+    announced.push(sent(name, "COORDINATOR", lower)[0] ?? { source: name, kind: "COORDINATOR", targets: [] });
+  }
+  return [...asked, ...announced];
+}
+
+/**
+ * The state after some moves. `bully` and `majority` give each server's coordinator, or "".
+ * @param {string[]} moves `kill s3`, `restart s3`, `cut s3` (from all others), `call s3` (an election), `heal`
+ * @param {string[]} names
+ */
+export function playBoth(moves, names = RANKED) {
+  /** @type {Set<string>[]} */
+  const [down, cut] = [new Set(), new Set()];
+  /** @type {Reaches} */
+  const reaches = (one, other) =>
+    !down.has(one) && !down.has(other) && (one === other || (!cut.has(one) && !cut.has(other)));
+  const bully = Object.fromEntries(names.map((name) => [name, names.at(-1) ?? ""]));
+  /** Bully's messages after the last move. @type {Sent[]} */
+  let messages = [];
+  for (const [verb, target] of moves.map((move) => move.split(" "))) {
+    if (verb === "kill") down.add(target);
+    if (verb === "restart") down.delete(target);
+    if (verb === "cut") cut.add(target);
+    if (verb === "heal") cut.clear();
+    for (const name of down) bully[name] = "";
+    const misses = (/** @type {string} */ name) => !bully[name] || !reaches(name, bully[name]);
+    const starters = names.filter((name) => !down.has(name) && (misses(name) || (verb === "call" && name === target)));
+    messages = elect(names, starters, reaches);
+    for (const { source, targets } of messages.filter(({ kind }) => kind === "COORDINATOR")) {
+      bully[source] = source;
+      for (const { name, arrives } of targets) if (arrives) bully[name] = source;
+    }
+  }
+  /** @param {string} name */
+  const elected = (name) => {
+    const group = names.filter((other) => reaches(name, other));
+    return group.length >= majorityOf(names.length) ? group[group.length - 1] : "";
+  };
+  return { down, cut, messages, bully, majority: Object.fromEntries(names.map((name) => [name, elected(name)])) };
+}
+
+/** @param {Record<string, string>} followed each server's coordinator */
+export const coordinatorsOf = (followed) => Object.keys(followed).filter((name) => followed[name] === name);

@@ -1,0 +1,46 @@
+// The part of the log that a card shows: its own message stays in view, however much the class writes after it.
+
+import { commitOf } from "./log.js";
+
+/** @typedef {import("./types.js").Entry} Entry */
+/** @typedef {import("./history.js").History} History */
+/** @typedef {{ text: string, user: string, index: number }} Stored A message that a card wrote, and that got its ✓. */
+
+/** The first entry of each epoch that had a coordinator. @param {History} history @returns {Entry[]} */
+const noopsOf = ({ spans }) =>
+  spans.epochs.flatMap(({ key: owner, told: { event } }) =>
+    event.index
+      ? [{ index: event.index, epoch: event.epoch, owner, kind: "noop", stamp: 0, user: "", topic: "", time: 0 }]
+      : [],
+  );
+
+/** The entry of a stored message, even if no report has listed it. @param {History} history @param {Stored} message @returns {Entry} */
+export function entryOfStored(history, { index, user }) {
+  const write = history.writes.all.findLast(({ entry, committed }) => entry.index === index && committed < Infinity);
+  const { epoch = 0, owner = "" } = noopsOf(history).findLast((noop) => noop.index < index) ?? {};
+  return write?.entry ?? { index, epoch, owner, kind: "publish", stamp: 0, user, topic: "", time: 0 };
+}
+
+/**
+ * The columns for a card: the lesson's latest message, its earlier ones and the noops among them, and as many entries
+ * before it as there is room for. The returned state knows these entries even after they have left the logs' ends.
+ * @param {History} history
+ * @param {import("./types.js").State} state
+ * @param {Stored[]} messages of the lesson so far
+ * @param {number} count how many columns fit
+ */
+export function pinnedColumns(history, state, messages, count) {
+  const written = messages.map((message) => entryOfStored(history, message));
+  const commit = commitOf(state);
+  const [first, last] = [written[0]?.index ?? commit, written.at(-1)?.index ?? commit + 1];
+  const noops = noopsOf(history).filter(({ index }) => index >= first && index <= commit);
+  const latestFirst = (/** @type {Entry} */ one, /** @type {Entry} */ other) => other.index - one.index;
+  const before = history.writes.all
+    .filter(({ entry, committed }) => committed < Infinity && entry.index < last && entry.kind !== "place")
+    .map(({ entry }) => entry);
+  const wanted = [...written.slice(-1), ...[...written, ...noops].sort(latestFirst), ...before.sort(latestFirst)];
+  /** @type {Map<number, Entry>} */
+  const settled = new Map();
+  for (const entry of wanted) if (settled.size < count && !settled.has(entry.index)) settled.set(entry.index, entry);
+  return { state: { ...state, settled }, indexes: [...settled.keys()].sort((one, other) => one - other) };
+}

@@ -1,0 +1,89 @@
+"""Seeded properties of the lenses' models (`models.js`), and the models compared with the servers."""
+
+import json
+import random
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from coreto.simulator.script_text import role_text
+from coreto.wire.log import Config, Voter, majority
+from tests.support.lenses import scripted
+from tests.support.tools import require
+
+SCRIPT = Path(__file__).with_name("models.js")
+SECONDS = 120
+NAMES = ("s1", "s2", "s3")
+pytestmark = pytest.mark.timeout(300)
+
+
+def model(name, cases=None):
+    command = [require("node"), SCRIPT, name]
+    done = subprocess.run(
+        command, input=json.dumps(cases), text=True, capture_output=True, timeout=SECONDS, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+@pytest.mark.parametrize("source", ["people", "programs", "sandbox"])
+def test_shown_number_stays_and_a_cause_is_smaller_and_vectors_are_concurrent_exactly_without_a_path(source):
+    assert model(source) == "holds"
+
+
+def test_message_of_a_card_stays_in_the_log_lens_although_no_report_lists_it():
+    assert model("pinned") == "holds"
+
+
+def test_two_of_four_are_no_majority_on_the_page():
+    four = ["s1", "s2", "s3", "s4"]
+    cases = [{"names": four, "voters": four, "side": four[:count]} for count in (2, 3)]
+    assert model("majority", cases) == [[False] * 4, [True] * 4]
+
+
+def test_majority_on_the_page_is_that_of_the_servers():
+    chance, cases, wanted = random.Random(1), [], []
+    for _case in range(300):
+        names = [f"s{number}" for number in range(1, chance.randint(3, 9) + 1)]
+        voters = chance.sample(names, chance.randint(2, len(names)))  # the others are learners
+        side = chance.sample(names, chance.randint(1, len(names) - 1))
+        cases.append({"names": names, "voters": voters, "side": side})
+        wanted.append([majority(set(side), Config(tuple(Voter(name, name) for name in voters)))] * 4)
+    assert model("majority", cases) == wanted
+    assert 50 < sum(one[0] for one in wanted) < 250
+
+
+def random_moves(seed, count=4):
+    """Return moves of the Bully sandbox, the same as commands of a script, and the servers that then run."""
+    chance, down, cut, moves, commands = random.Random(seed), set[str](), set[str](), [], []
+    for _move in range(count):
+        name = chance.choice(NAMES)
+        verb = "restart" if name in down else "heal" if name in cut else chance.choice(["kill", "cut"])
+        down ^= {name} if verb in ("kill", "restart") else set()
+        cut = set() if verb == "heal" else cut | ({name} if verb == "cut" else set())
+        others = " ".join(other for other in NAMES if other != name)
+        command = {"kill": f"crash {name}", "cut": f"partition {name} | {others}", "heal": "heal"}
+        moves.append("heal" if verb == "heal" else f"{verb} {name}")
+        commands += [command.get(verb, f"restart {name}"), "run 3"]
+    return moves, commands, set(NAMES) - down
+
+
+def test_sandbox_elects_by_majority_whom_the_real_servers_elect():
+    cases = [random_moves(seed, 1 + seed % 3) for seed in range(9)]
+    real = []
+    for _moves, commands, _running in cases:
+        stage = scripted(3, *commands, "run 25")[1]
+        real.append([name for name, server in stage.servers.items() if role_text(server) == "coordinator"])
+    assert [elected for _bully, elected in model("elections", [case[0] for case in cases])] == real
+    assert len(set(map(tuple, real))) >= 3
+
+
+def test_bully_elects_the_highest_that_runs_and_only_a_cut_gives_it_two_coordinators():
+    cases = [random_moves(seed) for seed in range(200)]
+    played = model("elections", [case[0] for case in cases])
+    for (moves, _commands, running), (bully, elected) in zip(cases, played, strict=True):
+        assert len(elected) <= 1
+        assert bully[-1:] == sorted(running)[-1:], moves
+        assert len(bully) <= 1 or any(move.startswith("cut") for move in moves)
+    assert model("elections", [["cut s3"], ["cut s3", "heal", "call s1"]]) == [[["s2", "s3"], ["s2"]], [["s3"], ["s3"]]]

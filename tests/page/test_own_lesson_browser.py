@@ -1,0 +1,91 @@
+"""A teacher's own lesson, from the file to the table of its votes, in a real browser with two phones."""
+
+import csv
+import io
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.browser import serious_accessibility_problems
+from tests.support.classroom import PROJECTOR, taught_cluster, windows
+
+pytestmark = [pytest.mark.timeout(600), pytest.mark.long]
+QUESTION = "=2*2 <img src=x onerror=alert(1)> Só um de três: dá para escrever?"
+PLAN = f"""# Quórum <b>já</b>
+
+### Dois servidores morrem.
+
+```
+> antes
+> /kill s1
+> /kill s2
+```
+
+**Eleição.** Sobra o s3.
+
+### {QUESTION}
+
+- A: 1/2
+- B: -não; "nunca"
+
+```
+> e aí?
+```
+
+**Resposta B · Log.** Um não é *maioria*, e 2 * 1 < 3.
+"""
+
+
+def as_notepad_saves(text):
+    return {
+        "name": "minha aula.md.txt",
+        "mimeType": "text/plain",
+        "buffer": text.replace("\n", "\r\n").encode("cp1252"),
+    }
+
+
+def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_table(browser):
+    with taught_cluster() as (cluster, address), windows(browser) as window:
+        prof = window(cluster.address, PROJECTOR)
+        ana, nameless = window(address).enter("ana"), window(address)
+        page = prof.page
+        page.click("[data-tab=learn]")
+        page.get_by_label("Add your own lesson").set_input_files(as_notepad_saves(PLAN.replace("/kill s2", "/kil s2")))
+        expect(page.locator(".own [role=alert]")).to_contain_text("minha aula.md.txt, line 8: ")
+        page.get_by_label("Add your own lesson").set_input_files(as_notepad_saves(PLAN + "Nota.\n\n" * 5000))
+        expect(page.locator(".own h3")).to_have_text("Quórum <b>já</b>")
+        expect(page.locator(".own [role=alert]")).to_have_count(0)
+        page.locator(".own").scroll_into_view_if_needed()
+        prof.picture("own-list")
+        page.click(".own button.primary")
+        for label in ("Do it", "Next card"):
+            page.get_by_role("button", name=label).click()
+        for phone, choice in ((ana, 0), (ana, 1), (nameless, 0)):  # ana changes her mind
+            expect(phone.page.locator(".poll h1")).to_have_text(QUESTION)
+            phone.page.locator(".poll-choice").nth(choice).tap()
+            expect(phone.page.locator(".poll-choice").nth(choice)).to_have_attribute("aria-pressed", "true")
+        expect(page.locator(".lesson-invitation")).to_contain_text("2 of 2 voted")
+        expect(page.locator(".health")).to_contain_text("No majority")
+        assert serious_accessibility_problems(page) == serious_accessibility_problems(ana.page) == []
+        page.get_by_role("button", name="Let the cluster answer").click()
+        expect(page.locator(".lesson-band")).to_contain_text("Um não é maioria, e 2 * 1 < 3. 1 of 2 predicted this.")
+        expect(page.locator("main h1")).to_contain_text("“e aí?” was refused")
+        expect(ana.page.locator(".poll-result.right")).to_contain_text(f"{QUESTION} Answer B")
+        expect(nameless.page.locator(".poll-result.wrong")).to_contain_text("You voted A.")
+        assert [one.page.locator("img").count() for one in (prof, ana, nameless)] == [0, 0, 0]
+        ana.picture("own-phone")
+        prof.tap("Show the card")
+        expect(page.locator(".lesson-bar b")).to_have_text(["1", "1"])
+        prof.picture("own-bars")
+        prof.tap("End the lesson")
+        expect(ana.page.locator(".poll, .poll-result")).to_have_count(0)
+        with page.expect_download() as download:
+            prof.tap("Save the votes")
+        assert download.value.suggested_filename == "votes-minha-aula.csv"
+        text = download.value.path().read_bytes().decode()
+    assert text.count("\ufeff") == text.index("lesson") == 1
+    assert list(csv.reader(io.StringIO(text[1:]))) == [
+        ["lesson", "card", "question", "choice", "is right", "votes", "votes, one per address"],
+        ["Quórum <b>já</b>", "2", f"'{QUESTION}", "A: 1/2", "0", "1", "1"],
+        ["Quórum <b>já</b>", "2", f"'{QUESTION}", 'B: -não; "nunca"', "1", "1", "0"],
+    ]
