@@ -178,6 +178,10 @@ class Tap:
         found = self._lamport.read(message.payload)
         return found[1] if found else None
 
+    def hosts(self) -> list[HostSummary]:
+        self._update(self._now)
+        return [_host_summary(host) for host in self._hosts.all]
+
     def summary(self) -> Summary:
         self._lamport.infer()
         self._update(self._now)

@@ -81,6 +81,8 @@ class Cluster:
         the field that the user has named for the coordinator."""
         self.forms: dict[Shape, Form] = {}
         self.names = names
+        self.firsts: set[Exchange] = set()
+        """The first request of each server to the reference."""
         self._data = set(data) - set(names)
         self._searched = [text for text in sorted(self._data) if len(text) > 3][:SEARCHED_MAX]
         self._groups, self._key = groups, key
@@ -131,7 +133,7 @@ class Cluster:
 
     def _find_upward(self, shapes: list[Shape]) -> None:
         everything = sorted((one for shape in shapes for one in self._groups[shape]), key=lambda one: -one.wire.number)
-        firsts = set({one.wire.sender: one for one in everything}.values())
+        firsts = self.firsts = set({one.wire.sender: one for one in everything}.values())
         beats = {}
         for shape in shapes:
             group = self._groups[shape]

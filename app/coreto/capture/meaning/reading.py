@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence
+from copy import copy
 from itertools import pairwise
 from statistics import median_low
 from typing import NamedTuple
@@ -32,7 +33,13 @@ NEW_KIND, GROWTH = 3, 1.4
 EAGER_MAX = 30_000
 """After inferences from this many messages in all, only growth counts."""
 
+RANK_MAX = 1000
+
 _UNKNOWN = Form()
+
+
+_Place = tuple[str, str, frozenset[Path]]
+"""The role of a message's author, its pattern, and its structure."""
 
 
 class _Read(NamedTuple):
@@ -61,7 +68,7 @@ class Meaning:
         self._chat = Chat({}, ())
         self._cluster = Cluster({}, {}, (), 1, "")
         self._forms: dict[Shape, Form] = {}
-        self._rising: dict[Hashable, set[Path]] = {}
+        self._rising: dict[_Place, set[Path]] = {}
         self._echoed: set[Path] = set()
 
     # Learning.
@@ -117,6 +124,13 @@ class Meaning:
         self._forms = chat.forms | self._cluster.forms
         self._find_counters(list(self._sample.values()))
 
+    def snapshot(self) -> Meaning:
+        """Return the present conclusions. They can be read in another thread while this object goes on learning."""
+        self.infer()
+        frozen = copy(self)
+        frozen.is_stale = frozen._has_more = False
+        return frozen
+
     def _key_of(self, wire: WireMessage) -> Hashable:
         payload = wire.payload
         value, hint = payload.value, payload.kind
@@ -159,7 +173,7 @@ class Meaning:
 
     def _find_counters(self, sample: Sequence[Exchange]) -> None:
         """Find the numbers that rise in the messages of each host, and those that replies merely repeat."""
-        series: dict[tuple[Hashable, Path], dict[object, list[tuple[int, object]]]] = defaultdict(
+        series: dict[tuple[_Place, Path], dict[object, list[tuple[int, object]]]] = defaultdict(
             lambda: defaultdict(list)
         )
         echoes: Counter[Path] = Counter()
@@ -283,10 +297,28 @@ class Meaning:
         return next((seconds for leaf in times if (seconds := seconds_of(leaf.value, wire.time)) is not None), None)
 
     def rank(self, reply: WireMessage) -> int | None:
-        """Return the rank that the reference gives to the server that asked, if a field is called so."""
-        is_upward = reply.request is not None and self.act(reply) in ("rank", "heartbeat")
-        ranks = [leaf.value for leaf in content_of(reply).counters if says("rank", leaf.key)] if is_upward else []
-        return next((int(rank) for rank in ranks if isinstance(rank, int | float)), None)
+        """Return the rank that a reply of the reference gives to the server that asked.
+
+        That is the small number that is neither a clock nor a part of the request. Protobuf leaves out a rank of 0.
+        """
+        if reply.request is None or self.lane(reply) != "reference":
+            return None
+        content, asked = content_of(reply), content_of(reply.request).fields
+        if named := [leaf for leaf in content.counters if says("rank", leaf.key)]:
+            return int(named[0].value)  # type: ignore[call-overload,no-any-return]
+        clock = self.clock(reply)
+        small = [
+            int(leaf.value)  # type: ignore[call-overload]
+            for leaf in content.counters
+            if leaf != clock
+            and asked.get(leaf.path) != leaf.value
+            and leaf.path != self._kinds.get("reference")
+            and not any(leaf.path in paths for place, paths in self._rising.items() if place[0] == "reference")
+        ]
+        is_first = self._sample.get(reply.request.number) in self._cluster.firsts
+        return (
+            small[0] if len(small) == 1 and small[0] <= RANK_MAX and (is_first or self.act(reply) == "rank") else None
+        )
 
     def is_refusal(self, reply: WireMessage) -> bool:
         """Whether a reply says in words that its request failed. What it has brought about says more."""
@@ -318,7 +350,7 @@ class Meaning:
         return possible[0] if is_only and (elsewhere or (self._rising and possible[0].key.isdigit())) else None
 
 
-def _place(wire: WireMessage, content: Content) -> Hashable:
+def _place(wire: WireMessage, content: Content) -> _Place:
     return wire.author.role, wire.pattern, content.structure
 
 

@@ -16,6 +16,9 @@ DIRECTIONS = ("request", "req", "response", "reply", "rep", "res", "requisicao",
 """Kinds that say only which way a message goes."""
 _PRIVATE = r"privad|private|diret|direct|\b(dm|pm|msg)\b|usu[áa]rio|user|\bmessage <"
 
+LIST_REQUESTS = ("list", "listar", "list_servers", "lista", "listar_servidores", "servers", "get_list", "get_servers")
+"""What a reference may call the request for its list, if no server ever sends it."""
+
 WORDS = {
     # Kinds of requests.
     "login": r"log_?[io]n|logar|sign_?in|auth",

@@ -52,6 +52,8 @@ class Numbers(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     sync_messages: Count | None = None
     xsub_port: Port | None = None
     xpub_port: Port | None = None
+    members: Count | None = None
+    """The size of the group, if the teacher has given it."""
 
 
 class Demand(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -85,6 +87,11 @@ class Edition(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             parts={number: title for number, title in self.parts.items() if number <= part},
             demands={name: demand for name, demand in self.demands.items() if demand.part <= part},
         )
+
+    def with_members(self, members: int | None) -> Edition:
+        """Return the edition for a group of this size. None leaves it as it is."""
+        numbers = msgspec.structs.replace(self.numbers, members=members or self.numbers.members)
+        return msgspec.structs.replace(self, numbers=numbers)
 
     def title(self, part: int) -> str:
         """Return the heading of a part, in the reader's language."""

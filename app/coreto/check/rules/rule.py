@@ -79,8 +79,9 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """The codes of the tap's findings that can explain why the rule is not followed."""
     counts: bool = False
     """Whether it accuses because messages are missing, which proves nothing if the capture has gaps."""
-    last_kill: bool = False
-    """Whether it may judge the last kill: if the first did not hit a coordinator, the check tries again."""
+    about: tuple[str, ...] = ()
+    """Roles. A finding explains the rule only if it names a host with one; with `server` alone, only if it names no
+    client, broker or reference."""
 
 
 class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):

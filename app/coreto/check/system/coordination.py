@@ -1,24 +1,14 @@
-"""Interprets what servers say to each other and to the reference: names, the coordinator, requests for the time."""
+"""Interprets what servers say to each other and to the reference: the list, the coordinator, requests for the time."""
 
 from __future__ import annotations
 
-import re
-from collections import Counter, defaultdict
 from functools import cached_property
 from typing import NamedTuple
 
-from coreto.check.system.said import Said
-from coreto.check.system.seen import MARK, NEVER, Seen
+from coreto.capture.meaning.said import Said
+from coreto.check.system.seen import NEVER, Outage, Seen
+from coreto.check.system.traffic import marks_in
 from coreto.compose.plan import VISITOR
-
-ELECTION_TOPIC = b"servers"
-TIME_WORDS = re.compile(r"clock|rel[oó]gio|time|hora|berkeley|tempo", re.IGNORECASE)
-ELECTION_WORDS = re.compile(r"ele[ci]|coord|leader|l[ií]der|bully|vot[eo]", re.IGNORECASE)
-HEARTBEAT_WORDS = re.compile(r"heart|beat|^hb|ping|alive|batimento", re.IGNORECASE)
-
-_DATA_WORDS = re.compile(r"snap|state|estado|replic|hist|dump", re.IGNORECASE)
-_COORDINATOR_KEY = re.compile(r"coord|leader|l[ií]der|eleito|elected|winner|master", re.IGNORECASE)
-_FORMER_KEY = re.compile(r"old|prev|known|anterior|antigo|dead|fail", re.IGNORECASE)
 
 
 class Naming(NamedTuple):
@@ -42,184 +32,204 @@ class System(Seen):
         """The messages of each server to the reference."""
         found: dict[str, list[Said]] = {server: [] for server in self.servers}
         references = self.having("reference")
-        for said in self.messages:
-            if said.receiver in references and said.author in found:
-                found[said.author].append(said)
+        for said in self.direct:
+            if said.receiver in references and said.sender in found:
+                found[said.sender].append(said)
         return found
 
-    @cached_property
-    def aliases(self) -> dict[str, str]:
-        """The server for each name that it has in messages."""
-        users: dict[str, set[str]] = defaultdict(set)
-        for server, requests in self.to_reference.items():
-            for text in (text for said in requests for text in said.texts if text != said.wire.kind):
-                users[text].add(server)
-        names = {leaf.value for requests in self.to_reference.values() for said in requests for leaf in said.names}
-        found = {
-            text: next(iter(servers))
-            for text, servers in users.items()
-            if len(servers) == 1 and len(self.servers) > 1 and (text in names or re.fullmatch("[0-9a-f]{12}", text))
-        }
-        found |= {self.hosts[server].alias: server for server in self.servers if self.hosts[server].alias}
-        return found | {server: server for server in self.servers}
-
-    def servers_in(self, said: Said) -> set[str]:
-        """Return the servers that a message names, other than as the coordinator."""
-        leaves = [leaf for leaf in said.leaves if not _COORDINATOR_KEY.search(leaf.key)]
-        keys = [key for leaf in leaves for key in leaf.path]
-        texts = [*keys, *(leaf.value for leaf in leaves if isinstance(leaf.value, str))]
-        return {self.aliases[text] for text in texts if text in self.aliases}
+    def heartbeats(self, server: str) -> list[Said]:
+        """The first request after a start registers the server, in whatever words."""
+        requests = self.to_reference[server]
+        starts = [0.0, *(outage.until for outage in self.outages if outage.name == server)]
+        firsts = {next((said for said in requests if said.time >= start), None) for start in starts}
+        return [said for said in requests if self.meaning.act(said.wire) == "heartbeat" and said not in firsts]
 
     @cached_property
     def listings(self) -> list[tuple[Said, Said]]:
-        """The requests for the reference's list, each with its reply."""
+        """The requests that the reference answers with its list, each with its reply."""
         pairs = [
             (said, self.replies[said.number])
-            for said in self.messages
+            for said in self.direct
             if said.receiver == self.reference and said.number in self.replies
         ]
-        least = min(2, len(self.servers))
+        least, meaning = min(2, len(self.servers)), self.meaning
         shapes = {
-            request.shape
+            meaning.shape(request.wire)
             for request, reply in pairs
-            if len(self.servers_in(reply)) >= least and (least > 1 or any(leaf.is_listed for leaf in reply.leaves))
+            if len(named := meaning.servers_in(reply.wire)) >= least > 1
+            or (named and any(leaf.is_listed for leaf in reply.leaves))
+            or (named and meaning.act(request.wire) == "servers")
         }
-        return [(request, reply) for request, reply in pairs if request.shape in shapes]
+        return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
 
-    @cached_property
-    def removal(self) -> Said | None:
-        """The first list after the kill that has a survivor, but not the killed server."""
-        victim, since, until = self.victim, self.time_of("kill"), self.time_of("restart")
-        was_listed = False
+    def removal(self, outage: Outage) -> Said | None:
+        """Return the first list during an outage that has a survivor, but not the dead server."""
+        was_listed = outage.name in self.meaning.server_names().values() and any(
+            self.meaning.servers_in(said.wire) == {outage.name} for said in self.to_reference.get(outage.name, ())[:3]
+        )
         for _request, reply in self.listings:
-            listed = self.servers_in(reply)
-            was_listed = was_listed or victim in listed
-            if was_listed and since < reply.time < until and listed and victim not in listed:
+            listed = self.meaning.servers_in(reply.wire)
+            was_listed = was_listed or outage.name in listed
+            if was_listed and outage.since < reply.time < outage.until and listed and outage.name not in listed:
                 return reply
         return None
 
-    # The coordinator.
-
     @cached_property
-    def victim(self) -> str:
-        act = self.act("kill")
-        return act.name if act else ""
-
-    @cached_property
-    def survivors(self) -> list[str]:
-        gone = {self.victim, *(entry.name for entry in self.exits)}
-        return [server for server in self.servers if server not in gone]
-
-    @cached_property
-    def on_servers(self) -> list[Said]:
-        """The publications on the topic of announcements."""
-        return [said for said in self.publications if said.wire.frames[0].startswith(ELECTION_TOPIC)]
-
-    @cached_property
-    def announcements(self) -> list[Naming]:
-        """If any publication on `servers` has a key for the coordinator, only those with such a key count."""
-        keyed = [Naming(said, server) for said in self.on_servers if (server := self._keyed(said))]
-        if keyed:
-            return keyed
-        named = [(said, self.servers_in(said) or self._in_text(said)) for said in self.on_servers]
-        return [Naming(said, servers.pop()) for said, servers in named if len(servers) == 1]
-
-    @cached_property
-    def namings(self) -> list[Naming]:
-        """The announcements, and every other message with a key for the coordinator."""
-        authors = {*self.servers, self.reference}
-        others = [said for said in self.messages if said.sender in authors and said.sender == said.author]
-        keyed = [Naming(said, server) for said in others if (server := self._keyed(said))]
-        return sorted({*keyed, *self.announcements}, key=lambda naming: naming.said.number)
-
-    def coordinator(self, at: float = NEVER) -> str:
-        """Return the server that coordinates at a time, or an empty string if the messages do not agree on one."""
-        announced = [naming for naming in self.announcements if naming.said.time < at][-1:]
-        since = announced[0].said.time if announced else 0.0
-        asked = {said.receiver for said in [one for one in self.time_requests if since < one.time < at][-4:]}
-        askers = {said.author for said in [one for one in self.time_requests if since < one.time < at][-4:]}
-        if announced:
-            return announced[0].server
-        named = {naming.server for naming in [one for one in self.namings if one.said.time < at][-3:]}
-        if len(named) == 1:
-            return named.pop()
-        # With two servers, a follower that asks looks like a coordinator that polls.
-        if len(asked) == 1 and len(askers) > 1:
-            return asked.pop()
-        return askers.pop() if len(askers) == 1 and len(asked) > 1 else ""
-
-    def is_coordinated(self, at: float = NEVER) -> bool:
-        """Whether a coordinator was at work. An announcement alone may have reached nobody."""
-        return bool(self.coordinator(at)) and any(said.time < at for said in self.time_requests)
-
-    def for_election(self) -> System:
-        """Return the recording around the last kill if that hit a coordinator at work, and else around the first."""
-        last = self.around_last_kill()
-        killed = last.time_of("kill")
-        return last if last.is_coordinated(killed) and last.coordinator(killed) == last.victim else self
-
-    def _keyed(self, said: Said) -> str:
-        for leaf in said.leaves:
-            is_about = _COORDINATOR_KEY.search(leaf.key) and not _FORMER_KEY.search(leaf.key)
-            if is_about and not leaf.is_listed and _is_in(leaf.value, self.aliases):
-                return self.aliases[str(leaf.value)]
-        return ""
-
-    def _in_text(self, said: Said) -> set[str]:
-        words = re.findall(r"[\w.-]+", b" ".join(said.wire.frames).decode("utf-8", "replace"))
-        return {self.aliases[word] for word in words if word in self.aliases}
+    def ranks(self) -> dict[str, int]:
+        """The first rank of each server that got one."""
+        replies = {
+            server: [self.replies[said.number] for said in own if said.number in self.replies]
+            for server, own in self.to_reference.items()
+        }
+        found = {server: (self.meaning.rank(reply.wire) for reply in own[:3]) for server, own in replies.items()}
+        firsts = {server: next((rank for rank in ranks if rank is not None), None) for server, ranks in found.items()}
+        return {server: rank for server, rank in firsts.items() if rank is not None}
 
     # Between servers.
 
     @cached_property
     def between(self) -> list[Said]:
-        """What servers sent to other servers, except replies and messages with the clients' data."""
-        data = {text for call in self.calls for text in (call.channel, call.user) if text}
-        data |= {call.text for call in self.calls_for("publish") if call.text}
-        servers = set(self.servers)
+        """What servers sent to other servers, or published, except replies, posts and copies. A request through the
+        broker is here with its last hop."""
+        servers, meaning = set(self.servers), self.meaning
         direct = [
-            said
-            for said in self.messages
-            if said.author in servers and said.receiver in servers and said.pattern in ("request", "message")
+            hop for said in self.direct if said.sender in servers for hop in self.hops(said) if hop.receiver in servers
         ]
-        published = [said for said in self.publications if said.author in servers]
-        return [
-            said
-            for said in sorted((*direct, *published), key=lambda said: said.number)
-            if data.isdisjoint(said.texts) and not MARK.search(said.body.decode("latin-1"))
-        ]
+        channels = {call.channel for call in self.calls}
+        published = [said for said in self.publications if said.sender in servers and said.wire.topic not in channels]
+        own = [said for said in (*direct, *published) if meaning.act(said.wire) not in ("copy", "post")]
+        return sorted((said for said in own if not self.has_mark(said)), key=lambda said: said.number)
+
+    def has_mark(self, said: Said) -> bool:
+        return any(b"qz" in frame for frame in said.wire.frames) and bool(marks_in(said))
 
     @cached_property
     def sideways(self) -> list[Said]:
         """The requests between servers that the assignment names."""
-        requests = [said for said in self.between if said.pattern == "request"]
-        return [said for said in requests if said.is_called(TIME_WORDS) or said.is_called(ELECTION_WORDS)]
+        return [
+            said
+            for said in self.between
+            if said.pattern == "request" and self.meaning.act(said.wire) in ("time", "election")
+        ]
 
     @cached_property
     def time_requests(self) -> list[Said]:
-        """The requests between servers that ask for the time: by their kind, or because they recur and are answered
-        with a time and nothing of the clients."""
-        requests = [said for said in self.between if said.pattern != "publication"]
-        named = [said for said in requests if said.is_called(TIME_WORDS)]
-        if named:
-            return named
-        others = [
-            said
-            for said in requests
-            if not said.is_called(ELECTION_WORDS)
-            and not said.is_called(HEARTBEAT_WORDS)
-            and not said.is_called(_DATA_WORDS)
-            and (reply := self.replies.get(said.number)) is not None
-            and any(reply.is_time(leaf) for leaf in reply.leaves)
-            and not any(leaf.is_listed for leaf in reply.leaves)
+        return [
+            said for said in self.between if said.pattern != "publication" and self.meaning.act(said.wire) == "time"
         ]
-        counts = Counter(said.shape for said in others if said.time < self.calm_until)
-        return [said for said in others if counts[said.shape] > 1 and counts[said.shape] == max(counts.values())]
 
-    def visits(self, since: float = 0.0, until: float = NEVER) -> list[Said]:
+    @cached_property
+    def election_calls(self) -> list[Said]:
+        return [said for said in self.between if self.meaning.act(said.wire) == "election"]
+
+    @cached_property
+    def unknown_talk(self) -> list[Said]:
+        """What servers sent each other that was not understood. It may carry whatever seems to be missing."""
+        return [
+            said for said in self.between if not self.meaning.act(said.wire) and not self.meaning.coordinator(said.wire)
+        ]
+
+    # The coordinator.
+
+    @cached_property
+    def on_servers(self) -> list[Said]:
+        """The publications on the topic of announcements, other than copies."""
+        return [said for said in self.between if self.meaning.lane(said.wire) == "topic"]
+
+    @cached_property
+    def announcements(self) -> list[Naming]:
+        """A server whose name in messages is not known is taken to announce itself, as the assignment asks."""
+        topic = [
+            said for said in self.publications if self.meaning.lane(said.wire) == "topic" and not self.has_mark(said)
+        ]
+        found = ((said, self.meaning.announcement(said.wire)) for said in topic)
+        return [Naming(said, one.name if one.name in self.servers else said.sender) for said, one in found if one]
+
+    @cached_property
+    def namings(self) -> list[Naming]:
+        """The announcements, and what else servers and the reference say about the coordinator, except to clients."""
+        requests = [*self.between, *(said for own in self.to_reference.values() for said in own)]
+        others = [*requests, *(self.replies[said.number] for said in requests if said.number in self.replies)]
+        keyed = [
+            Naming(said, server) for said in others if (server := self.meaning.coordinator(said.wire)) in self.servers
+        ]
+        return sorted({*keyed, *self.announcements}, key=lambda naming: naming.said.number)
+
+    def exchanges(self, since: float, until: float) -> list[Said]:
+        """Return the requests for the time that went straight to a server, and were answered."""
+        direct = (said for said in self.time_requests if since < said.time < until and said.sender == said.author)
+        return [
+            said
+            for said in direct
+            if said.number in self.replies and not self.meaning.is_refusal(self.replies[said.number].wire)
+        ]
+
+    def hubs(self, since: float, until: float) -> set[str]:
+        """Return the servers that are at one end of every exchange of the time. With two servers, both are."""
+        ends = [{said.sender, said.receiver} for said in self.exchanges(since, until)]
+        return set.intersection(*ends) if ends else set()
+
+    def coordinator(self, at: float = NEVER) -> str:
+        """Return the server that acts as the coordinator at a time, or an empty string if the messages do not show it.
+        Whom the others ask counts for more than what was announced."""
+        announced = [naming for naming in self.announcements if naming.said.time < at][-1:]
+        returned = max(since for since, _until in self.calm_spans if since < at)
+        last = self.exchanges(max([returned, *(naming.said.time for naming in announced)]), at)[
+            -2 * len(self.servers) :
+        ]
+        hubs = self.hubs(last[0].time - 1e-4, at) if last else set()
+        named = announced or [naming for naming in self.namings if naming.said.time < at][-3:]
+        said_so = {naming.server for naming in named}
+        if len(hubs) == 1:
+            return hubs.pop()
+        if len(said_so) == 1 and (said_so <= hubs or not hubs):
+            return said_so.pop()
+        # The assignment lets a server ask the coordinator; a coordinator that polls its only follower looks the same.
+        return last[-1].receiver if hubs and len({said.receiver for said in last}) == 1 else ""
+
+    def is_coordinated(self, at: float = NEVER) -> bool:
+        """Whether a coordinator was at work. An announcement alone may have reached nobody."""
+        returned = max(since for since, _until in self.calm_spans if since < at)
+        coordinator = self.coordinator(at)
+        return any(coordinator in (said.sender, said.receiver) for said in self.exchanges(returned, at))
+
+    def rivals(self, at: float) -> dict[str, Said]:
+        """Return the servers whose own last announcement names themselves, if there are several."""
+        last = {naming.said.sender: naming for naming in self.announcements if naming.said.time < at}
+        own = {server: naming.said for server, naming in last.items() if naming.server == server}
+        return own if len(own) > 1 else {}
+
+    def hit_coordinator(self, outage: Outage) -> bool:
+        """Whether the check killed a server that the others took for the coordinator."""
+        is_accepted = self.is_coordinated(outage.since) or not self.rivals(outage.since)
+        return self.coordinator(outage.since) == outage.name and is_accepted
+
+    def successor(self, outage: Outage) -> Naming | None:
+        """Return the first sign that a survivor has become the coordinator."""
+        survivors = self.survivors_of(outage)
+        during = [naming for naming in self.namings if outage.since < naming.said.time < outage.until]
+        said_so = [naming for naming in self.announcements if naming in during] or during
+        if said_so and said_so[-1].server in survivors:
+            return next(naming for naming in said_so if naming.server == said_so[-1].server)
+        # Servers that exchanged the time before the death show nothing by going on with it.
+        before = {(said.sender, said.receiver) for said in self.exchanges(0.0, outage.since)[-4 * len(self.servers) :]}
+        new = [said for said in self.exchanges(outage.died, outage.until) if (said.sender, said.receiver) not in before]
+        return Naming(new[0], new[0].receiver) if len(new) > 1 else None
+
+    @cached_property
+    def kills(self) -> list[Outage]:
+        """The outages after which the server was started again, or is still to be."""
+        times = {act.time for act in self.record.acts if act.what == "kill"}
+        return [outage for outage in self.outages if outage.since in times]
+
+    @cached_property
+    def election(self) -> Outage | None:
+        """The outage by which the election is judged: one that hit a coordinator at work, if there is any."""
+        hits = [one for one in self.kills if self.survivors_of(one) and self.hit_coordinator(one)]
+        return max(
+            hits, key=lambda one: (self.is_coordinated(one.since), bool(self.successor(one)), one.seconds), default=None
+        )
+
+    def visits(self) -> list[Said]:
         """Return the check's own requests."""
-        return [one.request for one in self.calls if one.request.sender == VISITOR and since <= one.time < until]
-
-
-def _is_in(value: object, aliases: dict[str, str]) -> bool:
-    return isinstance(value, str) and value in aliases
+        return [said for said in self.direct if said.sender == VISITOR]

@@ -1,29 +1,37 @@
 """Uses a running system, and breaks it.
 
-The group's bots are the workload. The check adds to it by repeating their requests with marks for texts, because bots
-are slow, and may stop for good when a server dies. Every wait is for a state that the rules need, and has a limit. A
-busy computer makes the waits longer; if a limit is reached first, the rules find too little, and give no verdict.
+The group's bots are the workload. The check adds to it by repeating their requests with marks for texts and names,
+because bots are slow, and may stop for good when a server dies. Each step makes the occasion that some rules need, and
+ends as soon as their answer is certain. Every wait has a limit. A busy computer makes the waits longer; if a limit is
+reached first, the rules find too little, and give no verdict.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from itertools import islice
+from collections.abc import Iterable
 
-from coreto.check.system.holdings import not_fetched
+from coreto.check.system import printing
+from coreto.check.system.holdings import lacks, looks, own, written
 from coreto.check.system.record import held
-from coreto.check.system.seen import Call
-from coreto.check.system.visitor import POLL_SECONDS, QUIET_SECONDS, REPLY_SECONDS, SECONDS_MAX, Visitor
+from coreto.check.system.seen import Outage
+from coreto.check.system.visitor import POLL_SECONDS, QUIET_SECONDS, REPLY_SECONDS, Visitor
 from coreto.compose.plan import VISITOR
 from coreto.texts import _
 
-START_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 90.0, 45.0
-OUTAGE_SECONDS = 80.0
-"""Real projects notice a dead server after 2 to 70 s."""
+START_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 60.0, 45.0
+OUTAGE_SECONDS, SHORT_OUTAGE_SECONDS = 75.0, 40.0
+"""Real projects notice a dead server after 2 to 70 s. The shorter time is for servers that have never shown any sign of
+a coordinator."""
+LISTED_SECONDS = 125.0
+"""A dead server that is still on the reference's list after this long stays there."""
 SETTLE_SECONDS = 25.0
 """Time for a message to reach a disk, for a server to catch up, or for a bot to go on."""
+SILENT_SECONDS = 30.0
+"""A bot that sends nothing for this long has stopped."""
+HEARTBEAT_SECONDS = 65.0
+"""Without a number in the assignment, a heartbeat is missing if none came for this long."""
 CUT_SECONDS = 6.0
-PERSON, FRIEND, CHANNEL = "visitante", "colega", "visitas"
+PERSON, FRIEND, NOBODY, CHANNEL = "visitante", "colega", "ninguem", "visitas"
 
 
 class Course(Visitor):
@@ -48,8 +56,10 @@ class Course(Visitor):
             self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
             self._try_the_election_again()
         self._cut()
-        if "display" in self._demands and "envelope" not in self._demands:
-            self._wait(SETTLE_SECONDS, self._bots_had_time_to_print)
+        self._wait(printing.PRINT_SECONDS, self._all_had_time_to_print)
+        self._wait(SILENT_SECONDS, lambda: not self._falling_silent())
+        self._wait(HEARTBEAT_SECONDS, lambda: self._have_beaten(2))
+        self._find_the_list()
         self._look_last()
 
     # Steps.
@@ -58,23 +68,25 @@ class Course(Visitor):
         """Whether every container has a role, or those without one have had their time."""
         seen = self._seen
         talkers = [calls for calls in seen.bots.values() if len(calls) > 2]
-        if seen.servers and talkers and not seen.unexplained and len(talkers) == len(seen.clients):
+        if seen.servers and talkers and not seen.unexplained and len(talkers) >= len(set(seen.clients) - seen.persons):
             return True
-        firsts = {said.sender: said.time for said in reversed(seen.all)}
+        firsts = {said.sender: said.time for said in reversed(seen.messages)}
         is_quiet = self._stage.now() - max(firsts.values(), default=seen.began) > QUIET_SECONDS
-        gone = {entry.name for entry in seen.exits}
-        return is_quiet and bool(
-            (seen.servers and (seen.calls or not set(seen.unexplained) - gone)) or self._all_gone()
-        )
-
-    def _all_gone(self) -> bool:
-        return {one.name for one in self._record.members} <= {entry.name for entry in self._seen.exits}
+        is_all_gone = {one.name for one in self._record.members} <= seen.gone
+        return is_quiet and bool((seen.servers and (seen.calls or set(seen.unexplained) <= seen.gone)) or is_all_gone)
 
     def _listen(self) -> None:
-        place = self._seen.port_of("XPUB") or self._seen.port_of("PUB")
-        if place is None and (proxy := self._seen.port_of("XSUB")) and self._numbers.xpub_port not in (None, proxy[1]):
-            place = proxy[0], self._numbers.xpub_port or 0
-        if place is not None and self._seen.act("listen") is None:
+        seen = self._seen
+        place = seen.port_of("XPUB") or seen.port_of("PUB")
+        proxy = seen.port_of("XSUB") or seen.port_of("SUB")
+        if place is None and proxy:  # nobody has subscribed yet, so the other port has not been seen
+            ports = {self._numbers.xpub_port, self._numbers.xsub_port} - {None, proxy[1]}
+            place = (
+                (proxy[0], self._numbers.xpub_port if self._numbers.xpub_port in ports else min(ports))
+                if ports
+                else None
+            )  # type: ignore[assignment,type-var]
+        if place is not None and seen.act("listen") is None:
             self._stage.listen(*place)
             self._note("listen", place[0])
             self._wait(REPLY_SECONDS, lambda: any(said.sender == VISITOR for said in self._seen.subscriptions))
@@ -93,31 +105,60 @@ class Course(Visitor):
             requests.append(("publish", {"user": PERSON, "channel": CHANNEL, "message": ""}))
         if "direct" in self._demands:
             requests += [("login", {"user": FRIEND}), ("message", {"src": FRIEND, "dst": PERSON, "message": ""})]
+            requests.append(("message", {"src": FRIEND, "dst": NOBODY, "message": ""}))
         if (front := self._front()) is not None:
             for service, data in requests:
                 if not all(self._ask_by_name(front, service, data) for _try in range(2 * len(self._seen.servers))):
                     break
-        self._wait(POLL_SECONDS, lambda: False)
+        self._catch_up()
 
     def _work_calmly(self) -> None:
-        intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
-        wanted = 3 * max([2, *((number or 0) + 1 for demand, number in intervals.items() if demand in self._demands)])
         since = self._stage.now()
-        self._work(WORK_SECONDS, lambda: self._have_answered(self._seen.servers, wanted, since))
-        self._work(QUIET_SECONDS, lambda: not self._has_one_long_interval())
+        self._work(WORK_SECONDS, lambda: self._have_answered(self._seen.servers, self._three_intervals(), since))
+        self._bring_names()
         sent = self._stage.now()
         self._ask_for_list()
         self._look(self._seen.servers)
         self._wait(BOTS_SECONDS, self._bots_have_cycled)
+        self._wait(HEARTBEAT_SECONDS, lambda: self._have_beaten(1))
         if not self._all_is_stored():
             left = sent + SETTLE_SECONDS + POLL_SECONDS - self._stage.now()
             self._look_until(max(left, 0.0), self._seen.servers, self._all_is_stored)
 
+    def _three_intervals(self) -> int:
+        """Return how many requests show a server's intervals, even if these are twice as long as they should be."""
+        intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
+        longest = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
+        seen = self._seen
+        own = [seen.heartbeats(server) for server in seen.servers]
+        is_rare = intervals["heartbeat"] and "heartbeat" in self._demands and any(0 < len(beats) < 3 for beats in own)
+        is_rare = is_rare or (
+            "clock-sync" in self._demands and 0 < len(seen.time_requests) < 3 * (len(seen.servers) - 1)
+        )
+        return (longest + 1) * (6 if is_rare else 3)
+
+    def _bring_names(self) -> None:
+        """Log in and create channels with names that no message has, so that a file has them only if they are stored.
+        Then ask every server for the list of channels."""
+        count = 2 * len(self._seen.servers)
+        for purpose in ("create", "login", "list"):
+            calls = [call for call in self._seen.calls if call.purpose == purpose and call.reply and not call.mark]
+            model = next((call for call in calls if call.is_accepted), next(iter(calls), None))
+            for _turn in range(count if model and (purpose == "list" or model.user or model.channel) else 0):
+                if model and not (self._repeat(model) if purpose == "list" else self._repeat_with_name(model)):
+                    break
+                self._stage.sleep(POLL_SECONDS / 20)
+        self._catch_up()
+
     def _victim(self) -> str:
-        gone = {entry.name for entry in self._seen.exits}
-        alive = [server for server in self._seen.servers if server not in gone]
-        coordinator = self._seen.coordinator()
-        return coordinator if coordinator in alive else next(iter(alive), "")
+        """Return the coordinator; or else a server that has not died yet, the likeliest coordinator first."""
+        seen = self._seen
+        alive = [server for server in seen.servers if server not in seen.gone]
+        if (coordinator := seen.coordinator()) in alive and (seen.is_coordinated() or not seen.kills):
+            return coordinator
+        alive.sort(key=lambda server: seen.ranks.get(server, 0))
+        spared = [one for one in (*alive[-1:], *alive[:-1]) if all(one != kill.name for kill in seen.kills)]
+        return next(iter(spared), "")
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
         self._tell(_("killing {name}", name=victim))
@@ -127,42 +168,42 @@ class Course(Visitor):
             return
         self._note("kill", victim, killed)
         self._wait(POLL_SECONDS, lambda: False)
-        if self._seen.survivors and not at_once:
-            self._work(OUTAGE_SECONDS, self._outage_is_understood, asks_for_list=True)
-            self._look(self._seen.survivors)
+        survivors, is_first = self._seen.survivors_of(self._seen.kills[-1]), len(self._seen.kills) == 1
+        if survivors and not at_once:
+            seconds = min(LISTED_SECONDS + 2 * POLL_SECONDS, self._left() - (SETTLE_SECONDS + 5) * is_first)
+            self._work(seconds, self._outage_is_understood, asks_for_list=True)
+        if is_first:
+            self._look([*survivors, victim])
+            self._stage.sleep(POLL_SECONDS)
         self._tell(_("restarting {name}", name=victim))
         self._note("restart", victim)
         self._do("restart", victim)
         since = self._record.acts[-1].time
-        wanted = 2 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
+        wanted = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
         self._work(WORK_SECONDS, lambda: self._have_answered([victim], wanted, since))
 
     def _try_the_election_again(self) -> None:
-        """Servers that start together may miss each other's first announcement in one start, and hear it in the next.
-        A server that starts while the others run and listen takes that race out of the verdicts."""
-        seen = self._seen
-        if "election" not in self._demands or not (seen.reference and seen.survivors and seen.has_publisher):
-            return
-        killed = seen.time_of("kill")
-        is_replaced = seen.coordinator(seen.time_of("restart")) in seen.survivors
-        if seen.coordinator(killed) == seen.victim and (is_replaced or seen.is_coordinated(killed)):
-            return
-        for server in seen.survivors:
-            if not self._seen.is_coordinated() and self._left() > 2 * SETTLE_SECONDS:
-                self._kill_and_restart(server, at_once=True)
-        if self._seen.is_coordinated() and self._left() > SETTLE_SECONDS:
-            coordinator = self._seen.coordinator()
-            wanted, since = 3 * ((self._numbers.sync_messages or 0) + 1), self._stage.now()
-            self._work(SETTLE_SECONDS, lambda: self._have_answered(self._seen.servers, wanted, since))
-            self._kill_and_restart(self._seen.coordinator() or coordinator)
+        """Make sure that a coordinator has died. If none is known, any server may be it. And servers that start
+        together may miss each other's first announcement: one that starts while the others listen ends that race."""
+        for _try in range(min(len(self._seen.servers), 3) if "election" in self._demands else 0):
+            seen = self._seen
+            is_judged = seen.election and (
+                seen.is_coordinated(seen.election.since) or (seen.successor(seen.election) and seen.is_coordinated())
+            )
+            has_signs = bool(seen.announcements or seen.time_requests)
+            is_both_ends = not has_signs and len(seen.kills) > 1
+            victim = self._victim()
+            if is_judged or is_both_ends or not victim or len(seen.servers) < 2 or self._left() < SETTLE_SECONDS:
+                return
+            self._kill_and_restart(victim, at_once=has_signs and not seen.is_coordinated())
 
     def _cut(self) -> None:
         """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
         seen = self._seen
-        is_late = self._stage.now() - seen.began > SECONDS_MAX - 3 * SETTLE_SECONDS
-        if not self._replicates() or not seen.survivors or is_late:
+        survivors = seen.survivors_of(seen.kills[0]) if seen.kills else []
+        if not survivors or self._left() < 3 * SETTLE_SECONDS or not self._replicates():
             return
-        alone = seen.survivors[0]
+        alone = survivors[0]
         others = [*(set(seen.servers) - {alone}), *seen.having("proxy"), *seen.having("reference")]
         self._tell(_("cutting {name} off", name=alone))
         began = self._stage.now()
@@ -173,7 +214,20 @@ class Course(Visitor):
             self._work(CUT_SECONDS, lambda: self._have_answered([alone], 5, since))
             self._stage.do("heal", alone)
             self._note("heal", alone)
-            self._look_until(2 * CUT_SECONDS, seen.servers, lambda: self._hold(seen.servers, self._seen.marks(began)))
+            self._look_until(2 * CUT_SECONDS, seen.servers, lambda: self._hold(seen.servers, began))
+
+    def _find_the_list(self) -> None:
+        """If no server asks for the reference's list, ask for it, and then take a server away. This comes last: a
+        reference may not survive a request that it does not know."""
+        seen = self._seen
+        alive = [server for server in seen.servers if server not in seen.gone and seen.to_reference[server]]
+        if "list" not in self._demands or "envelope" in self._demands or seen.listings or len(alive) < 2:
+            return
+        self._guess_list(alive[0])
+        since = self._stage.now()
+        if self._seen.listings and self._left() > SETTLE_SECONDS and self._do("kill", alive[-1]):
+            self._note("stop", alive[-1], since)
+            self._work(OUTAGE_SECONDS, lambda: bool(self._seen.removal(self._seen.outages[-1])), asks_for_list=True)
 
     def _look_last(self) -> None:
         """A program may keep what it writes in a buffer until it is asked to stop."""
@@ -187,76 +241,102 @@ class Course(Visitor):
     # What the steps wait for.
 
     def _have_answered(self, servers: Iterable[str], count: int, since: float) -> bool:
-        gone = {entry.name for entry in self._seen.exits}
-        return all(len(self._seen.answered(server, since)) >= count for server in servers if server not in gone)
-
-    def _has_one_long_interval(self) -> bool:
-        """Whether a server let too many messages pass between its only two requests for the time. Once is no habit."""
-        seen, wanted = self._seen, self._numbers.sync_messages
-        if not wanted or "clock-sync" not in self._demands:
-            return False
-        coordinator = seen.coordinator()
-        requests = [said for said in seen.time_requests if said.receiver == coordinator]
-        gaps = [seen.gaps(server, (said for said in requests if said.author == server)) for server in seen.servers]
-        return any(len(own) == 1 and own[0] > wanted + 1 for own in gaps)
+        """A server that has left several requests unanswered is not waited for."""
+        seen = self._seen
+        mute = {
+            name for name, served in seen.served.items() if len(served) > 2 and not any(one.reply for one in served)
+        }
+        return all(len(seen.answered(server, since)) >= count for server in servers if server not in seen.gone | mute)
 
     def _bots_have_cycled(self) -> bool:
         if "bot-cycle" not in self._demands:
             return True
-        if not self._seen.calls_for("publish") and self._seen.act("listen") is None:
-            return True  # there is not even a proxy
+        seen, now = self._seen, self._stage.now()
         wanted = 2 * (self._numbers.burst or 1) + 2
-        gone = {entry.name for entry in self._seen.exits}
-        bots = [calls for name, calls in self._seen.bots.items() if name not in gone]
+        bots = [
+            calls
+            for name, calls in seen.bots.items()
+            if name not in seen.gone and now - calls[-1].time < SILENT_SECONDS
+        ]
         return all(sum(call.purpose == "publish" for call in calls) >= wanted for calls in bots)
 
-    def _bots_had_time_to_print(self) -> bool:
-        """A bot may read its subscriptions only between two cycles."""
+    def _have_beaten(self, count: int) -> bool:
+        """Whether each server has sent heartbeats that go by the time, or has let the time for them pass."""
         seen = self._seen
-        gone = {entry.name for entry in seen.exits}
-        silent = [name for name in seen.bots if name not in gone and not seen.marks_printed(name)]
-        firsts = [said.time for name in silent for said in islice(seen.marks_delivered(name).values(), 1)]
-        return all(self._stage.now() - first > SETTLE_SECONDS for first in firsts)
+        if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not seen.reference:
+            return True
+        firsts = [served[0].request.time for server in seen.servers if (served := seen.answered(server))]
+        is_late = not firsts or self._stage.now() - max(firsts) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
+        counts = [len(seen.heartbeats(server)) for server in seen.servers if server not in seen.gone]
+        return is_late or all(found >= count or found < count - 1 for found in counts)
+
+    def _falling_silent(self) -> bool:
+        """Whether a bot has paused for long, but not yet for long enough to have stopped."""
+        seen, now = self._seen, self._stage.now()
+        lasts = [calls[-1] for name, calls in seen.bots.items() if name not in seen.gone and calls[-1].reply]
+        return "bot-cycle" in self._demands and any(
+            SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in lasts
+        )
+
+    def _all_had_time_to_print(self) -> bool:
+        seen, found = self._seen, []
+        if "display" in self._demands and "envelope" not in self._demands:
+            found += [printing.publications(seen, name) for name in seen.bots]
+        if "printing" in self._demands:
+            found += printing.exchanges(seen)
+        return not any(one.waiting and len(one.missing) < min(3, len(one.waiting) + len(one.missing)) for one in found)
 
     def _all_is_stored(self) -> bool:
         seen = self._seen
-        sent = seen.marks(until=seen.calm_until)
+        sent = [call for call in written(seen) if call.time < seen.calm_until]
         if "replication" in self._demands and sent:
-            return self._hold(seen.servers, sent[len(sent) // 2 :])
-        names = {call.user for call in seen.calls_for("login") if call.is_accepted and call.user}
+            # A server may have joined the others only after the first messages.
+            later = [call for call in sent if call.purpose != "publish" or call.time >= sent[len(sent) // 2].time]
+            return not any(lacks(seen, server, later) for server in seen.servers)
+        names = set() if sent else {call.user for call in seen.calls_for("login") if call.is_accepted and call.user}
         return {call.mark for call in sent} | names <= held(self._record.looks)
 
     def _replicates(self) -> bool:
         return "replication" in self._demands and bool(self._seen.marks()) and self._all_is_stored()
 
-    def _hold(self, servers: Iterable[str], calls: Sequence[Call]) -> bool:
-        wanted = {call.mark for call in calls}
-        return all(wanted <= held(look for look in self._record.looks if look.server == one) for one in servers)
+    def _hold(self, servers: Iterable[str], since: float) -> bool:
+        return not any(lacks(self._seen, server, self._seen.marks(since)) for server in servers)
 
     def _outage_is_understood(self) -> bool:
-        seen = self._seen.around_last_kill()
-        since = seen.time_of("kill")
-        if not self._have_answered(seen.survivors, 3, since):
+        seen = self._seen
+        outage = seen.kills[-1]
+        if not self._have_answered(seen.survivors_of(outage), 3, outage.since):
+            return outage.seconds > OUTAGE_SECONDS
+        if "election" in self._demands and not self._election_is_understood(outage):
             return False
-        has_waited = self._stage.now() - since > SETTLE_SECONDS
-        if "election" in self._demands and seen.has_publisher and seen.coordinator(since) == seen.victim:
-            announced = [naming for naming in seen.announcements if naming.said.time > since]
-            if not announced or announced[-1].server == seen.victim:
-                return False
-            if not self._have_answered(seen.survivors, (self._numbers.sync_messages or 0) + 1, announced[-1].said.time):
-                return False
-        if seen.calm_since:
+        if len(seen.kills) > 1:
             return True  # the first outage has shown the rest
-        if "list" in self._demands and seen.listings and seen.removal is None:
+        is_known = any(outage.name in seen.meaning.servers_in(reply.wire) for _request, reply in seen.listings[-2:])
+        if "list" in self._demands and is_known and not seen.removal(outage):
             return False
-        going_on = [
-            sum(call.time > seen.died and bool(call.reply) for call in calls) > 2 for calls in seen.bots.values()
-        ]
-        return has_waited or "availability" not in self._demands or all(going_on)
+        active = [calls for name, calls in seen.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS]
+        going_on = [sum(call.time > outage.died and bool(call.reply) for call in calls) > 2 for calls in active]
+        return outage.seconds > SETTLE_SECONDS or "availability" not in self._demands or all(going_on)
+
+    def _election_is_understood(self, outage: Outage) -> bool:
+        seen = self._seen
+        if not seen.hit_coordinator(outage):
+            has_signs = seen.announcements or seen.time_requests
+            return bool(has_signs) or outage.seconds > SHORT_OUTAGE_SECONDS
+        successor = seen.successor(outage)
+        if outage.seconds > OUTAGE_SECONDS or successor is None:
+            return outage.seconds > OUTAGE_SECONDS
+        if successor not in seen.announcements:
+            return outage.until - successor.said.time > QUIET_SECONDS
+        return self._have_answered(
+            seen.survivors_of(outage), (self._numbers.sync_messages or 0) + 1, successor.said.time
+        )
 
     def _has_caught_up(self) -> bool:
         seen = self._seen
-        looks = [look for look in self._record.looks if look.server == seen.victim]
-        before = held(look for look in looks if look.time < seen.time_of("kill"))
-        missed = seen.marks(seen.time_of("kill"), seen.time_of("restart")) if self._replicates() else []
-        return before <= looks[-1].holds() and not not_fetched(seen, missed)
+        if not seen.kills:
+            return True
+        outage = seen.kills[0]
+        before, after = own(seen, outage.name, until=outage.since), looks(seen, outage.name, outage.until)
+        missed = seen.marks(outage.died, outage.until) if self._replicates() else []
+        return before <= held(after) and not lacks(seen, outage.name, missed, outage.until)

@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 
 from coreto.check.system.record import Look, Member, Stored
-from coreto.check.system.seen import MARK
+from coreto.check.system.traffic import MARK
 
 FILES_MAX = 2_000
 UNPACKED_BYTES_MAX = 64 << 20
@@ -57,14 +57,19 @@ def _stored(member: Member, path: str, raw: bytes, forms: Mapping[str, set[bytes
     is_opaque = raw.startswith(_PACKED) or (is_dense and not _is_text(sample))
     point = max((one for one in member.mounts if f"{path}/".startswith(f"{one.rstrip('/')}/")), key=len, default=None)
     place = f"{member.name}:{path}" if point is None else member.mounts[point] + path[len(point.rstrip("/")) :]
-    return Stored(path, place, zlib.crc32(raw), frozenset(holds), is_opaque, point is not None)
+    return Stored(path, place, zlib.crc32(raw), frozenset(holds), is_opaque, point is not None, _is_torn(raw))
+
+
+def _is_torn(raw: bytes) -> bool:
+    text = raw.strip()
+    return not text or (text[:1] in b"{[" and text.count(b"{") + text.count(b"[") > text.count(b"}") + text.count(b"]"))
 
 
 def _readings(raw: bytes) -> list[bytes]:
     """Return the bytes, and what they contain as UTF-16, gzip, Base64 or hexadecimal digits."""
     if raw.startswith(_PACKED[0]):
         raw = _gunzipped(raw)
-    if _MARK.search(raw):
+    if len(_MARK.findall(raw)) > 1:  # one may be chance, in Base64
         return [raw]
     found = [raw, raw.replace(b"\0", b"")]
     found += [base64.b64decode(run + b"A" * (-len(run) % 4)) for run in _BASE_64.findall(raw[: 1 << 20])]

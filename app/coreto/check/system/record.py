@@ -14,7 +14,7 @@ from coreto.capture.corrections import Corrections
 from coreto.capture.files import read_protos
 from coreto.capture.tap import Tap
 from coreto.check.editions import Edition
-from coreto.check.system.said import Said
+from coreto.check.system.traffic import Traffic
 from coreto.journal.events import FaultChanged
 from coreto.journal.sink import Sink
 from coreto.texts import ExplainedError, _
@@ -60,6 +60,8 @@ class Stored(msgspec.Struct, frozen=True):
     is_opaque: bool = False
     """Whether it is compressed or encrypted, so that it may hold more."""
     is_mounted: bool = True
+    is_torn: bool = False
+    """Whether it is empty, or JSON that ends in the middle, as when a program is killed while it writes."""
 
 
 class Look(msgspec.Struct, frozen=True):
@@ -115,11 +117,15 @@ class Recording:
     def __init__(self, record: Record, sink: Sink | None = None) -> None:
         """`sink` gets the events of a journal."""
         self.record = record
-        self.messages: list[Said] = []
+        self.traffic = Traffic()
+        self.events: list[Entry] = []
+        """The starts and ends of containers."""
+        self.logs: dict[str, list[Entry]] = {}
+        self._calls: tuple[int, dict[int, object]] = 0, {}
         self.now = 0.0
         """The latest time on the engine's clock, which may differ from this computer's."""
         self._sink = sink
-        self._bytes = self._lines = 0
+        self._bytes = self.lines = 0
         with tempfile.TemporaryDirectory(prefix="coreto-protos-") as name:
             for place, (file, text) in enumerate(record.protos.items()):
                 (Path(name) / str(place)).mkdir()
@@ -127,7 +133,7 @@ class Recording:
             protos = read_protos([Path(name)])
         self.tap = Tap(
             sink=sink,
-            on_message=lambda wire: self.messages.append(Said(wire)),
+            on_message=self.traffic.add,
             protos=protos,
             corrections=record.corrections,
         )
@@ -140,11 +146,17 @@ class Recording:
         recording.finish()
         return recording
 
+    def calls(self, inference: int) -> dict[int, object]:
+        """Return where `Seen` keeps the requests that it has interpreted, as long as this inference holds."""
+        if self._calls[0] != inference:
+            self._calls = inference, {}
+        return self._calls[1]
+
     # What `coreto.compose` calls.
 
     def feed(self, data: bytes, source: int = 0) -> None:
         self._bytes += len(data)
-        if self._bytes > CAPTURE_BYTES_MAX or len(self.messages) > MESSAGES_MAX:
+        if self._bytes > CAPTURE_BYTES_MAX or len(self.traffic.messages) > MESSAGES_MAX:
             self.record.is_cut_short = True
         else:
             self._add(Entry("feed", number=source, data=data))
@@ -156,8 +168,7 @@ class Recording:
         self._add(Entry("started", time, name))
 
     def logged(self, name: str, text: str, time: float) -> None:
-        self._lines += 1
-        if self._lines <= LINES_MAX:
+        if self.lines < LINES_MAX:
             self._add(Entry("logged", time, name, text))
 
     def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
@@ -172,6 +183,7 @@ class Recording:
 
     def finish(self) -> None:
         self.tap.finish()
+        self.tap.meaning.infer(is_last=True)
 
     def _add(self, entry: Entry) -> None:
         self.record.entries.append(entry)
@@ -185,10 +197,14 @@ class Recording:
             case "name":
                 self.tap.name(entry.text, entry.name)
             case "started":
+                self.events.append(entry)
                 self.tap.started(entry.name, entry.time)
             case "logged":
+                self.lines += 1
+                self.logs.setdefault(entry.name, []).append(entry)
                 self.tap.logged(entry.name, entry.text, entry.time)
             case "exited" | "killed":
+                self.events.append(entry)
                 self.tap.exited(entry.name, entry.number, entry.time, killed=entry.what == "killed")
             case "tick":
                 self.tap.tick(entry.time)

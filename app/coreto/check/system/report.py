@@ -7,24 +7,22 @@ from collections.abc import Iterator
 
 import msgspec
 
+from coreto.capture.meaning.said import Said
 from coreto.check.editions import Edition
 from coreto.check.rules.rule import Result, Verdict
-from coreto.check.rules.system.catalogue import SYSTEM_RULES, rules_of
+from coreto.check.rules.system.catalogue import SYSTEM_RULES
 from coreto.check.rules.system.data import costs
-from coreto.check.rules.system.rule import Conclusion, SystemRule, unsure
+from coreto.check.rules.system.judging import conclusions, explanations
+from coreto.check.rules.system.rule import Conclusion, SystemRule
 from coreto.check.system.coordination import System
 from coreto.check.system.record import Record, Recording
-from coreto.check.system.said import Said
 from coreto.check.system.stops import Stop, stops_in
-from coreto.compose.plan import VISITOR
 from coreto.journal.sink import Sink
 from coreto.texts import N_, _
 from coreto.wire.names import printable
 
 CONTENT_MAX, BYTES_SHOWN, LINE_MAX, LINES_MAX = 300, 48, 300, 20
 FINDINGS_SHOWN = 3
-GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
-"""The tap's reasons for unread connections that may have carried ZeroMQ messages."""
 
 _ACTS = {
     "kill": N_("{name} is killed"),
@@ -91,10 +89,7 @@ def judge(record: Record, edition: Edition | None = None, sink: Sink | None = No
         lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
         return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
     seen = System(Recording.replay(record, sink), edition)
-    election = seen.for_election()
-    found = {rule: _conclusion(rule, election if rule.last_kill else seen) for rule in rules_of(edition)}
-    broken = {rule.number for rule, conclusion in found.items() if conclusion.result == "wrong"}
-    verdicts = [_verdict(rule, conclusion, seen, broken) for rule, conclusion in found.items()]
+    verdicts = [_verdict(rule, conclusion, seen) for rule, conclusion in conclusions(seen).items()]
     return msgspec.structs.replace(
         report,
         verdicts=tuple(sorted(verdicts, key=lambda verdict: edition.demands[_demand(verdict)].part)),
@@ -111,10 +106,7 @@ def _demand(verdict: SystemVerdict) -> str:
     return SYSTEM_RULES[verdict.rule].demands[0]
 
 
-def _verdict(rule: SystemRule, found: Conclusion, seen: System, broken: set[str]) -> SystemVerdict:
-    needs = tuple(need for need in rule.needs if need in broken)
-    if found.result == "no verdict" and needs:
-        found = Conclusion("not reached", _("This rule depends on {rules}.", rules=", ".join(needs)))
+def _verdict(rule: SystemRule, found: Conclusion, seen: System) -> SystemVerdict:
     shown = tuple(_exhibit(said, seen) for said in found.messages if said is not None)
     time = shown[-1].time if shown else None
     return Verdict(
@@ -127,36 +119,20 @@ def _verdict(rule: SystemRule, found: Conclusion, seen: System, broken: set[str]
         time=time if found.time is None else round(found.time - seen.began, 1),
         messages=shown,
         lines=tuple(printable(line, LINE_MAX) for line in found.lines[:LINES_MAX]),
-        needs=needs if found.result == "not reached" else (),
+        needs=tuple(found.needs),
         findings=_findings(rule, found, seen),
     )
 
 
 def _findings(rule: SystemRule, found: Conclusion, seen: System) -> tuple[str, ...]:
-    """Return the tap's findings that explain a verdict. What the check's own visitor did explains nothing."""
-    if found.result in ("ok", "not reached"):
-        return ()
-    named = [one for one in seen.summary.findings if one.code in rule.findings and VISITOR not in one.names]
-    return tuple(printable(one.text, LINE_MAX) for one in (named if found.findings is None else found.findings))[
-        :FINDINGS_SHOWN
-    ]
-
-
-def _conclusion(rule: SystemRule, seen: System) -> Conclusion:
-    if rule.demands[0] not in seen.record.edition.demands:
-        return unsure(_("The record was made without this demand. Run the check again."))
-    found = rule.judge(seen)
-    has_gaps = seen.record.is_cut_short or any(seen.summary.unread.get(code) for code in GAPS)
-    if rule.counts and has_gaps and found.result == "wrong":
-        sentence = found.sentence + " " + _("But a part of the traffic could not be read.")
-        return found._replace(result="no verdict", sentence=sentence)
-    return found
+    texts = (f"{one.text} {one.cure}".strip() for one in explanations(rule, found, seen))
+    return tuple(printable(text, 2 * LINE_MAX) for text in texts)[:FINDINGS_SHOWN]
 
 
 def _exhibit(said: Said, seen: System) -> Exhibit:
     wire = said.wire
     try:
-        content = "" if wire.format == "bytes" else json.dumps(wire.value, ensure_ascii=False, default=_as_text)
+        content = "" if wire.format == "bytes" else json.dumps(wire.shown, ensure_ascii=False, default=_as_text)
     except (TypeError, ValueError, RecursionError):
         content = repr(wire.value)
     octets = said.body[:BYTES_SHOWN].hex(" ") + (" …" if len(said.body) > BYTES_SHOWN else "")
@@ -173,7 +149,10 @@ def _as_text(value: object) -> str:
 def _events(seen: System) -> Iterator[tuple[float, str]]:
     for act in seen.record.acts:
         if act.what in _ACTS:
-            yield round(act.time - seen.began, 1), _(_ACTS[act.what], name=act.name)
+            yield (
+                round(act.time - seen.began, 1),
+                _(_ACTS["kill" if act.what == "stop" and act.name else act.what], name=act.name),
+            )
     for entry in seen.exits:
         yield (
             round(entry.time - seen.began, 1),

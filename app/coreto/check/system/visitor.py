@@ -3,30 +3,35 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from itertools import cycle, islice
+from itertools import islice
 from typing import NamedTuple, Protocol
 
 import msgpack
 
+from coreto.capture.meaning.said import Path, Said
+from coreto.capture.meaning.words import LIST_REQUESTS, says
 from coreto.check.system import disks, marks
 from coreto.check.system.coordination import System
 from coreto.check.system.record import Act, Deed, Recording
-from coreto.check.system.seen import Call, listed_in
+from coreto.check.system.seen import Call
+from coreto.check.system.traffic import MARK
+from coreto.compose.plan import VISITOR
 
-SECONDS_MAX, BUSY_SECONDS_MAX = 250.0, 600.0
+SECONDS_MAX, BUSY_SECONDS_MAX = 215.0, 600.0
 """All steps together. On a busy computer, the limit grows from the first to the second."""
 ENGINE_SECONDS, BUSY_FACTOR = 2.0, 4
 """A computer is busy if its engine takes longer for a command. The limit grows by a multiple of the excess."""
 QUIET_SECONDS, REPLY_SECONDS, PAUSE_SECONDS, POLL_SECONDS = 15.0, 4.0, 0.08, 1.0
 BATCH = 12
 """Requests between two readings of the recording."""
-CLOCK_LEAD = 100
+CLOCK_LEAD = 30
 """The check's logical clock runs this far ahead, so that a program that ignores it falls behind."""
 STAMP_AGE = 5.0
 """The timestamps of the check's copies are this many seconds old, so that a reply that repeats one can be told."""
-TEXTS_MAX = 60
+TEXTS_MAX, MODELS_MAX = 60, 8
 BROKER_PORT = 5555
 
 
@@ -70,9 +75,11 @@ class Visitor:
         self._demands = self._record.edition.demands
         self._numbers = self._record.edition.numbers
         self._tell = tell
-        self._sent = self._clock = 0
+        self._sent = self._clock = self._turn = 0
         self._seen = stage.read()
         self._began, self._limit = stage.now(), SECONDS_MAX
+
+    # Waiting.
 
     def _left(self) -> float:
         return 0.0 if self._record.is_cut_short else self._began + self._limit - self._stage.now()
@@ -87,6 +94,9 @@ class Visitor:
         self._allow_for_engine(began)
         return is_done
 
+    def _note(self, what: Deed, name: str = "", time: float | None = None) -> None:
+        self._record.acts.append(Act(what, self._stage.now() if time is None else time, name))
+
     def _wait(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
         end = self._stage.now() + min(seconds, self._left())
         self._seen = self._stage.read()
@@ -97,15 +107,27 @@ class Visitor:
                 step()
             self._seen = self._stage.read()
 
+    def _catch_up(self) -> None:
+        """Wait until the recording has the check's requests; the capture is a moment behind."""
+        self._wait(2 * POLL_SECONDS, lambda: len(self._seen.visits()) >= self._sent)
+
+    # Requests.
+
     def _work(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
         """Send requests until something has happened: quickly at first, then as slowly as a bot."""
         first = self._sent
-        quick = len(self._seen.servers) * (4 * max(self._numbers.sync_messages or 0, 10) + 5)
+        quick = (
+            len(self._seen.servers)
+            * 5
+            * (max(self._numbers.sync_messages or 0, self._numbers.heartbeat_messages or 0, 4) + 1)
+        )
 
         def step() -> None:
-            is_quick = self._sent - first < quick
-            for call in islice(cycle(self._models()), self._sent % 5, self._sent % 5 + (BATCH if is_quick else 2)):
-                if not self._repeat(call):
+            is_quick, models = self._sent - first < quick, self._models()
+            for _request in range((BATCH if is_quick else 3) * bool(models)):
+                # The servers take turns, so the same order of the models would give each server only some of them.
+                self._turn += 1 + (self._sent % 7 == 0)
+                if not self._repeat(*models[self._turn % len(models)]):
                     break
                 self._stage.sleep(PAUSE_SECONDS)
             if asks_for_list:
@@ -114,33 +136,48 @@ class Visitor:
 
         self._wait(seconds, is_done, step)
 
-    def _models(self) -> list[Call]:
-        """Return the requests to repeat: for each channel, the accepted one with the longest text."""
+    def _models(self) -> list[tuple[Call, str]]:
+        """Return the requests to repeat, each with a channel: one for each client and channel, and one of another
+        client for a channel to which a bot has subscribed."""
         seen = self._seen
-        dead = {act.name for act in self._record.acts[-1:] if act.what == "kill"}
+        dead = {act.name for act in self._record.acts[-1:] if act.what in ("kill", "stop")}
         calls = [call for call in seen.calls if call.is_accepted and call.request.receiver not in dead]
-        usable = [call for call in calls if call.purpose == "publish" and marks.can_mark(call.request, call.text)]
-        usable = [call for call in usable if not call.mark] or usable[:1]
-        best = {(call.request.receiver, call.channel): call for call in sorted(usable, key=lambda one: len(one.text))}
-        others = [call for call in calls if call.purpose == "publish"] or [
-            one for one in calls if one.purpose == "list"
-        ]
-        return list(best.values()) or others[:1]
+        posts = [call for call in calls if call.purpose == "publish"]
+        posts = [call for call in posts if not call.mark] or posts[:1]
+        best = {(call.request.sender, call.channel): call for call in posts if not MARK.search(call.channel)}
+        models = [(call, call.channel) for call in list(best.values())[:MODELS_MAX]]
+        for bot in seen.bots if posts and "display" in self._demands else ():
+            topics = (one.wire.topic for one in seen.subscriptions if one.sender == bot)
+            if topic := next((topic for topic in topics if topic in seen.channels), ""):
+                models.append((next((call for call in posts if call.request.sender != bot), posts[0]), topic))
+        return models or [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
 
-    def _repeat(self, call: Call) -> bool:
-        request, wire = call.request, call.request.wire
+    def _repeat(self, call: Call, channel: str = "") -> bool:
+        form, changes = self._seen.meaning.form(call.request.wire), {}
+        if call.purpose == "publish" and form.text is not None:
+            changes[form.text] = marks.as_text(self._sent + 1, call.text)
+        if channel != call.channel and form.channel is not None:
+            changes[form.channel] = channel
+        return self._send(call.request, changes)
+
+    def _repeat_with_name(self, call: Call) -> bool:
+        """Repeat a login, or the creation of a channel, with a mark for the name."""
+        old = call.user or call.channel
+        name = marks.as_name(self._sent + 1, old)
+        return self._send(call.request, {leaf.path: name for leaf in call.request.content.names if leaf.value == old})
+
+    def _send(self, model: Said, changes: Mapping[Path, object]) -> bool:
+        wire, changes = model.wire, dict(changes)
         self._sent += 1
-        leaf = self._seen.clock(request)
-        text = call.text if call.purpose == "publish" and marks.can_mark(request, call.text) else ""
-        clock = None if leaf is None else (leaf, self._next_clock())
-        body = marks.repeated(request, self._sent, self._stage.now() - STAMP_AGE, text=text, clock=clock)
-        frames = [body if frame == request.body else frame for frame in wire.frames]
+        if (leaf := self._seen.meaning.clock(wire)) is not None:
+            changes[leaf.path] = self._next_clock()
+        frames = marks.repeated(model, self._sent, self._stage.now() - STAMP_AGE, changes)
         is_req = wire.sender_socket == "REQ"
-        target = Target(request.receiver, wire.port, "REQ" if is_req else "DEALER")
+        target = Target(model.receiver, wire.port, "REQ" if is_req else "DEALER")
         return self._stage.ask(target, frames[len(wire.envelope) :] if is_req else frames, REPLY_SECONDS)
 
     def _next_clock(self) -> int:
-        stamps = [self._seen.stamp(said) or 0 for said in self._seen.messages[-50:]]
+        stamps = [self._seen.stamp(said) or 0 for said in self._seen.messages[-20:]]
         self._clock = max([self._clock, *stamps]) + CLOCK_LEAD
         return self._clock
 
@@ -151,40 +188,63 @@ class Visitor:
         return Target(broker[0], BROKER_PORT) if broker and broker[1] != BROKER_PORT else None
 
     def _ask_by_name(self, target: Target, service: str, fields: Mapping[str, str]) -> bool:
-        """Send a request with the names of the assignment, in the group's format and with its kind of timestamp."""
+        """Send a request with the names of the assignment. Format, timestamp and the key of the clock are those that
+        the same program gets from the group's own. An empty field gets a mark."""
         self._sent += 1
-        models = [said for said in self._seen.messages[:50] if said.value_of("data", "timestamp") is not None]
-        model = next((said for said in models if said.author in self._seen.clients), next(iter(models), None))
+        seen = self._seen
+        own = [said for said in seen.direct[:200] if said.sender != VISITOR and said.value_of("data") is not None]
+        model = next((said for said in own if said.receiver == target.host), next(iter(own), None))
         data: dict[str, object] = {key: text or marks.mark(self._sent).ljust(20, "x") for key, text in fields.items()}
-        data["timestamp"] = model.value_of("data", "timestamp") if model else int(self._stage.now())
+        stamp = model.value_of("data", "timestamp") if model else None
+        data["timestamp"] = int(self._stage.now()) if stamp is None else stamp
         data["clock"] = self._next_clock()
+        message: dict[str, object] = {"service": service, "data": data}
+        if model and (leaf := seen.meaning.clock(model.wire)) and leaf.path[:-1] in ((), ("data",)):
+            (data if leaf.path[:-1] else message)[leaf.key] = self._clock
         is_json = model.wire.format == "json" if model else "format" not in self._demands
-        message = {"service": service, "data": data}
         body = json.dumps(message).encode() if is_json else msgpack.packb(message, datetime=True)
         return self._stage.ask(target, [body], QUIET_SECONDS)
 
     def _ask_for_list(self) -> None:
-        """Repeat a survivor's request for the list: one in the name of the dead server could keep it listed."""
+        """Repeat a survivor's request for the list: one in the name of a dead server could keep it listed."""
         seen = self._seen
-        if "list" not in self._demands or seen.removal is not None:
+        dead = seen.outages[-1] if seen.outages and seen.outages[-1].until == seen.now else None
+        if "list" not in self._demands or seen.reference in seen.gone or any(map(seen.removal, seen.outages)):
             return
-        requests = [said for server in seen.survivors for said in seen.to_reference[server]]
-        if requests and "envelope" in self._demands:
+        requests = [
+            said for server, own in seen.to_reference.items() if not dead or server != dead.name for said in own
+        ]
+        if requests and "envelope" in self._demands and requests[0].value_of("service"):
             self._ask_by_name(Target(seen.reference, requests[0].wire.port), "list", {})
             return
-        lists = [said for said, _reply in seen.listings if said in requests and "list" in said.wire.kind.lower()]
-        if lists and lists[-1].wire.sender_socket == "REQ":
-            wire = lists[-1].wire
-            self._stage.ask(Target(seen.reference, wire.port), wire.frames[len(wire.envelope) :], REPLY_SECONDS)
+        # A heartbeat that is answered with the list is left to the servers.
+        lists = [said for said, _reply in seen.listings if seen.meaning.act(said.wire) == "servers"]
+        if lists := [said for said in lists if not dead or dead.name not in seen.meaning.servers_in(said.wire)]:
+            self._send(lists[-1], {})
+
+    def _guess_list(self, server: str) -> None:
+        """Send a server's heartbeat with other kinds, until the reference answers with a list, or not at all."""
+        seen = self._seen
+        model = next((said for said in reversed(seen.to_reference[server]) if said.number in seen.replies), None)
+        kind = seen.meaning.kind(model.wire) if model else ""
+        path = next((leaf.path for leaf in model.content.names if leaf.value == kind), None) if model else None
+        if model is None or path is None:
+            return
+        # If the heartbeat is HEARTBEAT_REQ, the list is probably LIST_REQ.
+        alike = re.sub(r"[^\W_]+", lambda word: "list" if says("heartbeat", word[0]) else word[0], kind)
+        for word in dict.fromkeys((*([alike] if alike != kind else []), *LIST_REQUESTS)):
+            if not self._send(model, {path: word.upper() if kind.isupper() else word}):
+                return
+        self._catch_up()
+
+    # Files.
 
     def _look(self, servers: Iterable[str]) -> None:
         seen = self._seen
-        wanted = {str(leaf.value) for call in seen.calls_for("login")[:TEXTS_MAX] for leaf in call.request.names}
-        wanted |= {name for call in seen.calls_for("list")[-TEXTS_MAX:] if call.reply for name in listed_in(call.reply)}
-        wanted |= {str(leaf.value) for call in seen.calls_for("create")[:TEXTS_MAX] for leaf in call.request.names}
-        wanted |= set(
-            islice(dict.fromkeys(call.text for call in seen.calls_for("publish") if not call.mark), TEXTS_MAX)
-        )
+        own = [call for call in seen.calls if not call.mark]
+        wanted = set(islice(dict.fromkeys(call.user for call in own), TEXTS_MAX))
+        wanted |= set(islice(dict.fromkeys(call.channel for call in own), TEXTS_MAX))
+        wanted |= set(islice(dict.fromkeys(call.text for call in own), TEXTS_MAX))
         members, time = [member for member in self._record.members if member.name in servers], self._stage.now()
         with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:
             read = list(readers.map(self._stage.files, (member.name for member in members)))
@@ -194,11 +254,8 @@ class Visitor:
 
     def _look_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
         def step() -> None:
-            self._stage.sleep(max(seconds / 3, POLL_SECONDS))
+            self._stage.sleep(max(seconds / 4, POLL_SECONDS))
             self._look(servers)
 
         self._look(servers)
         self._wait(seconds, is_done, step)
-
-    def _note(self, what: Deed, name: str = "", time: float | None = None) -> None:
-        self._record.acts.append(Act(what, self._stage.now() if time is None else time, name))

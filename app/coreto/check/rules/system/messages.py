@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 
-from coreto.check.rules.system.rule import CASES_MIN, Conclusion, checked, last_lines, names, ok, unsure, wrong
+from coreto.capture.formats.payloads import FORMATS
+from coreto.capture.meaning.said import Said
+from coreto.check.rules.system.rule import CASES_MIN, Conclusion, checked, last_lines, names, ok, unsure, worst, wrong
 from coreto.check.system.coordination import System
 from coreto.check.system.course import PERSON, SETTLE_SECONDS
-from coreto.check.system.said import Said
-from coreto.check.system.seen import listed_in
+from coreto.check.system.seen import Call, Served
 from coreto.compose.plan import VISITOR
 from coreto.texts import _
 
+SERVICES = {
+    "login": "login", "users": "users", "list": "channels", "create": "channel", "publish": "publish",
+    "direct": "message", "rank": "rank", "servers": "list", "heartbeat": "heartbeat", "time": "clock",
+    "election": "election",
+}  # fmt: skip
+"""The assignment's name for each purpose of a request."""
 REQUEST_FIELDS = {
     "login": ("user",),
     "channel": ("channel",),
@@ -29,13 +36,16 @@ REPLY_FIELDS = dict.fromkeys(("login", "channel", "publish", "message"), ("statu
     "list": ("list",),
 }
 """A reply needs one of these fields."""
+FROZEN_SECONDS = 5.0
+"""A timestamp with seconds that stays the same for this long is not the time of sending."""
 
 
 def governed(seen: System, *, with_reference: bool = True) -> list[Said]:
-    """Return the messages whose form the assignment fixes. That leaves out replication, whose format is free, and what
-    a broker says by itself. `with_reference`: also the reference's replies."""
+    """Return the messages whose form the assignment fixes. That leaves out replication, whose format is free, what a
+    broker says by itself, and the refusal of a request that the check made up. `with_reference`: also the reference's
+    replies."""
     requests = [call.request for calls in seen.bots.values() for call in calls]
-    replies = [one.reply for served in seen.served.values() for one in served if one.reply]
+    replies = [one.reply for served in seen.served.values() for one in served if one.reply and _is_fair(one)]
     upward = [said for requests in seen.to_reference.values() for said in requests]
     answered = [*seen.sideways, *(upward if with_reference else ())]
     replies += [seen.replies[said.number] for said in answered if said.number in seen.replies]
@@ -44,13 +54,17 @@ def governed(seen: System, *, with_reference: bool = True) -> list[Said]:
     return sorted(found, key=lambda said: said.number)
 
 
+def _is_fair(served: Served) -> bool:
+    return served.call.request.sender != VISITOR or served.call.is_accepted
+
+
 def lacking(messages: list[Said], lacks: Callable[[Said], bool]) -> list[Said]:
     return [said for said in messages if said.is_transparent and lacks(said)]
 
 
-def examples(messages: list[Said]) -> list[Said]:
+def examples(seen: System, messages: list[Said]) -> list[Said]:
     """Return the first message of each of the first three kinds."""
-    first = {(said.pattern, said.shape): said for said in reversed(messages)}
+    first = {(said.pattern, seen.meaning.shape(said.wire)): said for said in reversed(messages)}
     return sorted(first.values(), key=lambda said: said.number)[:3]
 
 
@@ -66,6 +80,8 @@ def starts(seen: System) -> Conclusion:
     if not any(call.reply for call in seen.calls):
         lines = [line for member in seen.record.members for line in last_lines(seen, member.name, seen.now, 2)]
         return unsure(_("The containers started, but no request of a client was answered."), lines=lines)
+    if "envelope" not in seen.edition.demands and not seen.bots:
+        return unsure(_("No client sent requests by itself."))
     return ok(_("Containers started: {count}.", count=len(seen.record.members)))
 
 
@@ -76,25 +92,37 @@ def speaks_zeromq(seen: System) -> Conclusion:
 
 def has_replicas(seen: System) -> Conclusion:
     numbers = seen.edition.numbers
-    sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(seen.servers), bots=len(seen.bots))
-    counts = [(seen.servers, numbers.servers or 1), (list(seen.bots), numbers.bots or 1)]
-    if all(len(found) >= wanted for found, wanted in counts):
+    return _has_enough(seen, numbers.servers or 1, numbers.bots or 1, "")
+
+
+def has_replicas_for_members(seen: System) -> Conclusion:
+    numbers = seen.edition.numbers
+    members = numbers.members or 1
+    servers, bots = members * (numbers.servers or 1), members * (numbers.bots or 1)
+    sentence = _(
+        "A group of {count} needs {servers} servers and {bots} clients.", count=members, servers=servers, bots=bots
+    )
+    return _has_enough(seen, servers, bots, f" {sentence}")
+
+
+def _has_enough(seen: System, servers: int, bots: int, reason: str) -> Conclusion:
+    sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(seen.servers), bots=len(seen.bots)) + reason
+    counts = [(seen.servers, servers, "server"), (list(seen.bots), bots, "client")]
+    if all(len(found) >= wanted for found, wanted, _role in counts):
         return ok(sentence)
-    idle = {*seen.unexplained, *(set(seen.clients) - set(seen.bots))}
-    if any(found and len({*found, *idle}) < wanted for found, wanted in counts):
-        return wrong(sentence, lines=[names(member.name for member in seen.record.members)])
+    failed = {entry.name for entry in seen.record.entries if entry.what == "exited" and entry.number}
+    idle = {*seen.unexplained, *(set(seen.clients) - set(seen.bots) - seen.persons), *(failed & seen.persons)}
+    for found, wanted, role in counts:
+        if found and len({*found, *(name for name in idle if seen.presumed_role(name) in (role, "unknown"))}) < wanted:
+            lines = [names(member.name for member in seen.record.members)]
+            return Conclusion("wrong", sentence, lines=lines, time=seen.began)
     hint = _("If some services start only with a profile, add --profile.")
     return unsure(f"{sentence} {hint}", lines=[names(idle)] if idle else [])
 
 
 def answers(seen: System) -> Conclusion:
-    for server, served in seen.served.items():
-        calm = [one for one in served if one.request.time < seen.calm_until - SETTLE_SECONDS]
-        by_bots = [one for one in calm if one.call.request.sender != VISITOR]
-        if by_bots and not any(one.reply for one in served) and not seen.crashes:
-            sentence = _("{name} received requests, and answered none.", name=server)
-            if seen.now - by_bots[0].request.time > SETTLE_SECONDS:
-                return wrong(sentence, by_bots[0].request, lines=last_lines(seen, server, seen.calm_until))
+    if found := worst(_leaves_unanswered(seen, server) for server in seen.servers):
+        return found
     counts = {server: len(seen.answered(server)) for server in seen.servers}
     if not any(counts.values()):
         return unsure(_("No server was seen to answer a client."), *(call.request for call in seen.calls[:1]))
@@ -102,112 +130,171 @@ def answers(seen: System) -> Conclusion:
     return ok(_("Requests answered: {shares}.", shares=shares))
 
 
+def _leaves_unanswered(seen: System, server: str) -> Conclusion | None:
+    """Only a bot's request counts, only if nobody else answered it, and only if the server had time and was alive."""
+    served = [one for one in seen.served[server] if one.request.time < seen.calm_until]
+    end = min([seen.calm_until, seen.now, *(entry.time for entry in seen.exits if entry.name == server)])
+    open_ = [one for one in served if not one.reply and not one.call.reply]
+    by_bots = [
+        one for one in open_ if one.call.request.sender != VISITOR and end - one.request.time > SETTLE_SECONDS / 2
+    ]
+    if not by_bots or (open_[0].call.request.sender == VISITOR and any(one.reply for one in served)):
+        return None
+    lines = last_lines(seen, server, seen.calm_until)
+    if not any(one.reply for one in served):
+        return wrong(_("{name} received requests, and answered none.", name=server), by_bots[0].request, lines=lines)
+    first = by_bots[0]
+    has_stopped = not any(one.reply for one in served if one.request.number > first.request.number)
+    is_of_a_kind = not any(one.reply for one in served if one.call.purpose == first.call.purpose)
+    if len(by_bots) >= CASES_MIN or has_stopped or (is_of_a_kind and len(open_) > 1):
+        sentence = _("Requests that {name} never answered: {count}.", name=server, count=len(open_))
+        return wrong(sentence, first.request, lines=lines)
+    return None
+
+
 def logs_in(seen: System) -> Conclusion:
-    firsts = []
-    for name, calls in seen.bots.items():
-        logins = [call for call in calls if call.purpose == "login"]
-        login = next((call for call in logins if call.reply), next(iter(logins), None))  # a bot may try again
-        if login is None and len(calls) >= CASES_MIN and all(call.purpose for call in calls):
-            return wrong(
-                _("{name} sent {count} requests, and none is a login.", name=name, count=len(calls)), calls[0].request
-            )
-        if login is None or login.reply is None:
-            return unsure(_("No login of {name} with a reply was recognised.", name=name), calls[0].request)
-        firsts.append(login.request)
-    return checked(firsts or [call.request for call in seen.calls_for("login") if call.is_accepted])
+    logins = [call for call in seen.calls_for("login") if call.is_accepted]
+    found = worst(_login(name, calls) for name, calls in seen.bots.items())
+    return found or checked([call.request for call in logins if not call.mark], needs="P4")
+
+
+def _login(name: str, calls: list[Call]) -> Conclusion | None:
+    logins = [call for call in calls if call.purpose == "login"]
+    if not logins and len(calls) >= CASES_MIN and all(call.purpose for call in calls):
+        sentence = _("{name} sent {count} requests, and none is a login.", name=name, count=len(calls))
+        return wrong(sentence, calls[0].request)
+    if not any(call.reply for call in logins):  # a bot may try again
+        return unsure(_("No login of {name} with a reply was recognised.", name=name), calls[0].request, needs="P4")
+    if earlier := [call for call in calls[: calls.index(logins[0])] if call.purpose in ("publish", "create")]:
+        return wrong(_("{name} used the service before its login.", name=name), earlier[0].request, logins[0].request)
+    return None
 
 
 def lists_channels(seen: System) -> Conclusion:
-    lists = [call for call in seen.calls_for("list") if call.is_accepted]
-    created = [call for call in seen.calls if call.purpose in ("create", "") and call.is_accepted]
-    listed = [(call, {name.lower().lstrip("#") for name in listed_in(call.reply)}) for call in lists if call.reply]
-    for create in created:
-        wanted = {str(leaf.value).lower().lstrip("#") for leaf in create.request.names}
-        for call, found in listed:
-            if call.time > create.time and wanted & found:
-                return ok(_("A channel that was created is then listed."), create.request, call.reply)
-    for create in (call for call in created if call.purpose == "create"):
-        later = [call for call in lists if create.time < call.time < seen.calm_until and call.reply]
-        askers = {server for server, served in seen.served.items() if any(one.call in later for one in served)}
-        needle = create.channel.lstrip("#").lower().encode()
-        is_absent = all(
-            call.reply and call.reply.is_transparent and needle not in call.reply.body.lower() for call in later
-        )
-        if needle and len(later) >= CASES_MIN and askers == set(seen.servers) and is_absent and _says_ok(create.reply):
-            sentence = _("The channel {name} was created, but no server lists it.", name=create.channel)
-            return wrong(sentence, create.request, create.reply, later[-1].reply)
-    return unsure(_("No creation of a channel, followed by a list, was recognised."), *(c.reply for c in lists[:1]))
+    def plain(name: str) -> str:
+        return name.lower().lstrip("#")
 
-
-def _says_ok(reply: Said | None) -> bool:
-    words = ("ok", "sucesso", "success", "true")
-    return reply is not None and any(str(leaf.value).lower() in words for leaf in reply.leaves)
+    found, shown, nothing = [], None, _("No creation of a channel, followed by a list, was recognised.")
+    for server, served in seen.served.items():
+        answered = [one for one in served if one.reply and one.call.reply and one.request.time < seen.calm_until]
+        created = [
+            one.call for one in answered if one.call.purpose == "create" and one.call.is_accepted and one.call.channel
+        ]
+        lists = [one.call for one in answered if one.call.purpose == "list" and one.call.is_accepted]
+        later = [
+            (create, call)
+            for create in created
+            for call in lists[-3:]
+            if create.reply and call.request.number > create.reply.number
+        ]
+        has = [
+            (create, call)
+            for create, call in later
+            if call.reply and plain(create.channel).encode() in b"".join(call.reply.wire.frames).lower()
+        ]
+        if has:
+            shown = shown or has[0]
+        elif later and all(call.reply and call.reply.is_transparent for _create, call in later):
+            found.append((server, *later[-1]))
+    # In words of its own, a server may have refused; then what it says differs from what the others say.
+    for server, create, call in found:
+        if shown is None or (seen.is_like(create, [shown[0]]) and not create.mark):
+            sentence = _(
+                "The channel {name} was created at {server}, but its list lacks it.", name=create.channel, server=server
+            )
+            return wrong(sentence, create.request, create.reply, call.reply)
+    if shown:
+        return ok(_("A channel that was created is then listed."), shown[0].request, shown[1].reply)
+    refused = [call for call in seen.calls_for("create", seen.calm_until) if call.reply and not call.is_accepted]
+    if len(refused) == len(seen.calls_for("create", seen.calm_until)) >= CASES_MIN:
+        listed = set().union(*map(seen.listed, seen.calls_for("list")))
+        if fresh := [
+            call for call in refused if not call.mark and call.channel not in listed and call.request.sender != VISITOR
+        ]:
+            return wrong(_("The servers refused every request to create a channel."), fresh[0].request, fresh[0].reply)
+    return unsure(nothing, *(call.reply for call in seen.calls_for("list")[:1]), needs="P4 P8 P18")
 
 
 def lists_users(seen: System) -> Conclusion:
-    logins = [call for call in seen.calls_for("login") if call.user == PERSON and _says_ok(call.reply)]
+    logins = [call for call in seen.calls_for("login") if call.user == PERSON and call.is_accepted]
     asked = [call for call in seen.calls_for("users") if call.request.sender == VISITOR and call.reply]
     for call in asked:
         if call.reply and call.reply.contains(PERSON):
             return ok(_("A user who logged in is then listed."), call.reply)
     if logins and len(asked) >= 2 * len(seen.servers):
-        return wrong(
-            _("{name} logged in, but no reply to 'users' lists that name.", name=PERSON),
-            logins[0].reply,
-            asked[-1].reply,
-        )
-    return unsure(_("The check's own login and 'users' were not answered."))
+        sentence = _("{name} logged in, but no reply to 'users' lists that name.", name=PERSON)
+        return wrong(sentence, logins[0].reply, asked[-1].reply)
+    return unsure(_("The check's own login and 'users' were not answered."), needs="P4 P8")
 
 
 def has_envelope(seen: System) -> Conclusion:
     examined = []
-    for said, service, fields, needs_all in _with_fields(seen):
-        data = said.value_of("data")
-        if not isinstance(said.value_of("service"), str) or not isinstance(data, dict):
+    for said, service, fields, is_request in _with_fields(seen):
+        data, called = said.value_of("data"), said.value_of("service")
+        if not isinstance(called, str) or not isinstance(data, dict):
             return wrong(_("{name} sent a message without 'service' and 'data'.", name=said.author), said)
+        if is_request and service and called != service:
+            sentence = _("{name} calls the service '{called}'. The assignment calls it '{service}'.", name=said.author,
+                         called=called, service=service)  # fmt: skip
+            return wrong(sentence, said)
         missing = [field for field in fields if field not in data]
-        if missing and (needs_all or (len(missing) == len(fields) and not said.is_refusal)):
+        if missing and (is_request or (len(missing) == len(fields) and not seen.meaning.is_refusal(said.wire))):
             sentence = _(
                 "{name} sent '{service}' without '{field}'.", name=said.author, service=service, field=missing[0]
             )
             return wrong(sentence, said)
-        examined.append(said)
+        examined += [said] if service else []
     return checked(examined)
 
 
 def _with_fields(seen: System) -> Iterator[tuple[Said, str, tuple[str, ...], bool]]:
-    """Yield each request and reply with its service, its fields, and whether it needs all of them."""
+    """Yield each request and reply with the service that it should have, its fields, and whether it is a request.
+
+    A request with a name of its own is an addition if the same programs also use the assignment's name for its purpose.
+    """
     upward = [said for requests in seen.to_reference.values() for said in requests]
     requests = [*(call.request for calls in seen.bots.values() for call in calls), *upward]
-    replies = [(one.request, one.reply) for served in seen.served.values() for one in served]
-    replies += [(said, seen.replies.get(said.number)) for said in upward]
+    used = {(said.sender, said.value_of("service")) for said in requests if isinstance(said.value_of("service"), str)}
+
+    def service_of(said: Said) -> str:
+        called, due = said.value_of("service"), SERVICES.get(seen.meaning.act(said.wire), "")
+        if called in SERVICES.values():
+            return str(called)
+        return "" if (said.sender, due) in used or seen.meaning.reason(said.wire) == "left" or due == "clock" else due
+
     for said in requests:
-        if said.is_transparent and said.wire.kind in {*REQUEST_FIELDS, *REPLY_FIELDS}:
-            yield said, said.wire.kind, REQUEST_FIELDS.get(said.wire.kind, ()), True
-        elif said.is_transparent and said.sender in seen.bots:
-            yield said, "", (), True
-    for request, reply in replies:
+        if said.is_transparent and ((service := service_of(said)) or said.sender in seen.bots):
+            yield said, service, REQUEST_FIELDS.get(service, ()), True
+    replies = [(one.request, one.reply) for served in seen.served.values() for one in served if _is_fair(one)]
+    for request, reply in (*replies, *((said, seen.replies.get(said.number)) for said in upward)):
         if reply is not None and reply.is_transparent and request.wire.kind in REPLY_FIELDS:
             yield reply, request.wire.kind, REPLY_FIELDS[request.wire.kind], False
 
 
 def has_format(seen: System) -> Conclusion:
-    allowed = {*seen.edition.formats, *(("msgpack", "protobuf") if "binary" in seen.edition.formats else ())}
+    allowed = {*seen.edition.formats}
+    allowed |= {name for name, one in FORMATS.items() if one.is_binary} if "binary" in allowed else set()
     messages = [said for said in governed(seen) if said.wire.format != "empty"]
     others = [said for said in messages if said.wire.format not in allowed]
-    # A short Protobuf message can consist of letters and line breaks, and so look like text.
+    # A short Protobuf message can consist of letters and line breaks, and so look like text. Anything can be Protobuf.
     texts = [said for said in others if said.wire.format == "text" and min(said.body, default=0) >= 0x20]
-    certain = [said for said in others if said.wire.format == "json"] or (texts if len(texts) >= CASES_MIN else [])
-    certain = certain or [
-        said for said in others if said.wire.format == "msgpack" and isinstance(said.wire.value, dict)
+    certain = [
+        said
+        for said in others
+        if said.wire.format not in ("text", "bytes", "protobuf") and isinstance(said.wire.value, dict | list)
     ]
+    unlikely = [said for said in others if said.wire.format == "protobuf"]
+    certain = (
+        certain or (texts if len(texts) >= CASES_MIN else []) or (unlikely if len(unlikely) > len(messages) / 2 else [])
+    )
     if certain:
-        format_ = {"json": "JSON", "msgpack": "MessagePack"}.get(certain[0].wire.format) or _("plain text")
+        format_ = _("plain text") if certain[0].wire.format == "text" else FORMATS[certain[0].wire.format].title
         sentence = _("Messages in {format}: {count}, from {names}.", format=format_, count=len(certain),
                      names=names(said.author for said in certain))  # fmt: skip
-        return wrong(sentence, *examples(certain))
+        return wrong(sentence, *examples(seen, certain))
     if len(others) > len(messages) / 10:
-        return unsure(_("Coreto does not know the format of {count} messages.", count=len(others)), *examples(others))
+        sentence = _("Coreto does not know the format of {count} messages.", count=len(others))
+        return unsure(sentence, *examples(seen, others))
     if not messages:
         return checked(messages)
     counts = Counter(said.wire.format for said in messages)
@@ -219,22 +306,52 @@ def has_timestamps(seen: System) -> Conclusion:
     if "envelope" in seen.edition.demands:  # that edition leaves the shape of a channel's publication open
         posts = set(seen.posts)
         messages = [said for said in messages if said not in posts]
-    if without := lacking(messages, lambda said: not said.may_have_time()):
+    if without := lacking(
+        messages, lambda said: not said.content.times and not any(map(said.may_be_time, said.leaves))
+    ):
         sentence = _("Messages without a timestamp: {count} of {total}, from {names}.", count=len(without),
                      total=len(messages), names=names(said.author for said in without))  # fmt: skip
-        return wrong(sentence, *examples(without))
+        return wrong(sentence, *examples(seen, without))
     for server in seen.servers:
         copies = [one for one in seen.answered(server) if one.call.mark and one.call.purpose == "publish"]
         if len(copies) > 2 * CASES_MIN and all(one.reply and _echoes_time(one.request, one.reply) for one in copies):
             sentence = _("{name} repeats the timestamp of the request in its reply, even if that is seconds old.",
                          name=server)  # fmt: skip
             return wrong(sentence, copies[-1].request, copies[-1].reply)
-    return checked(messages)
+    return _frozen(messages) or checked(messages, needs="P9")
+
+
+def _precise_times(said: Said) -> frozenset[object]:
+    """Return what could be a time, unless one is without seconds: such a time may just be equal to another."""
+    times = frozenset(
+        leaf.value for leaf in said.leaves if said.may_be_time(leaf) and not isinstance(leaf.value, list | dict)
+    )
+    is_coarse = any(isinstance(value, str) and not re.search(r"\d:\d\d:\d\d|^\d{10}", value) for value in times)
+    return frozenset() if is_coarse else times
 
 
 def _echoes_time(request: Said, reply: Said) -> bool:
-    """Whether nothing in a reply could be a time but the request's own. A time without seconds may just be equal."""
-    asked = {leaf.value for leaf in request.leaves if request.is_time(leaf)}
-    asked = {value for value in asked if not isinstance(value, str) or re.search(r"\d:\d\d:\d\d|^\d{10}", value)}
-    times = {leaf.value for leaf in reply.leaves if reply.may_be_time(leaf)} if reply.is_transparent else set()
-    return bool(times) and times <= asked
+    """Whether nothing in a reply could be a time but the request's own."""
+    times = _precise_times(reply) if reply.is_transparent else frozenset()
+    return bool(times) and times <= _precise_times(request)
+
+
+def _frozen(messages: list[Said]) -> Conclusion | None:
+    """Conclude if a program's own requests keep one timestamp. A float of 32 bits has steps of two minutes."""
+    sent: dict[tuple[str, frozenset[object]], list[Said]] = defaultdict(list)
+    for said in messages:
+        if said.pattern != "publication":
+            sent[said.author, _precise_times(said)].append(said)
+    for (name, times), same in sent.items():
+        is_coarse = any(isinstance(value, float) and value % 128 == 0 for value in times)
+        is_own = len({said.body for said in same}) >= CASES_MIN and not any(
+            said.wire.request and times <= _precise_times(Said(said.wire.request)) for said in same
+        )
+        if times and is_own and not is_coarse and same[-1].time - same[0].time > FROZEN_SECONDS:
+            sentence = _(
+                "{name} sent the same timestamp for {seconds} s.",
+                name=name,
+                seconds=round(same[-1].time - same[0].time),
+            )
+            return wrong(sentence, same[0], same[-1])
+    return None

@@ -1,0 +1,1 @@
+"""Sets of disguises and removals. Every file here is read."""
