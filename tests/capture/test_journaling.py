@@ -30,6 +30,13 @@ def test_answer_has_the_time_that_it_tells_and_not_its_timestamp():
     assert told.reading.time - asked.reading.time == pytest.approx(AHEAD_SECONDS, abs=0.005)
 
 
+def test_refusal_tells_no_time_although_it_has_a_timestamp():
+    system = story()
+    system.ask_peer("beta", {"op": "clock"}, {"status": "error"})
+    last = readings(journal_of(system))[-1]
+    assert (last.act, last.reading.refused, last.reading.time) == ("time", True, None)
+
+
 @pytest.mark.parametrize("lost", [0, 3, 5])
 def test_lost_copy_is_found_among_equal_texts(lost):
     system = OwnSystem()

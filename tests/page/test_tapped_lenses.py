@@ -46,7 +46,7 @@ def test_election_is_shown_call_by_call(browser, address):
 def test_requests_for_the_time_are_shown_with_their_answers(browser, address):
     with tab(browser, address) as page:
         press(page, "c")
-        expect(page.locator("h1")).to_have_text("alfa asks beta for the time.")
+        expect(page.locator("h1")).to_have_text("≈ alfa asks beta for the time.")
         expect(page.locator(".tap-exchange")).to_contain_text("no answer seen")
         assert texts(page, ".tap-askers td")[:2] == ["3", "2"]
         page.locator(".tap-requests button").last.click()
@@ -66,7 +66,7 @@ def test_unknown_lamport_value_is_not_drawn_as_zero(browser, address):
 def test_lost_copy_is_shown_and_texts_stay_text(browser, address):
     with tab(browser, address) as page:
         page.locator("[data-tab=copies]").click()
-        expect(page.locator("h1")).to_contain_text("not seen to reach every server: 1 of 8")
+        expect(page.locator("h1")).to_contain_text("Not seen to reach every server: 1 of 8")
         assert texts(page, "[data-server]") == ["alfa8 of 8", "beta7 of 8"]
         expect(page.locator(".tap-copies")).to_contain_text(HOSTILE)
         page.get_by_label("only those that are missing").check()

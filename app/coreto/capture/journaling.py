@@ -95,13 +95,15 @@ class Journaling:
 
     def _reading(self, message: WireMessage, act: str) -> Reading | None:
         meaning, is_first = self._meaning, message.origin is None
+        is_post = act in ("publish", "direct")
+        if message.pattern == "reply" and (is_post or act == "time") and meaning.is_refusal(message):
+            return Reading(refused=True)
         if act == "time":
-            return Reading(time=time) if is_first and (time := meaning.time(message)) is not None else None
+            return Reading(time=time) if (time := meaning.time(message)) is not None else None
         if act in ("rank", "heartbeat"):
             return Reading(rank=rank) if is_first and (rank := meaning.rank(message)) is not None else None
-        is_post = act in ("publish", "direct")
         if is_post and message.pattern == "reply":
-            return Reading(refused=True) if is_first and meaning.is_refusal(message) else None
+            return None
         text = meaning.text(message)[:TEXT_MAX] if is_post and is_first else None
         if text is not None:
             self._posts.add(message, meaning.channel(message), text)

@@ -71,7 +71,7 @@ class Reading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, gc=
     text: str | None = None
     """The beginning of the text in a request to publish."""
     refused: bool = False
-    """Whether a reply refuses a request to publish."""
+    """Whether a reply refuses a request to publish, or one for the time."""
     posts: tuple[str, ...] = ()
     """The `message` of each request to publish whose text reaches a server here for the first time."""
 

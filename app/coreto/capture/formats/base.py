@@ -55,7 +55,7 @@ def is_named(key: object, step: str | int) -> bool:
     return str(step) == str(key) or (isinstance(key, bytes) and str(step) == key.decode("utf-8", "replace"))
 
 
-def with_field(value: Any, path: Path, new: Callable[[object], object]) -> object:  # noqa: ANN401 -- any value
+def with_field(value: Any, path: Path, new: Callable[[object], object]) -> Any:  # noqa: ANN401 -- any value
     """Change one field of a value in place, to what `new` returns for the old one. Return the value."""
     if not path:
         return new(value)

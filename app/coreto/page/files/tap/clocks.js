@@ -21,8 +21,11 @@ export function latestOfClocks() {
   return request && (answerTo(request) ?? request);
 }
 
-/** @param {number | undefined} seconds */
-const timeOrUnknown = (seconds) => (seconds === undefined ? "?" : timeOfDay(seconds, !Number.isInteger(seconds)));
+/** @param {Decoded} message */
+function timeIn({ reading: { time, refused } }) {
+  if (refused) return tapLensTexts().clocks.refused;
+  return time === undefined ? "?" : timeOfDay(time, !Number.isInteger(time));
+}
 
 /** The time in the answer minus the timestamp of the request. @param {Decoded} request */
 function difference(request) {
@@ -45,10 +48,10 @@ function Exchange({ request }) {
     about,
   ) => html`<button aria-pressed=${message === chosen} onClick=${() => open(message)}>
     <span class="tap-arrows ${message.pattern}"><i class=${side} />
-      <span>${message.kind} · ${about}: <b>${timeOrUnknown(message.reading.time)}</b></span></span></button>`;
+      <span>${message.kind} · ${about}: <b>${timeIn(message)}</b></span></span></button>`;
   return html`<div class="card tap-exchange">
     <b>${request.source}</b>
-    <div>${arrow(request, "right", words.timestamp)}
+    <div>${arrow(request, "right", request.pattern === "request" ? words.timestamp : words.carried)}
       ${answer ? arrow(answer, "left", words.told) : request.pattern === "request" && html`<p class="warn strong">${noAnswer}</p>`}</div>
     <b>${listOf(receiversOf(request))}</b>
     ${answer && html`<p>${words.roundTrip}: <b>${duration(answer.time - request.time)}</b> · ${words.difference}: <b>${difference(request)}</b></p>`}
@@ -64,7 +67,7 @@ function Askers({ all }) {
       const own = all.filter(({ source }) => source === name);
       const last = own.at(-1);
       return html`<tr><th scope="row">${name}${name === page.state.coordinator && html` <span class="guess">${tapLensTexts().coordinator}</span>`}</th>
-        <td>${own.length}</td><td>${own.filter(answerTo).length}</td>
+        <td>${own.length}</td><td>${last && last.pattern !== "request" ? "–" : own.filter(answerTo).length}</td>
         <td>${last ? `${listOf(receiversOf(last))} · ${timeOfDay(last.time)}` : "–"}</td></tr>`;
     })}</tbody>
   </table>`;
@@ -84,11 +87,18 @@ function Latest({ all, chosen }) {
             ${timeOfDay(request.time)} ${request.source} → ${listOf(receiversOf(request))}</button></td>
           ${
             answer
-              ? html`<td>${timeOrUnknown(answer.reading.time)}</td><td>${duration(answer.time - request.time)}</td><td>${difference(request)}</td>`
-              : html`<td colspan="3" class="warn">${request.pattern === "request" && noAnswer}</td>`
+              ? html`<td>${timeIn(answer)}</td><td>${duration(answer.time - request.time)}</td><td>${difference(request)}</td>`
+              : html`<td colspan="3" class=${request.pattern === "request" ? "warn" : ""}>${request.pattern === "request" ? noAnswer : request.kind}</td>`
           }</tr>`;
       })}</tbody>
   </table>`;
+}
+
+/** A publication has no answer, and may as well tell the time as ask for it. @param {Decoded} message */
+function headline(message) {
+  const words = tapLensTexts().clocks;
+  if (message.pattern !== "request") return words.tells(message.source, message.kind);
+  return words.asks(message.source, listOf(receiversOf(message)));
 }
 
 export function TappedClocks() {
@@ -96,7 +106,7 @@ export function TappedClocks() {
   const all = requests();
   const shown = shownMessage();
   const chosen = all.findLast((request) => shown && (request === shown || request.reply === shown)) ?? all.at(-1);
-  return html`<div class="headline"><h1>${chosen ? words.asks(chosen.source, listOf(receiversOf(chosen))) : words.none}</h1></div>
+  return html`<div class="headline"><h1>${chosen ? headline(chosen) : words.none}</h1></div>
     ${chosen && html`<${Exchange} request=${chosen} />`}
     <div class="card tap-sheet" tabindex="0" role="region" aria-label=${words.latest}>
       <${Askers} all=${all} />${chosen && html`<${Latest} all=${all} chosen=${chosen} />`}

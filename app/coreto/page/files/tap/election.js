@@ -43,7 +43,8 @@ export const latestOfElection = () => rowsNow().findLast(({ message }) => messag
 
 /** The latest election, from the fault that came before it. */
 export function electionSteps() {
-  const rows = rowsNow();
+  const all = rowsNow();
+  const rows = all.slice(0, all.findLastIndex(({ message, told }) => message ?? told?.event.coordinator) + 1);
   const beginsOne = (/** @type {Row} */ row, /** @type {number} */ place) =>
     place > 0 && rows[place - 1].told?.event.coordinator && row.time - rows[place - 1].time > PAUSE_SECONDS;
   const latest = rows.slice(Math.max(0, rows.findLastIndex(beginsOne))).slice(-STEPS_MAX);

@@ -80,17 +80,18 @@ export class Store {
       const post = this.byId.get(id);
       if (post) (post.arrivals ??= new Map()).set(message.target, message);
     }
+    const subject = act === "election" || act === "time" ? this.subjects[act] : undefined;
+    // What a request is for may show only when a broker passes it on, or when it is answered.
+    if (subject && first && first.act !== act) {
+      subject.push(Object.assign(first, { act }, message.isForwarded && { reading }));
+    }
     if (message.isForwarded) {
       message.origin = first;
       if (first) (first.hops ??= []).push(message);
       return;
     }
     if (first) first.reply ??= message;
-    if (act === "election" || act === "time") {
-      // The first request of a kind may be recognised only by its reply.
-      if (first && first.act !== act) this.subjects[act].push(Object.assign(first, { act }));
-      this.subjects[act].push(message);
-    }
+    subject?.push(message);
     if (reading.rank !== undefined) this.subjects.rank.push(message);
     if (reading.text !== undefined) this.subjects.posts.push(message);
   }

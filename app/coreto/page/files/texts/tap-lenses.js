@@ -24,7 +24,10 @@ const en = {
   },
   clocks: {
     none: "No request for the time was recognised up to this moment.",
-    /** @type {OfTwo} */ asks: (one, other) => `${one} asks ${other} for the time.`,
+    /** @type {OfTwo} */ asks: (one, other) => `≈ ${one} asks ${other} for the time.`,
+    /** @type {OfTwo} */ tells: (one, kind) => `${one} sends ${kind}, which seems to be about the time.`,
+    carried: "time in it",
+    refused: "≈ refused",
     timestamp: "timestamp of the request",
     told: "time in the answer",
     roundTrip: "round trip",
@@ -56,7 +59,7 @@ const en = {
     all: (/** @type {number} */ count) =>
       count === 1 ? "The one message reached every server." : `All ${count} messages reached every server.`,
     some: (/** @type {number} */ count, /** @type {number} */ all) =>
-      `Messages that were not seen to reach every server: ${count} of ${all}.`,
+      `Not seen to reach every server: ${count} of ${all}.`,
     onlyMissing: "only those that are missing",
     message: "message",
     of: (/** @type {number} */ count, /** @type {number} */ all) => `${count} of ${all}`,
@@ -87,7 +90,10 @@ const pt = {
   },
   clocks: {
     none: "Nenhum pedido de hora foi reconhecido até este momento.",
-    asks: (one, other) => `${one} pede a hora a ${other}.`,
+    asks: (one, other) => `≈ ${one} pede a hora a ${other}.`,
+    tells: (one, kind) => `${one} envia ${kind}, que parece tratar da hora.`,
+    carried: "hora na mensagem",
+    refused: "≈ recusado",
     timestamp: "timestamp do pedido",
     told: "hora na resposta",
     roundTrip: "ida e volta",
@@ -119,7 +125,7 @@ const pt = {
       count === 1
         ? "A única mensagem chegou a todos os servidores."
         : `As ${count} mensagens chegaram a todos os servidores.`,
-    some: (count, all) => `Mensagens que não foram vistas chegando a todos os servidores: ${count} de ${all}.`,
+    some: (count, all) => `Sem sinal de chegada a todos os servidores: ${count} de ${all}.`,
     onlyMissing: "só as que faltam",
     message: "mensagem",
     of: (count, all) => `${count} de ${all}`,
