@@ -94,6 +94,5 @@ def test_scrub_of_a_server_verifies_its_log(folder):
 
 def test_start_of_a_server_verifies_the_end_of_its_log(folder):
     damage(folder, 4, "body", flip(3))
-    with closing(ServerStore(folder)) as store, pytest.raises(DamageError) as caught:
-        store.verify_tail()
-    assert (caught.value.first, caught.value.last) == (4, 5)
+    with closing(ServerStore(folder)) as store:
+        assert [(found.first, found.last) for found in store.log.damages(tail_only=True)] == [(4, 5)]

@@ -245,10 +245,6 @@ class ServerStore:
         if max(int(self._value("commit")[0]), int(self._value("checkpoint")[0])) > (last.last if last else 0):
             raise damaged(Sentence("damaged_length"))
 
-    def verify_tail(self) -> None:
-        """Verify the last rows of the log; raise `DamageError` if one is damaged."""
-        _raise_if_damaged(self.log.damages(tail_only=True))
-
     def scrub(self, limit: int) -> None:
         """Verify the next rows of the log, and check that the files are still in place.
 
