@@ -12,6 +12,7 @@ from coreto.check.classes import archives, folder
 from coreto.check.classes.archives import ArchiveError, unpack
 from coreto.check.classes.group import Group, class_status
 from coreto.check.classes.hand_ins import find_hand_ins, open_class, open_project
+from coreto.check.classes.members import read_members
 from coreto.check.editions import read_edition
 from coreto.check.programs.report import Job, Recipe
 from coreto.check.programs.submission import SubmissionError
@@ -130,13 +131,16 @@ def check_class(tmp_path, monkeypatch):
     def record_system(root, setup, tell, stop):
         habits = (root / setup.file).read_text()
         check.ran.append(habits)
+        check.members.append(setup.edition.numbers.members)
         if habits == "raises":
             raise RuntimeError("odd")
         return Record(edition=setup.edition, trouble="No image.") if habits == "unbuilt" else recorded(habits, part=1)
 
-    def check():
-        plan = folder.Plan(job=Job("client", Recipe(())), setup=Setup(edition=read_edition("2026", 1)))
-        check.ran = []
+    def check(members=None):
+        plan = folder.Plan(
+            job=Job("client", Recipe(())), setup=Setup(edition=read_edition("2026", 1)), members=read_members(members)
+        )
+        check.ran, check.members = [], []
         return folder.ClassCheck(plan, tmp_path / "out", lambda one, _out: judge(one), print).run(tmp_path / "class", 1)
 
     monkeypatch.setattr(folder, "record_system", record_system)
@@ -171,6 +175,18 @@ def test_second_run_repeats_only_what_changed_or_did_not_run(check_class, tmp_pa
     second = check_class()
     assert check_class.ran == ["no-login", "raises", "unbuilt"]
     assert second[0] == first[0]
+
+
+def test_number_of_members_reaches_its_group_and_repeats_no_other(check_class, tmp_path, capsys):
+    check_class()
+    (tmp_path / "members.toml").write_text('good = 3\n"no one" = 2')
+    check_class(str(tmp_path / "members.toml"))
+    assert (check_class.ran, check_class.members) == (["", "raises", "unbuilt"], [3, None, None])
+    assert "not in the class: no one." in capsys.readouterr().out
+    assert read_members("2").of("any") == 2
+    for wrong in ("0", "-1", "9" * 5000, "absent.toml"):
+        with pytest.raises(SubmissionError):
+            read_members(wrong)
 
 
 def test_results_never_go_into_a_folder_with_other_files(tmp_path):

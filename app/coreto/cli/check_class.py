@@ -18,6 +18,7 @@ from coreto.check.classes.decisions import DecisionsError, read_decisions
 from coreto.check.classes.folder import PAGE, ClassCheck, Plan, prepare_results, read_class
 from coreto.check.classes.group import Group, class_status
 from coreto.check.classes.hand_ins import open_project
+from coreto.check.classes.members import read_members
 from coreto.check.editions import Edition, EditionError, read_edition
 from coreto.check.programs.submission import SubmissionError
 from coreto.check.reports import tables
@@ -104,7 +105,9 @@ def run_folder(options: argparse.Namespace) -> int:
 
 def _checked_class(folder: Path, outputs: Outputs, options: argparse.Namespace) -> list[Group]:
     read_decisions(outputs.folder / DECISIONS)  # an error in the file must not cost a whole check
-    plan = Plan(job=shared_job(options), setup=_setup(options), part=options.part)
+    plan = Plan(
+        job=shared_job(options), setup=_setup(options), part=options.part, members=read_members(options.members)
+    )
     check = ClassCheck(plan, outputs.folder, _keep, _progress(options), again=options.again)
     try:
         return check.run(folder, options.jobs)
@@ -137,6 +140,7 @@ def _let_decide(book: Gradebook, options: argparse.Namespace) -> None:
 
 def _checked(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
     setup, out = _setup(options), _out(path, options)
+    setup = msgspec.structs.replace(setup, edition=setup.edition.with_members(_members(path.name, options)))
     if not (path.is_dir() or (path.is_file() and archive_ending(path))):
         raise SubmissionError(_("{folder} is neither a folder nor an archive.", folder=options.folder))
     with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
@@ -155,6 +159,7 @@ def _checked(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
 def _judged_again(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
     record = read_record(path / RECORD)
     edition = _edition(options) if options.edition else record.edition.up_to(options.part)
+    edition = edition.with_members(_members(record.name, options))
     out = Path(options.out) if options.out else path
     if out != path:
         prepare_results(out)
@@ -180,6 +185,10 @@ def _keep(record: Record, folder: Path, edition: Edition | None = None) -> Syste
             file.record(event)
         file.close()
     return with_pictures(report, events, began)
+
+
+def _members(name: str, options: argparse.Namespace) -> int | None:
+    return read_members(options.members).of(name[: len(name) - len(archive_ending(Path(name)))])
 
 
 def _edition(options: argparse.Namespace) -> Edition:

@@ -530,6 +530,7 @@ _CHECKED = (
 _SYSTEMS = (
     *EDITION,
     value("--out", "FOLDER", kinds.folder, N_("folder for the results (default: the checked name, with -check)")),
+    value("--members", "N|FILE", None, N_("members of each group, or a file with lines such as: g1 = 3")),
     value("--profile", "LIST", kinds.words, N_("also start the services of these Compose profiles"), default=()),
     value("--build-seconds", "SECONDS", kinds.seconds, N_("time limit for a group's images (default: 900)"),
           default=900.0),

@@ -46,7 +46,7 @@ def class_view(book: Gradebook) -> list[str]:
 def group_view(book: Gradebook, group: Group) -> list[str]:
     """Return the head, and a group's whole report, in which any verdict can be overruled."""
     body = pages.group_body(group, lambda verdict, report: _card(group, verdict, report), with_untried=True)
-    return [_head(book), _heading(book, group) + body]
+    return [_head(book), f'<div class="chosen">{_heading(book, group)}{body}</div>']
 
 
 def changed_parts(book: Gradebook, name: str, rules: Sequence[str]) -> list[str]:

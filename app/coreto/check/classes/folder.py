@@ -21,6 +21,7 @@ import msgspec
 
 from coreto import __version__
 from coreto.check.classes.archives import ArchiveError
+from coreto.check.classes.decisions import one_line
 from coreto.check.classes.group import Group
 from coreto.check.classes.hand_ins import (
     HandIn,
@@ -30,6 +31,7 @@ from coreto.check.classes.hand_ins import (
     open_class,
     open_project,
 )
+from coreto.check.classes.members import Members
 from coreto.check.editions import Edition
 from coreto.check.programs.enclosure import enclosing_command
 from coreto.check.programs.report import RULES, CheckReport, Job
@@ -62,6 +64,13 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     job: Job
     setup: Setup
     part: int | None = None
+    members: Members = Members()
+
+    def for_group(self, name: str) -> Plan:
+        """Return the plan without what concerns other groups, so that a change for them repeats no check here."""
+        edition = self.setup.edition.with_members(self.members.of(name))
+        setup = msgspec.structs.replace(self.setup, edition=edition)
+        return msgspec.structs.replace(self, setup=setup, members=Members())
 
 
 class _Saved(msgspec.Struct):
@@ -98,6 +107,8 @@ class ClassCheck:
             prepare_results(self._out)
             if others:
                 self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(others)))
+            if absent := sorted(self._plan.members.named.keys() - {one_line(one.name) for one in hand_ins}):
+                self._tell(_("--members names groups that are not in the class: {names}.", names=listed(absent)))
             groups = self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
         save_class(self._out, groups)
         return groups
@@ -135,7 +146,7 @@ class ClassCheck:
         """Return the results of a group, whatever it handed in."""
         place = self._out / folder_name(hand_in.name)
         try:
-            plan = msgspec.to_builtins(self._plan, str_keys=True, order="deterministic")
+            plan = msgspec.to_builtins(self._plan.for_group(hand_in.name), str_keys=True, order="deterministic")
             settings = msgspec.json.encode([__version__, SAVED_FORMAT, plan, stamp or fingerprint(hand_in.path)])
             key = hashlib.sha256(settings).hexdigest()
             if not self._again and (saved := _read_saved(place / SAVED, key)):
@@ -163,17 +174,18 @@ class ClassCheck:
         if system is None and not reports and not problems:
             problems = [_("There is no compose file, and no {file} with a program.", file=FILE)]
         notes = [*problems, *_reasons(reports, system), *project.notes]
-        untried = tuple(self._untried(reports, system))
+        untried = tuple(self._untried(hand_in.name, reports, system))
         return Group(hand_in.name, tuple(reports), tuple(notes), system, page, is_whole=not problems, untried=untried)
 
-    def _untried(self, reports: Sequence[CheckReport], system: SystemReport | None) -> Iterator[AnyVerdict]:
+    def _untried(self, name: str, reports: Sequence[CheckReport], system: SystemReport | None) -> Iterator[AnyVerdict]:
         """Of the rules that depend on the kind of client, those for a person's client stand in."""
         for report in (one for one in reports if one.trouble):
             edition = self._plan.job.edition
             rules = [rule for rule in due_rules(RULES[report.kind], edition) if rule.only != "bot"]
             yield from _without_verdict(rules, edition, report.trouble)
         if system and system.trouble:
-            yield from _without_verdict(rules_of(self._plan.setup.edition), self._plan.setup.edition, system.trouble)
+            edition = self._plan.for_group(name).setup.edition
+            yield from _without_verdict(rules_of(edition), edition, system.trouble)
 
     def _check_programs(self, project: Project) -> tuple[list[CheckReport], list[str]]:
         try:
@@ -191,7 +203,7 @@ class ClassCheck:
     def _check_system(self, name: str, project: Project, place: Path) -> SystemReport | None:
         if project.compose is None:
             return None
-        setup = msgspec.structs.replace(self._plan.setup, file=str(project.compose))
+        setup = msgspec.structs.replace(self._plan.for_group(name).setup, file=str(project.compose))
         record = record_system(project.root, setup, lambda step: self._tell(f"{name}: {step}"), self._stop)
         record.name = name
         return self._keep(record, place)

@@ -10,7 +10,7 @@ from coreto.check.editions import Edition
 from coreto.check.programs.report import RULES
 from coreto.check.rules.catalogue import EVERY_RULE
 from coreto.check.rules.rule import AnyRule, Result, due_rules, parts_of
-from coreto.check.rules.system.catalogue import rules_of
+from coreto.check.rules.system.catalogue import SYSTEM_RULES
 from coreto.texts import N_, _
 
 FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": N_("Whole systems")}
@@ -33,7 +33,7 @@ def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str 
     """Describe the rules that apply in these editions; or the one with this number, whether it applies or not."""
     due: list[tuple[Edition, Sequence[AnyRule]]]
     due = [(for_programs, due_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"]
-    due += [(edition, rules_of(edition)) for edition in for_systems]
+    due += [(edition, due_rules(SYSTEM_RULES.values(), edition)) for edition in for_systems]
     found = []
     for rule in EVERY_RULE.values():
         having = [edition for edition, rules in due if rule in rules]

@@ -92,7 +92,9 @@ def card(
         tag("p", decided(verdict), "teacher"),
         tag("p", verdict.remark and f"“{verdict.remark}”", "teacher remark"),
     ]
-    words += [tag("p", verdict.cause), tag("p", verdict.demand, "soft")]
+    needed = [one for one in report.verdicts if one.rule in verdict.needs] if report else []
+    words += [tag("p", verdict.cause), *(tag("p", f"{one.rule} ({one.title}): {one.cause}") for one in needed)]
+    words += [tag("p", verdict.demand, "soft")]
     labelled = helps(verdict, report) if report else []
     if verdict.result in SHOWN and rule.why:
         labelled.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))

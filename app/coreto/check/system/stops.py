@@ -12,8 +12,8 @@ from coreto.wire.names import printable
 
 SILENT_SECONDS = 20.0
 """A bot has stopped if it sends no request for this long at the end of the check."""
-AFTER_KILL_SECONDS = 10.0
-"""What stops this soon after a kill or a cut is told together with it."""
+BEFORE_KILL_SECONDS, AFTER_KILL_SECONDS = 2.0, 10.0
+"""What stops this near to a kill or a cut is told together with it."""
 STOPS_MAX, LINES_SHOWN, LINE_MAX = 12, 4, 300
 
 
@@ -59,8 +59,8 @@ def _stopped(seen: Seen) -> Iterator[tuple[float, str, str]]:
 def _context(seen: Seen, time: float) -> str:
     """A request that was on its way at the kill is sent a moment before it."""
     for act in reversed(seen.record.acts):
-        if act.what == "kill" and -1 <= time - act.time <= AFTER_KILL_SECONDS:
+        if act.what == "kill" and -BEFORE_KILL_SECONDS <= time - act.time <= AFTER_KILL_SECONDS:
             return _("The check had just killed {name}.", name=act.name)
-        if act.what == "cut" and -1 <= time - act.time <= AFTER_KILL_SECONDS:
+        if act.what == "cut" and -BEFORE_KILL_SECONDS <= time - act.time <= AFTER_KILL_SECONDS:
             return _("The check had just cut off {name}.", name=act.name)
     return ""
