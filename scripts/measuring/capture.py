@@ -16,8 +16,9 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from tests.support.captures import System, pcap
+from tests.support.captures import ACK, SYN, System, pcap
 
+MEGABYTES_OF_300_000 = 66
 LIVE_SECONDS = 15
 DELAYS = """(seconds) => new Promise((done) => {
   const delays = [];
@@ -34,6 +35,13 @@ DELAYS = """(seconds) => new Promise((done) => {
 """For each new row of a message in the tab Logs, the seconds since the time of its packet."""
 
 
+def acknowledgment(packet):
+    end = packet.sequence + len(packet.data) + bool(packet.flags & SYN)
+    return packet._replace(
+        source=packet.target, target=packet.source, sequence=packet.acknowledged, acknowledged=end, flags=ACK, data=b""
+    )
+
+
 def write(path, form, megabytes):
     """Write a capture, and return its size in bytes when it had reached a tenth of the size."""
     system, tenth = System(form), 0
@@ -42,8 +50,9 @@ def write(path, form, megabytes):
         while file.tell() < megabytes * 10**6:
             packets = system.chat(99).wire.packets
             # Each segment is acknowledged by a packet of its own: more than TCP sends.
-            acks = [one._replace(source=one.target, target=one.source, flags=0x10, data=b"") for one in packets]
-            file.write(pcap(one for both in zip(packets, acks, strict=True) for one in both)[24:])
+            acks = map(acknowledgment, packets)
+            pairs = zip(packets, acks, strict=True)
+            file.write(pcap(one for both in pairs for one in both[: 1 + (both[0].flags != SYN)])[24:])
             packets.clear()
             tenth = tenth or (file.tell() if file.tell() >= megabytes * 10**5 else 0)
     return tenth
@@ -77,6 +86,27 @@ def compare(folder, form, megabytes):
     print(f"{form}: ten times the file takes {of_large.result()[1] / of_small[1]:.1f} times as long")
 
 
+def cost(*command):
+    """Return the processor seconds and the peak memory, in MiB, of a command."""
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as child:
+        _pid, status, usage = os.wait4(child.pid, 0)
+    assert status == 0, command
+    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / (2**20 if sys.platform == "darwin" else 2**10)
+
+
+def beside_tshark(folder, tshark):
+    path = folder / "run.pcap"
+    write(path, "msgpack", MEGABYTES_OF_300_000)
+    commands = {
+        "tshark": (tshark, "-r", path, "-d", "tcp.port==5555-5559,zmtp", "-q", "-z", "io,phs"),
+        "coreto tap": (sys.executable, "-m", "coreto", "tap", path),
+        "coreto diagram": (sys.executable, "-m", "coreto", "diagram", path),
+    }
+    for name, command in commands.items():
+        seconds, memory = cost(*command)
+        print(f"{name}: {seconds:.1f} s, {memory:.0f} MiB", flush=True)
+
+
 def measure_live(folder):
     from tests.support.browser import chromium
     from tests.support.engine import PROJECT
@@ -99,10 +129,14 @@ def main():
     parser.add_argument("--megabytes", type=float, default=10, help="size of the smaller capture (default: 10)")
     parser.add_argument("--formats", default="msgpack,json,protobuf")
     parser.add_argument("--live", action="store_true", help="measure a running project instead")
+    parser.add_argument("--tshark", metavar="PROGRAM", help="read 300,000 messages beside tshark 4.4 or newer instead")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         if options.live:
             measure_live(Path(folder))
+            return
+        if options.tshark:
+            beside_tshark(Path(folder), options.tshark)
             return
         for form in options.formats.split(","):
             compare(Path(folder), form, options.megabytes)

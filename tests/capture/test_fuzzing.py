@@ -6,6 +6,7 @@ import random
 import msgspec
 import pytest
 
+from coreto.capture.files import read_capture
 from coreto.capture.formats.payloads import read_payload, write_payload
 from coreto.capture.formats.protobuf import Protobuf
 from coreto.capture.formats.schema import Schema, SchemaError
@@ -13,6 +14,7 @@ from coreto.journal.events import AnyEvent
 from coreto.views.picture.draw import draw_svg, plot_svg
 from coreto.views.wording import say
 from tests.capture.test_payloads import PROTO
+from tests.capture.test_survey import HERE, moved
 from tests.support.captures import SERVERS, System, pcap, pcapng, protobuf, tapped
 
 ROUNDS = pytest.mark.parametrize(
@@ -54,6 +56,26 @@ def test_damaged_captures_raise_nothing(form, rounds):
         check(mutated(chance.choice(files), chance, 30), drawn=seed % 30 == 0)
         damaged = [one._replace(data=mutated(one.data, chance, 2)) if chance.random() < 0.1 else one for one in packets]
         check(pcap(damaged), drawn=seed % 30 == 1)
+
+
+@pytest.mark.parametrize("rounds", [40, pytest.param(1000, marks=[pytest.mark.full, pytest.mark.timeout(1200)])])
+def test_damaged_captures_that_are_late_or_on_one_address_raise_nothing(tmp_path, rounds):
+    system, path = System(), tmp_path / "run.pcap"
+    system.announce("alfa")
+    system.wire.connect(SERVERS["alfa"], "PUSH", SERVERS["beta"], "SUB", 6000)[0].close()
+    for end in system.wire.connect(SERVERS["alfa"], "DEALER", SERVERS["beta"], "ROUTER", 6001) * 2:
+        end.send(b'{"port": 6001}')
+    packets = system.chat(3).wire.packets
+    for seed in range(rounds):
+        chance, events = random.Random(seed), []
+        some = moved(packets, HERE, HERE) if seed % 3 else packets
+        some = [one for one in some[chance.choice([0, chance.randrange(len(some))]) :] if chance.random() < 0.98]
+        some = [one._replace(data=mutated(one.data, chance, 2)) if chance.random() < 0.05 else one for one in some]
+        slowly = chance.choice([0, 0.1])
+        path.write_bytes(pcap(one._replace(time=one.time + slowly * place) for place, one in enumerate(some)))
+        summary = read_capture(path, events.append).summary()
+        assert summary.messages == sum(host.sent for host in summary.hosts)
+        assert read_events(msgspec.json.encode(events)) == events
 
 
 @ROUNDS

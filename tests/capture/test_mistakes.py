@@ -62,6 +62,7 @@ def refuse(wire, source, target, port, seconds):
         ("PUB", "XPUB", 5558, "its PUB socket to port 5558 of proxy, where the socket is XPUB", "port 5557 of proxy"),
         ("REQ", "", 5557, "its REQ socket to port 5557 of proxy, where the socket is XSUB", "port 5555 of broker"),
         ("", "XSUB", 5557, "port 5557 of proxy that does not fit the XSUB socket", "takes only PUB, XPUB"),
+        ("PUSH", "XSUB", 5557, "its PUSH socket to port 5557 of proxy", "A PUSH socket needs PULL"),
         ("SUB", "", 7000, "its SUB socket to port 7000 of proxy, whose socket does not fit", "port 5558 of proxy"),
     ],
 )
@@ -148,6 +149,7 @@ def test_broker_without_a_client_and_the_containers_that_never_connected():
     tap.tick(BEGAN + 11)
     summary = tap.summary()
     assert [(found.code, "localhost" in found.cure) for found in summary.findings] == [("no_client", True)]
+    assert "never connected to it: beta, ana" in summary.findings[0].text
     assert any("containers was seen" in sentence and "ana" in sentence for sentence in summary.unexamined)
 
 

@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from coreto.capture import latest
 from coreto.cli import main
 from coreto.cli import tap as command
 from coreto.texts import activate
@@ -193,6 +194,24 @@ def test_rotated_files_are_one_capture(ran, capture, tmp_path):
 def test_capture_with_more_messages_than_a_picture_gets_says_so(ran, capture, monkeypatch):
     monkeypatch.setattr(command, "EVENTS_MAX", 10)
     assert re.search(r"Only the last \d+ of the \d+ messages", ran("diagram", capture).err)
+
+
+def test_large_capture_is_drawn_from_a_temporary_file_like_a_small_one(ran, capture, monkeypatch):
+    small = [ran(word, capture) for word in ("diagram", "plot")]
+    monkeypatch.setattr(latest, "IN_MEMORY_EVENTS_MAX", 10)
+    monkeypatch.setattr(latest, "BLOCK_EVENTS", 64)
+    assert [ran(word, capture) for word in ("diagram", "plot")] == small
+
+
+def test_summary_shortens_long_lists_and_gives_each_cure_once(ran, capture):
+    system = System()
+    for number in range(40):
+        system.wire.connect(f"10.0.1.{number}", "REQ", BROKER, "ROUTER")
+        system.wire.connect(f"10.0.1.{number}", "PUSH", BROKER, "ROUTER")
+    capture.write_bytes(pcap(system.wire.packets))
+    shown = ran("tap", capture).out
+    assert (shown.count("≈ client"), shown.count("its PUSH socket"), shown.count("→")) == (12, 4, 1)
+    assert ("which --json lists: 30." in shown, "36 more of this kind" in shown) == (True, True)
 
 
 def test_text_of_strangers_stays_text(ran, capture):

@@ -39,6 +39,7 @@ EARLY_MAX, EARLY_BYTES_MAX = 1000, 4 << 20
 
 _PUBLISHING, _SUBSCRIBING = ("PUB", "XPUB"), ("SUB", "XSUB")
 _ROUTED = ("REQ", "REP", "DEALER", "ROUTER")
+_DELIMITER = (b"",)
 _STRICT = ("REQ", "REP")
 _NO_PAYLOAD = Payload("empty", "")
 _SUBSCRIPTIONS = {b"\x01": Payload("empty", "", "subscribe"), b"\x00": Payload("empty", "", "cancel")}
@@ -231,7 +232,7 @@ class Conversations:
     def _decode(self, message: WireMessage, side: Side) -> None:
         payload = message.payload = read_payload(message.body, self._protobuf, self._only_format, message.pattern)
         payload.way = side.way
-        if len(message.frames) > len(message.envelope) + 1:
+        if len(message.frames) > len(message.envelope) + 1 + (message.pattern == "publication"):
             self._decode_leading(message)
         if not payload.kind and message.pattern == "request":
             frames = message.frames[len(message.envelope) :]
@@ -258,7 +259,9 @@ class Conversations:
     def _route(self, message: WireMessage, side: Side) -> None:
         frames, socket, peer_socket = message.frames, side.socket, message.receiver_socket
         origin = self._origin(message, message.body)
-        if len(frames) > 1 and b"" in frames[:-1]:
+        if len(frames) == 2:
+            message.envelope = () if frames[0] else _DELIMITER
+        elif b"" in frames[:-1]:
             message.envelope = tuple(frames[: frames.index(b"") + 1])
         if origin is not None and socket != "REP" and _is_work(message, origin, side):
             self._pass_request(message, origin, side)
@@ -359,9 +362,10 @@ class Conversations:
         return request
 
     def _origin(self, message: WireMessage, content: bytes) -> WireMessage | None:
-        if message.sender.is_socket and message.sender_socket in ("REQ", "REP"):
+        sender = message.sender
+        if sender.is_socket and message.sender_socket in _STRICT:
             return None
-        key = (_program(message.sender), content)
+        key = (None if sender.is_socket else sender, content)  # all loose sockets may belong to one program
         origin = self._recent.get(key) or self._older.get(key)
         if origin is None or origin.connection == message.connection or message.time - origin.time > PASSED_SECONDS:
             return None
@@ -369,13 +373,14 @@ class Conversations:
         return origin if is_alike and origin.author is not message.sender and origin.hops < HOPS_MAX else None
 
     def _remember(self, message: WireMessage, content: bytes) -> None:
-        if message.receiver.is_socket and message.receiver_socket in ("REQ", "REP", "SUB"):
+        receiver = message.receiver
+        if receiver.is_socket and message.receiver_socket in ("REQ", "REP", "SUB"):
             return
-        key = (_program(message.receiver), content)
+        key = (None if receiver.is_socket else receiver, content)
         if message.pattern == "publication" and (twin := self._recent.get(key) or self._older.get(key)):
             twin.passed = True  # which of two equal messages is passed on cannot be seen
         self._recent[key] = message
-        self._recent_bytes += len(content) + min(message.size, RECENT_BYTES_MAX)
+        self._recent_bytes += len(content) + (message.size if message.size < RECENT_BYTES_MAX else RECENT_BYTES_MAX)
         if len(self._recent) > RECENT_MAX or self._recent_bytes > RECENT_BYTES_MAX * 2:
             self._older, self._recent, self._recent_bytes = self._recent, {}, 0
 
@@ -395,8 +400,3 @@ def _is_work(message: WireMessage, origin: WireMessage, side: Side) -> bool:
         return is_asked and (side.socket == "DEALER" or len(message.frames) > len(origin.frames))
     own = side.back.open.get(message.envelope)
     return side.socket != "ROUTER" or not own or own[0].body != message.body
-
-
-def _program(host: Host) -> Host | None:
-    """All sockets on the loopback address may belong to one program."""
-    return None if host.is_socket else host

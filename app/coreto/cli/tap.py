@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import gc
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 import msgspec
 
 from coreto.capture.files import read_capture, read_corrections, read_protos
+from coreto.capture.latest import Latest
 from coreto.capture.tap import Tap
 from coreto.cli.journals import header
 from coreto.cli.printing import CountingLine, say
@@ -17,12 +19,14 @@ from coreto.cli.statuses import DONE, USAGE, CommandError
 from coreto.cli.tap_summary import print_summary
 from coreto.journal.event import Event
 from coreto.journal.file import Header
-from coreto.journal.sink import Ring, Sink
-from coreto.journal.traffic import Sent
+from coreto.journal.sink import Sink
 from coreto.texts import _
+from coreto.texts.written import reason_of
 
 EVENTS_MAX, EVENTS_BYTES_MAX = 200_000, 64 << 20
 """How much of a capture a picture or a page gets; each message is two events."""
+GARBAGE_OBJECTS = 50_000
+"""Messages make few cycles, so looking for them as often as usual only costs time."""
 COMPOSE_ENDINGS = (".yml", ".yaml")
 
 
@@ -48,26 +52,30 @@ def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink
     places = [Path(place) for place in getattr(options, "proto", None) or ()]
     protos = read_protos(places or ([project] if project else sorted(beside.glob("*.proto"))))
     corrections = read_corrections(project or beside)
-    line = CountingLine(sys.stderr)
+    line, thresholds = CountingLine(sys.stderr), gc.get_threshold()
+    gc.set_threshold(GARBAGE_OBJECTS)
     try:
         return read_capture(
             paths, sink, protos=protos, corrections=corrections,
             progress=lambda count: line.show(_("Messages read: {count}", count=count)),
         )  # fmt: skip
     finally:
+        gc.set_threshold(*thresholds)
         line.clear()
 
 
-def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, list[Event]]:
+def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
     """Return the journal of captures, and say what of them could not be read."""
-    ring = Ring(EVENTS_MAX, EVENTS_BYTES_MAX)
-    summary = read_captures(paths, options, ring.record).summary()
+    latest = Latest(EVENTS_MAX, EVENTS_BYTES_MAX)
+    summary = read_captures(paths, options, latest.record).summary()
     for problem in summary.problems:
         say(problem)
     if not summary.hosts:
         raise CommandError(_("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets))
-    events = ring.events()
-    shown = sum(isinstance(event, Sent) and event.pattern != "subscription" for event in events)
+    try:
+        events, shown = latest.take(), latest.messages
+    except OSError as error:
+        raise CommandError(_("A temporary file cannot be written: {reason}", reason=reason_of(error))) from None
     if shown < summary.messages:
         say(_("Only the last {shown} of the {count} messages are shown.", shown=shown, count=summary.messages))
     return msgspec.structs.replace(header("tap"), started=summary.began), events

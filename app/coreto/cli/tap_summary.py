@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Iterator
 
 import msgspec
@@ -18,7 +19,7 @@ from coreto.output.results import Column, Rows
 from coreto.output.visible import visible, write_lines
 from coreto.texts import _
 
-ANNOUNCEMENTS_SHOWN, HOSTS_OF_A_ROLE = 10, 12
+ANNOUNCEMENTS_SHOWN, HOSTS_OF_A_ROLE, FINDINGS_OF_A_KIND = 10, 12, 4
 FORMAT_NAMES = {name: one.title for name, one in FORMATS.items()}
 INFERRED = "≈"
 
@@ -114,12 +115,23 @@ def _findings(summary: Summary) -> Iterator[str]:
         yield _("Findings: {count}. Begin with the first, since it may cause the others.", count=len(summary.findings))
     else:
         yield _("Nothing stands out in what was examined.")
-    cured = set()
+    shown: Counter[str] = Counter()
     for finding in summary.findings:
+        shown[finding.code] += 1
+        if shown[finding.code] > FINDINGS_OF_A_KIND and finding.code != "exited":
+            alike = [one for one in summary.findings if one.code == finding.code]
+            if finding is alike[-1]:
+                names = dict.fromkeys(one.names[0] for one in alike[FINDINGS_OF_A_KIND:])
+                words = _(
+                    "… and {count} more of this kind, which --json lists: {names}",
+                    count=len(alike) - FINDINGS_OF_A_KIND,
+                    names=", ".join(list(names)[:HOSTS_OF_A_ROLE]),
+                )
+                yield f"{'':12}{words}"
+            continue
         yield f"  {_moment(finding.time, summary)}  {_marked(finding.text, not finding.inferred)}"
         yield from (f"      │ {line}" for line in finding.lines)
-        if finding.cure and finding.code not in cured:
-            cured.add(finding.code)
+        if finding.cure and shown[finding.code] == 1:
             yield f"{'':12}→ {finding.cure}"
 
 

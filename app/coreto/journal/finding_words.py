@@ -54,6 +54,8 @@ _CAUSES = {
     ),
     ("refused", "both_connect"): N_("{host} and {peer} both try to connect to port {port} of the other; neither "
                                     "listens."),
+    ("no_client", "idle"): N_("Servers are connected to {host}, but no client is. These never connected to it: "
+                              "{idle}."),
     ("wrong_topic", "same"): N_(
         "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic, although many requests name it."
     ),
@@ -66,6 +68,7 @@ _CURES = {
                       "outside Docker."),),
     "wrong_socket": (
         N_("Connect it to port {better_port} of {better}, or correct the ports that {peer} binds."),
+        N_("A {socket} socket needs {needed}. Connect it to the port at which {peer} binds such a socket."),
         N_("That port takes only {fitting}. Check the socket type in {host}, and whether two ports of {peer} are "
            "swapped."),
         N_("Check the socket type in {host}, and whether two ports of {peer} are swapped."),

@@ -140,6 +140,7 @@ class Connecting:
                 "other": other,
                 "fitting": ", ".join(FITTING.get(other, ())),
             }
+            fields["needed"] = ", ".join(FITTING.get(socket, ())) if other else ""
             if not (socket and other):
                 fields["cause"] = "other_unknown" if socket else "own_unknown"
             better = [

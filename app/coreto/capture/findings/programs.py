@@ -9,7 +9,7 @@ from coreto.capture.findings.listing import FINDINGS_MAX, Case, Findings, Key
 from coreto.capture.formats.payloads import FORMATS, is_numbered
 from coreto.capture.hosts import Hosts
 from coreto.capture.meaning.words import says
-from coreto.capture.message import Host, WireMessage
+from coreto.capture.message import VISITOR, Host, WireMessage
 
 GONE_SECONDS = 5.0
 """The others must go on for this long: people stop their programs one after the other."""
@@ -19,6 +19,7 @@ BUSY_MESSAGES, BUSY_SECONDS = 5, 2.0
 """A client that has sent less, or for a shorter time, may simply have done its job."""
 IDLE_SECONDS = 10.0
 """Time for the first client to connect to a broker."""
+NAMES_SHOWN = 6
 CRASH_SECONDS = 2.0
 """A program that ends this soon after a message may have failed to decode it."""
 
@@ -85,13 +86,17 @@ class Programs:
 
     def _idle_brokers(self, now: float) -> dict[Key, Case]:
         """A client that connects to localhost inside its container leaves no trace in the capture."""
-        return {
-            ("no_client", (host,), ""): (host.first_time, "", {})
-            for host in self._hosts.all
-            if host.role == "broker" and host.first_time and now - host.first_time >= IDLE_SECONDS
-            and not (host.sent or self._hosts.is_partial or self._has_unread(host))
-            and all(link.peer.role == "server" for link in host.links if link.peer_socket)
-        }  # fmt: skip
+        cases: dict[Key, Case] = {}
+        for host in () if self._hosts.is_partial else self._hosts.all:
+            is_unused = (
+                host.role == "broker" and not host.sent and host.first_time and now - host.first_time >= IDLE_SECONDS
+            )
+            peers = [link.peer for link in host.links if link.peer_socket] if is_unused else []
+            if peers and all(peer.role == "server" for peer in peers) and not self._has_unread(host):
+                idle = [one.name for one in self._hosts.all if one.role not in _SERVING and one.name != VISITOR]
+                fields = {"cause": "idle", "idle": ", ".join(idle[:NAMES_SHOWN])} if idle else {}
+                cases["no_client", (host,), ""] = host.first_time, "", fields
+        return cases
 
     def _same_names(self) -> dict[Key, Case]:
         cases: dict[Key, Case] = {}
