@@ -9,8 +9,10 @@ several, is `unknown`.
 from __future__ import annotations
 
 import re
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator
+from operator import attrgetter
 
 from coreto.capture.corrections import Corrections
 from coreto.capture.formats.payloads import WORD_MAX, is_numbered, is_word, leaves
@@ -55,6 +57,7 @@ class Hosts:
         self._by_place: dict[str, Host] = {}
         self._by_name: dict[str, Host] = {}
         self._programs: dict[Program, Host] = {}
+        self._starts = sorted(set(layout.programs.values()), key=attrgetter("began"))
         self._stand_ins: dict[str, Host] = {}
         self._lost: dict[str, tuple[float, float]] = {}
         """The start and the end of each container that exited before its address was known."""
@@ -83,10 +86,10 @@ class Hosts:
     def somebody_at(self, address: str, time: float = 0.0) -> Host:
         """Return the program on a shared address that started at `time`, or else a stand-in for any of them."""
         machine = self.layout.machines.get(address, address)
-        started = {
-            program for place, program in self.layout.programs.items()
-            if time and place[0] == machine and abs(program.began - time) < SAME_START_SECONDS
-        }  # fmt: skip
+        first = (
+            bisect_left(self._starts, time - SAME_START_SECONDS, key=attrgetter("began")) if time else len(self._starts)
+        )
+        started = [one for one in self._starts[first : first + 2] if one.began < time + SAME_START_SECONDS]
         if len(started) == 1:
             return self._of_program(started.pop())
         if machine not in self._stand_ins:

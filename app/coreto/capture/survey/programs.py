@@ -55,7 +55,7 @@ def join_sockets(sockets: dict[Host, Socket], election_topic: str) -> dict[Place
 class _Joining:
     def __init__(self, sockets: dict[Host, Socket], election_topic: str) -> None:
         self._of = sockets
-        self._all = [socket for socket in sockets.values() if socket.kind]
+        self._all = list(sockets.values())
         self._election_topic = election_topic
         self._groups = {socket: _Group([socket], set(socket.strangers)) for socket in self._all}
         self._twins = _grouped((socket for socket in self._all if not socket.listens), self._purpose)
@@ -123,7 +123,7 @@ class _Joining:
             scores = {
                 other: votes / socket.tries + 0.1 * (other.answers or other.owes)
                 for other, votes in socket.votes.items()
-                if votes >= max(votes_min, VOTES_SHARE * socket.tries) and other.kind and self._may_share(socket, other)
+                if votes >= max(votes_min, VOTES_SHARE * socket.tries) and self._may_share(socket, other)
             }
             best = [other for other, score in scores.items() if score == max(scores.values())]
             if len({self._groups[other] for other in best}) == 1:
@@ -187,7 +187,7 @@ class _Joining:
             ]
             if not left or len({(one.sent, *sorted(one.topics)) for one in left}) > 1:
                 continue
-            owners = {self._groups[one] for one in twins if one not in left}
+            owners = {self._groups[one] for one in set(twins).difference(left)}
             for_clients = any(map(self._is_client, owners)) if owners else purpose[0] == "SUB" and not purpose[2]
             lacking = [
                 group for group in self._distinct()

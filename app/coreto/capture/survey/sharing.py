@@ -71,7 +71,7 @@ class Sharing:
         layout.machines = certain | {
             machine: machine for machine, count in named_on.items() if count > 1 and machine not in certain
         }
-        layout.programs = programs
+        layout.programs = {place: one for place, one in programs.items() if place[0] in layout.machines}
         return bool(layout.machines)
 
     def _certain(self) -> dict[str, str]:

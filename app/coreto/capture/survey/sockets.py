@@ -22,6 +22,7 @@ from coreto.capture.message import Host, Link, WireMessage
 from coreto.capture.wire.network import Network, Way, write_address
 from coreto.capture.wire.packets import Packets
 from coreto.capture.wire.tcp import Connections, Stream
+from coreto.capture.wire.zmtp import UNKNOWN_SOCKET
 
 SOCKETS_MAX = 20_000
 LOOKED_MAX = 80
@@ -37,16 +38,15 @@ RETRY_SECONDS = 0.5
 """A connection that follows a refusal this soon is a retry, and does not show when its program started."""
 
 
-@dataclass(eq=False, slots=True)
+@dataclass(eq=False, repr=False, slots=True)
 class Socket:
     """A socket that listens, or one connection of a socket that connects."""
 
     place: Place
     address: str
-    kind: str = ""
+    kind: str = UNKNOWN_SOCKET
     peer: Host | None = None
     """What it connects to; None if it listens."""
-    peer_kind: str = ""
     began: float = 0.0
     shows_start: bool = False
     ended: float = float("inf")
@@ -117,7 +117,7 @@ class Sockets:
 
     def link(self, host: Host, link: Link) -> None:
         if socket := self.of.get(host):
-            socket.kind, socket.peer_kind = link.socket, link.peer_socket
+            socket.kind = link.socket
             socket.peer = None if link.listens else link.peer
 
     def on_connection(self, side: Side) -> None:
