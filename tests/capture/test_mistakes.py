@@ -249,6 +249,16 @@ def test_bot_that_waits_for_a_reply_is_not_silent():
     assert codes(system.wire) == ["unanswered"]
 
 
+@pytest.mark.parametrize(("are_all_stopped", "expected"), [(False, ["unanswered"]), (True, [])])
+def test_capture_that_ends_as_a_server_goes_down_with_a_request(are_all_stopped, expected):
+    system = System()
+    system.request("ana", "beta", "list", answered=False)
+    system.kill("beta")
+    for ends in (system.asking, system.listening) if are_all_stopped else ():
+        ends["ana"][0].close()
+    assert codes(system.wire) == expected
+
+
 def test_bot_that_ends_while_the_others_go_on():
     system = System().chat(12)
     for ends in (system.asking, system.listening):

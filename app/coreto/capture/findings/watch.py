@@ -154,8 +154,9 @@ class Watch:
             is_young = now - request.time < patience
             if is_young and not is_over:
                 break
-            # No reply can come over a connection that the other end has closed.
-            if request.number > self._looked_at and (not is_young or side.back.stream.closes):
+            # No reply can come over a connection that the other end has closed; but all may have been stopped at once.
+            is_lost = side.back.stream.closes and request.author.connections > 0
+            if request.number > self._looked_at and (not is_young or is_lost):
                 self._looked_at = request.number
                 self._look_at_request(request, side)
         self._look_at_publications(now)
