@@ -7,6 +7,11 @@ from typing import Literal
 import msgspec
 
 Role = Literal["client", "broker", "proxy", "reference", "server", "unknown"]
+Act = Literal[
+    "login", "users", "list", "create", "publish", "direct", "rank", "servers", "heartbeat", "time", "election", "copy",
+    "post", "announcement", "",
+]  # fmt: skip
+"""What a message is for. `list` is that of the channels, and `servers` that of the reference."""
 
 
 class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -18,6 +23,12 @@ class Corrections(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     election_topic: str = "servers"
     coordinator_field: str | int = ""
     """The name or number of the field of an announcement that names the coordinator."""
+    kind_field: str | int = ""
+    """The name or number of the field that says what a message is for."""
+    text_field: str | int = ""
+    """The name or number of the field of a request to publish that has its text."""
+    kinds: dict[str, Act] = {}
+    """What the messages of a kind are for."""
     roles: dict[str, Role] = {}
     """Roles by the name or address of a host."""
     names: dict[str, str] = {}

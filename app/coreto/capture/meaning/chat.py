@@ -11,7 +11,8 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from coreto.capture.meaning.kinds import Act, Exchange, Form, Groups, Shape
+from coreto.capture.corrections import Act
+from coreto.capture.meaning.kinds import Exchange, Form, Groups, Shape
 from coreto.capture.meaning.said import Content, Leaf, Path
 from coreto.capture.meaning.words import says
 from coreto.capture.message import VISITOR
@@ -34,7 +35,7 @@ class Chat:
         self._groups = groups
         self._all = sorted((one for group in groups.values() for one in group), key=lambda one: one.wire.number)
         self._firsts = {one.wire.sender: one for one in reversed(self._all) if one.wire.sender.name != VISITOR}
-        self._words = {
+        self._words: dict[Shape, Act] = {
             shape: next((act for act in _ACTS if own[0].is_called(act)), "") for shape, own in groups.items()
         }
         self._find_posts(posts)

@@ -18,7 +18,7 @@ from coreto.capture.formats.payloads import WORD_MAX
 from coreto.capture.meaning.kinds import Exchange, Form, Groups, Shape
 from coreto.capture.meaning.said import Content, Leaf, is_identifier, words_in
 from coreto.capture.meaning.words import says
-from coreto.capture.message import Host, WireMessage
+from coreto.capture.message import VISITOR, Host, WireMessage
 
 REPEATS_MIN = 3
 ANNOUNCED_SECONDS = 5.0
@@ -133,7 +133,9 @@ class Cluster:
 
     def _find_upward(self, shapes: list[Shape]) -> None:
         everything = sorted((one for shape in shapes for one in self._groups[shape]), key=lambda one: -one.wire.number)
-        firsts = self.firsts = set({one.wire.sender: one for one in everything}.values())
+        firsts = self.firsts = set(
+            {one.wire.sender: one for one in everything if one.wire.sender.name != VISITOR}.values()
+        )
         beats = {}
         for shape in shapes:
             group = self._groups[shape]

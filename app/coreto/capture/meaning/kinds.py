@@ -12,20 +12,17 @@ from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
+from coreto.capture.corrections import Act
 from coreto.capture.formats.payloads import WORD_MAX
 from coreto.capture.meaning.said import Content, Leaf, Path, content_of
 from coreto.capture.meaning.words import names_logical_clock, says
-from coreto.capture.message import WireMessage
+from coreto.capture.message import VISITOR, WireMessage
 
 KINDS_MAX, NUMBER_MAX = 24, 1000
 """A field with more values, or with greater numbers, is no kind."""
 
 Lane = Literal["client", "reference", "peer", "topic", "post", ""]
 """Where a message goes: from a client, to the reference, between servers, to the topic of elections, to any other."""
-Act = Literal[
-    "login", "users", "list", "create", "publish", "direct", "rank", "servers", "heartbeat", "time", "election", "copy",
-    "post", "announcement", "",
-]  # fmt: skip
 Shape = tuple[Lane, Hashable]
 """Equal for messages of the same kind."""
 
@@ -40,12 +37,16 @@ class Exchange:
     kind: str = ""
     names: list[Leaf] = field(default_factory=list)
     """Its texts, other than its kind."""
+    told: Act | None = None
+    """What the user says that its kind is for."""
 
     @property
     def answer(self) -> Content | None:
         return content_of(self.reply) if self.reply else None
 
     def is_called(self, concept: str) -> bool:
+        if self.told is not None:
+            return concept == self.told
         return says(concept, self.kind) or says(concept, self.wire.payload.kind)
 
 
@@ -66,6 +67,7 @@ Groups = dict[Shape, list[Exchange]]
 
 def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | None:
     """Return the field that holds the kind, or None. `names` are texts that are known to be something else."""
+    sample = [one for one in sample if one.wire.sender.name != VISITOR] or sample  # it speaks for several clients
     values: dict[Path, list[tuple[Exchange, object]]] = defaultdict(list)
     for one in sample:
         for leaf in (*one.content.names, *one.content.counters):
@@ -87,6 +89,21 @@ def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | Non
     return max(scores, key=scores.__getitem__, default=None)
 
 
+def has_kinds(sample: Sequence[Exchange], path: Path, names: Collection[str]) -> bool:
+    """Whether a field that holds the kind elsewhere can do so here, where each sender has used only one kind so far."""
+    rows = {
+        (one.wire.sender, leaf.value)
+        for one in sample
+        for leaf in (*one.content.names, *one.content.counters)
+        if leaf.path == path
+    }
+    return (
+        bool(rows)
+        and len(rows) == len({sender for sender, _value in rows})
+        and all(value not in names for _sender, value in rows)
+    )
+
+
 def _could_be_kinds(path: Path, values: set[object], count: int, names: Collection[str]) -> bool:
     if all(isinstance(value, str) for value in values):
         return all(len(str(value)) <= WORD_MAX and value not in names for value in values)
@@ -94,9 +111,19 @@ def _could_be_kinds(path: Path, values: set[object], count: int, names: Collecti
     return is_small and 2 * len(values) <= count and not (path and names_logical_clock(path[-1]))
 
 
+def field_called(sample: Sequence[Exchange], name: str | int) -> Path | None:
+    """Return the field that the user wrote as `data.op`, `op` or `3`."""
+    paths = (path for one in sample for path in one.content.fields)
+    return next((path for path in paths if str(name) in (".".join(path), *path[-1:])), None) if name != "" else None
+
+
 def kind_of(wire: WireMessage, path: Path | None) -> str:
     value = None if path is None else content_of(wire).fields.get(path)
-    return str(value)[:WORD_MAX] if type(value) in (str, int) and value != "" else wire.payload.kind
+    if type(value) in (str, int) and value != "":
+        return str(value)[:WORD_MAX]
+    # Protobuf's first field is only a guess until behaviour confirms it: it may as well be the user.
+    payload = wire.payload
+    return "" if payload.format == "protobuf" and payload.value.get("1") == payload.kind else payload.kind
 
 
 def shape_of(lane: Lane, kind: str, content: Content) -> Shape:

@@ -11,15 +11,27 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence
 from copy import copy
+from dataclasses import replace
 from itertools import pairwise
 from statistics import median_low
 from typing import NamedTuple
 
-from coreto.capture.corrections import Corrections, key_of
+from coreto.capture.corrections import Act, Corrections, key_of
 from coreto.capture.hosts import Hosts
 from coreto.capture.meaning.chat import Chat
 from coreto.capture.meaning.coordinator import Announcement, Cluster, server_names
-from coreto.capture.meaning.kinds import Act, Exchange, Form, Groups, Lane, Shape, kind_field, kind_of, shape_of
+from coreto.capture.meaning.kinds import (
+    Exchange,
+    Form,
+    Groups,
+    Lane,
+    Shape,
+    field_called,
+    has_kinds,
+    kind_field,
+    kind_of,
+    shape_of,
+)
 from coreto.capture.meaning.lamport import Lamport
 from coreto.capture.meaning.said import Content, Leaf, Path, content_of, first_hop, seconds_of
 from coreto.capture.meaning.words import names_logical_clock, says
@@ -95,6 +107,10 @@ class Meaning:
                         self.is_stale or count < NEW_KIND or len(self._sample) > GROWTH * self._inferred_from
                     )
 
+    @property
+    def sampled(self) -> int:
+        return len(self._sample)
+
     def note_roles(self) -> None:
         """Take note that the roles of the hosts have been inferred again."""
         roles = [(host.role, host.name, host.alias) for host in self._hosts.all]
@@ -122,6 +138,7 @@ class Meaning:
         key = key_of(self._corrections.coordinator_field)
         self._cluster = Cluster(groups, names, data, max(median_low(times or [1]), 1), key)
         self._forms = chat.forms | self._cluster.forms
+        self._correct(groups)
         self._find_counters(list(self._sample.values()))
 
     def snapshot(self) -> Meaning:
@@ -145,7 +162,10 @@ class Meaning:
 
     def _sort(self, lanes: dict[Lane, list[Exchange]], names: set[str]) -> Groups:
         order: tuple[Lane, ...] = ("client", "reference", "peer", "topic")
-        self._kinds = {lane: kind_field(lanes[lane], names) for lane in order}
+        self._kinds = {
+            lane: field_called(lanes[lane], self._corrections.kind_field) or kind_field(lanes[lane], names)
+            for lane in order
+        }
         usual = next((path for path in self._kinds.values() if path is not None), None)
         is_worded = any(
             one.wire.payload.kind == str(one.content.fields.get(usual or ())) for one in lanes["client"][:1]
@@ -153,23 +173,23 @@ class Meaning:
         self._usual_kind = None if is_worded else usual
         groups: Groups = defaultdict(list)
         for lane in order:
-            # Where all messages are of one kind so far, that kind is in the same field as elsewhere.
-            values = (
-                {
-                    one.content.fields.get(usual)
-                    for one in lanes[lane]
-                    if usual in one.content.structure and type(one.content.fields[usual]) in (str, int)
-                }
-                if usual is not None
-                else set()
-            )
-            if self._kinds[lane] is None and len(values) == 1 and values.isdisjoint(names):
+            if self._kinds[lane] is None and usual is not None and has_kinds(lanes[lane], usual, names):
                 self._kinds[lane] = usual
             for one in lanes[lane]:
                 one.kind = kind_of(one.wire, self._kinds[lane])
+                one.told = self._corrections.kinds.get(one.kind)
                 one.names = [leaf for leaf in one.content.names if leaf.value != one.kind]
                 groups[shape_of(lane, one.kind, one.content)].append(one)
         return groups
+
+    def _correct(self, groups: Groups) -> None:
+        for shape, group in groups.items():
+            form = self._forms.get(shape, _UNKNOWN)
+            if (act := group[0].told) is not None:
+                form = replace(form, act=act, reason="corrected")
+            if form.act in ("publish", "direct"):
+                form = replace(form, text=field_called(group, self._corrections.text_field) or form.text)
+            self._forms[shape] = form
 
     def _find_counters(self, sample: Sequence[Exchange]) -> None:
         """Find the numbers that rise in the messages of each host, and those that replies merely repeat."""

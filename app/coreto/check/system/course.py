@@ -54,6 +54,7 @@ class Course(Visitor):
         if victim := self._victim():
             self._kill_and_restart(victim)
             self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
+            self._ask_every_server("list")
             self._try_the_election_again()
         self._cut()
         self._wait(printing.PRINT_SECONDS, self._all_had_time_to_print)
@@ -115,7 +116,7 @@ class Course(Visitor):
     def _work_calmly(self) -> None:
         since = self._stage.now()
         self._work(WORK_SECONDS, lambda: self._have_answered(self._seen.servers, self._three_intervals(), since))
-        self._bring_names()
+        self._ask_every_server("create", "login", "list")
         sent = self._stage.now()
         self._ask_for_list()
         self._look(self._seen.servers)
@@ -137,11 +138,11 @@ class Course(Visitor):
         )
         return (longest + 1) * (6 if is_rare else 3)
 
-    def _bring_names(self) -> None:
-        """Log in and create channels with names that no message has, so that a file has them only if they are stored.
-        Then ask every server for the list of channels."""
+    def _ask_every_server(self, *purposes: str) -> None:
+        """Create channels, log in, or list the channels. No message has the names that this brings, so a file has them
+        only if they are stored."""
         count = 2 * len(self._seen.servers)
-        for purpose in ("create", "login", "list"):
+        for purpose in purposes:
             calls = [call for call in self._seen.calls if call.purpose == purpose and call.reply and not call.mark]
             model = next((call for call in calls if call.is_accepted), next(iter(calls), None))
             for _turn in range(count if model and (purpose == "list" or model.user or model.channel) else 0):

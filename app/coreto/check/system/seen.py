@@ -12,8 +12,8 @@ from functools import cached_property
 from itertools import pairwise
 from typing import NamedTuple
 
+from coreto.capture.corrections import Act as Purpose
 from coreto.capture.formats.payloads import is_word
-from coreto.capture.meaning.kinds import Act as Purpose
 from coreto.capture.meaning.said import Leaf, Said
 from coreto.capture.meaning.words import says
 from coreto.capture.summary import Summary

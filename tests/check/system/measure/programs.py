@@ -6,7 +6,7 @@ its disk, its log and its timers through `self.world`. Requests are answered at 
 
 import json
 
-BURST, HEARTBEAT, SYNC, PAUSE, EXPIRY, CHANNELS, SUBSCRIPTIONS = 3, 4, 5, 2.0, 20.0, 5, 3
+BURST, HEARTBEAT, SYNC, PAUSE, EXPIRY, CHANNELS, SUBSCRIPTIONS = 3, 4, 5, 3.0, 20.0, 5, 3
 
 
 class Program:

@@ -82,6 +82,7 @@ class Program:
         fields |= {} if self.has("no-timestamp") else {"timestamp": stamp}
         fields |= {} if self.has("no-clock") else {"clock": self.clock}
         message = {"op": op, **fields}
+        self.net.print(f"sent {message}")
         if self.has("envelope"):
             message = message if self.has("flat") else {"service": op, "data": fields}
         elif self.has("portuguese"):
@@ -92,7 +93,7 @@ class Program:
             return to_protobuf(message)
         return json.dumps(message).encode() if self.has("json") else msgpack.packb(message)
 
-    def unpack(self, raw):
+    def unpack(self, raw, *, prints=True):
         if raw is None:
             return {}
         message = (
@@ -108,6 +109,8 @@ class Program:
             english = {word: key for key, word in PORTUGUESE.items()}
             message = {english.get(key, key): value for key, value in message.items()}
             message["op"] = english.get(message["op"], message["op"])
+        if prints:
+            self.net.print(f"got {message}")
         if not self.has("deaf-clock") and not (self.has("deaf-to-peers") and message["op"] == "clock"):
             self.clock = max(self.clock, message.get("clock", 0)) + self.has("ticks-on-receipt")
         return message
@@ -134,7 +137,7 @@ class Reference(Program):
         alive = [name for name in self.ranks if now - self.heard[name] < expiry]
         fields = {
             "rank": {"rank": self.ranks.get(request.get("user"))},
-            "list": {"list": alive},
+            "list": {"list": [f"{name}:{self.ranks[name]}" for name in alive]},
             "clock": {"time": now},
         }
         chosen = {"coordinator": max(alive)} if self.has("reference-elects") and alive else {}
@@ -171,7 +174,7 @@ class Server(Program):
 
     def peers(self):
         listed = [] if self.has("no-reference") else self.ask("reference", 5559, "list").get("list", [])
-        return [name for name in listed if name != self.name]
+        return [name for entry in listed if (name := entry.partition(":")[0]) != self.name]
 
     def load(self):
         raw = self.net.read(self.path)
@@ -228,7 +231,7 @@ class Server(Program):
 
     def serve(self, request):
         op = request["op"]
-        if self.has(f"refuses-{op}"):
+        if self.has(f"refuses-{op}") or (op == "message" and request["dst"] not in self.named("login")):
             return {"status": "erro"}
         if op in ("login", "channel"):
             self.store(op, request["user" if op == "login" else "channel"])
@@ -290,13 +293,12 @@ class Bot(Program):
     role = "bot"
 
     def hear(self, topic, raw):
-        message = self.unpack(raw)
+        message = self.unpack(raw, prints=False)
         if not self.has("prints-nothing") and not (self.has("prints-no-mark") and message["message"].startswith("qz")):
-            self.net.print(f"{topic}: {message['message']}")
+            self.net.print(f"{topic}: {message['message']} ({message.get('timestamp')}, {self.net.now()})")
 
     def request(self, op, **fields):
         fields |= {"id": str(uuid.UUID(int=self.chance.getrandbits(128)))} if self.has("ids") else {}
-        self.net.print(f"asking for {op}")
         return self.ask("broker", 5555, op, **fields)
 
     def life(self):

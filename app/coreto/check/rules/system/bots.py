@@ -202,9 +202,21 @@ def _creates_nothing(seen: System, name: str, wanted: int) -> Conclusion | None:
     """Conclude if a bot began to publish with too few channels in its list, and never asked for a new one."""
     calls = seen.bots[name]
     created = [call for call in calls if call.purpose == "create"]
-    if not all(call.purpose for call in calls) or not all(_existed(seen, call) for call in created):
+    # A request that was not understood creates nothing if it has no name but those that were there before.
+    known = {
+        text
+        for call in calls
+        if call.purpose in ("login", "list")
+        for text in (*call.request.texts, *seen.listed(call))
+    }
+    unknown = [call.request for call in calls if not call.purpose]
+    is_understood = all(
+        said.is_transparent and {leaf.value for leaf in said.content.names} <= {*known, seen.meaning.kind(said.wire)}
+        for said in unknown
+    )
+    if not is_understood or not all(_existed(seen, call) for call in created):
         return None
-    turns = [call for call in calls if call.purpose != "create"]
+    turns = [call for call in calls if call.purpose in ("list", "publish")]
     for call, following in pairwise(turns):
         if call.purpose == "list" and following.purpose == "publish" and 0 < len(seen.listed(call)) < wanted:
             sentence = _(
@@ -276,7 +288,7 @@ def _has_stopped(seen: System, name: str) -> Conclusion | None:
         is_clean = not entry.number and not any(
             says("trouble", one.text) for one in seen.log(name, entry.time + 1)[-3:]
         )
-        return Conclusion("wrong" if is_clean else "no verdict", sentence, (last.request,), lines, entry.time)
+        return Conclusion("wrong" if is_clean else "no verdict", sentence, (last.request,), lines, entry.time, needs=["P8"])
     end = min(seen.now, seen.time_of("stop"))
     got = [
         last.time,

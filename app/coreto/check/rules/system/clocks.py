@@ -107,8 +107,9 @@ def takes_maximum(seen: System) -> Conclusion:
                      count=_count(habit))  # fmt: skip
         return _accusation(sentence, habit)._replace(result="wrong" if bound else "differs")
     # A program has shown that it follows the rule once it has had to jump, and did.
+    busy = {name for name, calls in (*seen.bots.items(), *seen.served.items()) if len(calls) > CASES_MIN}
     shown = {second.sender for _first, second in telling}
-    if unshown := {*seen.bots, *(server for server in seen.servers if seen.answered(server))} - shown:
+    if unshown := busy - shown:
         return unsure(_("No message showed whether {names} take the maximum.", names=names(unshown)), needs="P21")
     return checked([second for _first, second in telling], CASES_MIN, needs="P21")
 

@@ -286,6 +286,12 @@ def keeps_one_coordinator(seen: System) -> Conclusion:
                 _("{name} was never replaced, so its return shows nothing.", name=outage.name), needs="P28 P29"
             )
         return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1])
+    # Without exchanges of the time: all followers name one coordinator, or it alone keeps announcing itself.
+    namings = [naming for naming in seen.namings if settled < naming.said.time < until]
+    agreed = {naming.server for naming in namings}
+    is_shown = {naming.said.author for naming in namings} | agreed >= set(seen.servers) or len(claims) >= CASES_MIN
+    if len(agreed) == 1 and is_shown and seen.successor(outage):
+        return ok(_("After the restart, {name} is the coordinator.", name=agreed.pop()), namings[-1].said)
     return unsure(_("No coordinator was recognised after the restart."), needs="P27")
 
 

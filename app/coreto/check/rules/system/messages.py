@@ -36,16 +36,16 @@ REPLY_FIELDS = dict.fromkeys(("login", "channel", "publish", "message"), ("statu
     "list": ("list",),
 }
 """A reply needs one of these fields."""
-FROZEN_SECONDS = 5.0
+FROZEN_SECONDS = 10.0
 """A timestamp with seconds that stays the same for this long is not the time of sending."""
 
 
 def governed(seen: System, *, with_reference: bool = True) -> list[Said]:
     """Return the messages whose form the assignment fixes. That leaves out replication, whose format is free, what a
-    broker says by itself, and the refusal of a request that the check made up. `with_reference`: also the reference's
-    replies."""
+    broker says by itself, and the refusal of a request that the check had to make up. `with_reference`: also the
+    reference's replies."""
     requests = [call.request for calls in seen.bots.values() for call in calls]
-    replies = [one.reply for served in seen.served.values() for one in served if one.reply and _is_fair(one)]
+    replies = [one.reply for served in seen.served.values() for one in served if one.reply and _is_fair(seen, one)]
     upward = [said for requests in seen.to_reference.values() for said in requests]
     answered = [*seen.sideways, *(upward if with_reference else ())]
     replies += [seen.replies[said.number] for said in answered if said.number in seen.replies]
@@ -54,8 +54,8 @@ def governed(seen: System, *, with_reference: bool = True) -> list[Said]:
     return sorted(found, key=lambda said: said.number)
 
 
-def _is_fair(served: Served) -> bool:
-    return served.call.request.sender != VISITOR or served.call.is_accepted
+def _is_fair(seen: System, served: Served) -> bool:
+    return served.call.request.sender != VISITOR or served.call.is_accepted or "envelope" in seen.edition.demands
 
 
 def lacking(messages: list[Said], lacks: Callable[[Said], bool]) -> list[Said]:
@@ -265,7 +265,7 @@ def _with_fields(seen: System) -> Iterator[tuple[Said, str, tuple[str, ...], boo
     for said in requests:
         if said.is_transparent and ((service := service_of(said)) or said.sender in seen.bots):
             yield said, service, REQUEST_FIELDS.get(service, ()), True
-    replies = [(one.request, one.reply) for served in seen.served.values() for one in served if _is_fair(one)]
+    replies = [(one.request, one.reply) for served in seen.served.values() for one in served if _is_fair(seen, one)]
     for request, reply in (*replies, *((said, seen.replies.get(said.number)) for said in upward)):
         if reply is not None and reply.is_transparent and request.wire.kind in REPLY_FIELDS:
             yield reply, request.wire.kind, REPLY_FIELDS[request.wire.kind], False
@@ -337,21 +337,17 @@ def _echoes_time(request: Said, reply: Said) -> bool:
 
 
 def _frozen(messages: list[Said]) -> Conclusion | None:
-    """Conclude if a program's own requests keep one timestamp. A float of 32 bits has steps of two minutes."""
+    """Conclude if a program keeps one timestamp for long, in messages at several moments. A single message may have
+    waited before it left, and a float of 32 bits has steps of two minutes."""
     sent: dict[tuple[str, frozenset[object]], list[Said]] = defaultdict(list)
     for said in messages:
-        if said.pattern != "publication":
-            sent[said.author, _precise_times(said)].append(said)
+        times, request = _precise_times(said), said.wire.request
+        if times and said.pattern != "publication" and not (request and times <= _precise_times(Said(request))):
+            sent[said.author, times].append(said)
     for (name, times), same in sent.items():
         is_coarse = any(isinstance(value, float) and value % 128 == 0 for value in times)
-        is_own = len({said.body for said in same}) >= CASES_MIN and not any(
-            said.wire.request and times <= _precise_times(Said(said.wire.request)) for said in same
-        )
-        if times and is_own and not is_coarse and same[-1].time - same[0].time > FROZEN_SECONDS:
-            sentence = _(
-                "{name} sent the same timestamp for {seconds} s.",
-                name=name,
-                seconds=round(same[-1].time - same[0].time),
-            )
-            return wrong(sentence, same[0], same[-1])
+        moments = {said.time // (FROZEN_SECONDS / 5) for said in {said.body: said for said in same}.values()}
+        if not is_coarse and len(moments) > CASES_MIN + 1:
+            seconds = round(same[-1].time - same[0].time)
+            return wrong(_("{name} sent the same timestamp for {seconds} s.", name=name, seconds=seconds), same[0], same[-1])
     return None

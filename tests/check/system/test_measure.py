@@ -1,0 +1,89 @@
+"""The judge against planted faults. `python -m tests.check.system.measure` runs many more seeds."""
+
+import msgspec
+import pytest
+
+from coreto.check.rules.system.catalogue import RULES
+from coreto.check.system.report import judge
+from tests.check.system.measure import variation
+from tests.check.system.measure.seeds import Case, case_of, named, outcomes, recording_of, report_of
+
+
+def results_of(case):
+    report = report_of(recording_of(case))
+    print(case, *(f"{one.rule} {one.result}: {one.cause}" for one in report.verdicts if one.result != "ok"), sep="\n")
+    return report.results()
+
+
+def planted(mixins, part, *disguises):
+    """Return a case with a variation that is in no set."""
+    return Case(0, "2026", part, 2, (variation.Variation(mixins), *named(*disguises).disguises))
+
+
+@pytest.mark.parametrize("seed", range(32))
+def test_crossed_seed_gets_no_false_verdict(seed):
+    case = case_of(seed)
+    assert [one for one in outcomes(case, results_of(case)) if one[1] in ("false wrong", "false ok", "missed")] == []
+
+
+def test_each_rule_names_a_removal_that_breaks_it():
+    removals = {one.name: one.breaks for one in variation.REMOVALS}
+    assert [rule.number for rule in RULES if rule.number not in removals.get(rule.habit, ())] == ["P1", "P2"]
+
+
+def test_system_without_a_coordinator_neither_asks_nor_elects_nor_announces():
+    results = results_of(named("NoCoordinator", "Nonsense"))
+    assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
+
+
+def test_copies_on_the_topic_of_elections_announce_nobody():
+    assert results_of(named("NoSecondElection", "OneTopic", part=5))["P29"] == "wrong"
+
+
+def test_bot_is_not_blamed_for_a_request_that_died_with_its_server():
+    class DiesWithARequest:
+        class World:
+            def do(self, what, name, others=()):
+                if what == "kill" and not self.recording.record.acts[1:]:
+                    bot = self.running["bot-1"]
+                    self.running[name].serve = lambda _request: None
+                    self.turns.rotate(1 - self.turns.index(name) - 2)
+                    assert bot.send_message("geral") is None
+                    self.timers[:] = [timer for timer in self.timers if timer[2] is not bot]  # it waits for ever
+                    self.timers.sort()
+                return super().do(what, name, others)
+
+    results = results_of(planted(DiesWithARequest, 5))
+    assert (results["P33"], results["P19"], results["P4"]) == ("ok", "ok", "ok")
+
+
+def test_file_that_the_kill_tears_is_fragile_and_not_wrong():
+    class Torn:
+        class World:
+            def on_kill(self, name):
+                super().on_kill(name)
+                self.disk(name)["/data/records.jsonl"] = b'{"logins": ["'
+
+        class Server:
+            def load(self):
+                self.world.disk(self.name).clear()
+                return []
+
+    assert results_of(planted(Torn, 1))["P11"] == "fragile"
+
+
+def test_record_gives_the_same_verdicts_when_it_is_read_again():
+    recording = recording_of(named("NoLogin", "Portuguese", "UnnamedOneof"))
+    assert judge(recording.record) == report_of(recording)
+
+
+def test_size_of_the_group_is_judged_only_if_it_is_given():
+    record = recording_of(named(part=1)).record
+    unknown = msgspec.structs.replace(
+        record.edition, numbers=msgspec.structs.replace(record.edition.numbers, members=None)
+    )
+    assert [judge(record, unknown.with_members(size)).results().get("P35") for size in (None, 1, 2)] == [
+        None,
+        "ok",
+        "wrong",
+    ]
