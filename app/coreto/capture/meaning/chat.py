@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 
 from coreto.capture.corrections import Act
 from coreto.capture.meaning.kinds import Exchange, Form, Groups, Shape
-from coreto.capture.meaning.said import Content, Leaf, Path
+from coreto.capture.meaning.said import Content, Leaf, Path, words_in
 from coreto.capture.meaning.words import says
 from coreto.capture.message import VISITOR
 
@@ -54,7 +54,19 @@ class Chat:
             leaf for leaf in reply.leaves if leaf.is_listed and type(leaf.value) is str and leaf not in reply.times
         ]
         own = {str(leaf.value) for leaf in listed if leaf.path in self.list_paths or not self.list_paths}
-        return own or self.channels & reply.tokens
+        if own:
+            return own
+        # The names may be the words of one string, or the keys of one map.
+        own = self.channels & reply.tokens
+        joined = [words for text in reply.texts if len(words := words_in(text)) > 1 and own.intersection(words)]
+        maps = {leaf.path[:depth] for leaf in reply.leaves for depth, key in enumerate(leaf.path) if key in own}
+        keys = {
+            leaf.path[len(outer)]
+            for outer in maps
+            for leaf in reply.leaves
+            if leaf.path[: len(outer)] == outer != leaf.path
+        }
+        return own.union(keys, *joined) - {""}
 
     # Publishing.
 

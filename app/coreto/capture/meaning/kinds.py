@@ -77,9 +77,9 @@ def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | Non
     for path, rows in values.items():
         distinct, covered = {value for _one, value in rows}, {one.content.structure for one, _value in rows}
         is_named = bool(path) and says("kind", path[-1])
-        is_number = not isinstance(rows[0][1], str)
+        may_lack = rows[0][0].wire.format == "protobuf"
         # Protobuf leaves out the first value of an enum.
-        if len(distinct) > KINDS_MAX or len(covered) < max(len(structures) - is_number, min(len(structures), 2)):
+        if len(distinct) > KINDS_MAX or len(covered) < max(len(structures) - may_lack, min(len(structures), 2)):
             continue
         if len({(one.wire.sender, value) for one, value in rows}) == len({one.wire.sender for one, _value in rows}):
             continue  # the name or the rank of the sender

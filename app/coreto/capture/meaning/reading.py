@@ -324,7 +324,7 @@ class Meaning:
         if reply.request is None or self.lane(reply) != "reference":
             return None
         content, asked = content_of(reply), content_of(reply.request).fields
-        if named := [leaf for leaf in content.counters if says("rank", leaf.key)]:
+        if named := [leaf for leaf in content.counters if says("rank", leaf.key) and not says("coordinator", leaf.key)]:
             return int(named[0].value)  # type: ignore[call-overload,no-any-return]
         clock = self.clock(reply)
         small = [

@@ -77,13 +77,13 @@ class System(Seen):
     @cached_property
     def ranks(self) -> dict[str, int]:
         """The first rank of each server that got one."""
-        replies = {
-            server: [self.replies[said.number] for said in own if said.number in self.replies]
-            for server, own in self.to_reference.items()
-        }
-        found = {server: (self.meaning.rank(reply.wire) for reply in own[:3]) for server, own in replies.items()}
-        firsts = {server: next((rank for rank in ranks if rank is not None), None) for server, ranks in found.items()}
-        return {server: rank for server, rank in firsts.items() if rank is not None}
+        found = {}
+        for server, requests in self.to_reference.items():
+            asked = sorted(requests[:5], key=lambda said: self.meaning.act(said.wire) != "rank")
+            ranks = (self.meaning.rank(self.replies[said.number].wire) for said in asked if said.number in self.replies)
+            if (rank := next((rank for rank in ranks if rank is not None), None)) is not None:
+                found[server] = rank
+        return found
 
     # Between servers.
 

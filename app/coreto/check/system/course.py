@@ -235,8 +235,9 @@ class Course(Visitor):
         if self._all_is_stored():
             return
         self._note("stop")
-        for server in self._seen.servers:
-            self._stage.do("stop", server)
+        servers = self._seen.servers
+        for place, server in enumerate(servers):
+            self._stage.do("stop", server, servers[place + 1 :])
         self._look(self._seen.servers)
 
     # What the steps wait for.

@@ -50,7 +50,7 @@ def look(member: Member, files: Mapping[str, bytes], wanted: Collection[str], ti
 def _stored(member: Member, path: str, raw: bytes, forms: Mapping[str, set[bytes]]) -> Stored:
     content = b"\n".join([path.encode("utf-8", "replace"), *_readings(raw)])
     lower = content.lower()
-    holds = {found.decode() for found in _MARK.findall(content)}
+    holds = {found.decode() for found in _MARK.findall(lower)}
     holds |= {text for text, ways in forms.items() if any(way in lower for way in ways)}
     sample = raw[: 1 << 16]
     is_dense = len(sample) >= OPAQUE_BYTES and len(zlib.compress(sample, 1)) > OPAQUE_RATIO * len(sample)

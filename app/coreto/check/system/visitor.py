@@ -60,7 +60,8 @@ class Stage(Protocol):
         """Subscribe to every topic: a publisher sends nothing that nobody has subscribed to."""
 
     def do(self, what: Deed, name: str, others: Sequence[str] = ()) -> bool:
-        """Kill, restart or stop a container, cut it from `others`, or heal. Return False if it had already exited."""
+        """Kill, restart or stop a container, cut it from `others`, or heal. Return False if it had already exited.
+        `others` may be stopped at the same time."""
 
     def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
         """Return the files that a container could have written, and whether these are all."""

@@ -288,7 +288,9 @@ def _has_stopped(seen: System, name: str) -> Conclusion | None:
         is_clean = not entry.number and not any(
             says("trouble", one.text) for one in seen.log(name, entry.time + 1)[-3:]
         )
-        return Conclusion("wrong" if is_clean else "no verdict", sentence, (last.request,), lines, entry.time, needs=["P8"])
+        return Conclusion(
+            "wrong" if is_clean else "no verdict", sentence, (last.request,), lines, entry.time, needs=["P8"]
+        )
     end = min(seen.now, seen.time_of("stop"))
     got = [
         last.time,
@@ -300,7 +302,12 @@ def _has_stopped(seen: System, name: str) -> Conclusion | None:
         end,
     ]
     was_left_alone = any(after - before > QUIET_SECONDS for before, after in pairwise(got))
-    if end - last.time > SILENT_SECONDS and was_left_alone and (last.is_accepted or last.time < seen.calm_until):
+    longest = max((other.time - one.reply.time for one, other in pairwise(calls) if one.reply), default=0.0)
+    if (
+        end - last.time > max(SILENT_SECONDS, 2 * longest)
+        and was_left_alone
+        and (last.is_accepted or last.time < seen.calm_until)
+    ):
         sentence = _("{name} got its last reply after {count} messages, and then sent nothing for {seconds} s.",
                      name=name, count=count, seconds=round(end - last.time))  # fmt: skip
         return wrong(sentence, last.request, last.reply, lines=last_lines(seen, name, seen.now, 3))

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 
 from coreto.capture.formats.payloads import FORMATS
 from coreto.capture.meaning.said import Said
+from coreto.capture.meaning.words import says
 from coreto.check.rules.system.rule import CASES_MIN, Conclusion, checked, last_lines, names, ok, unsure, worst, wrong
 from coreto.check.system.coordination import System
 from coreto.check.system.course import PERSON, SETTLE_SECONDS
@@ -144,7 +145,9 @@ def _leaves_unanswered(seen: System, server: str) -> Conclusion | None:
     if not any(one.reply for one in served):
         return wrong(_("{name} received requests, and answered none.", name=server), by_bots[0].request, lines=lines)
     first = by_bots[0]
-    has_stopped = not any(one.reply for one in served if one.request.number > first.request.number)
+    has_stopped = end - first.request.time > SETTLE_SECONDS and not any(
+        one.reply for one in served if one.request.number > first.request.number
+    )
     is_of_a_kind = not any(one.reply for one in served if one.call.purpose == first.call.purpose)
     if len(by_bots) >= CASES_MIN or has_stopped or (is_of_a_kind and len(open_) > 1):
         sentence = _("Requests that {name} never answered: {count}.", name=server, count=len(open_))
@@ -260,7 +263,11 @@ def _with_fields(seen: System) -> Iterator[tuple[Said, str, tuple[str, ...], boo
         called, due = said.value_of("service"), SERVICES.get(seen.meaning.act(said.wire), "")
         if called in SERVICES.values():
             return str(called)
-        return "" if (said.sender, due) in used or seen.meaning.reason(said.wire) == "left" or due == "clock" else due
+        reason = seen.meaning.reason(said.wire)
+        is_doubtful = reason == "left" or (
+            said in upward and reason != "first" and not says({"list": "list"}.get(due, "heartbeat"), str(called))
+        )
+        return "" if (said.sender, due) in used or is_doubtful else due
 
     for said in requests:
         if said.is_transparent and ((service := service_of(said)) or said.sender in seen.bots):
@@ -349,5 +356,7 @@ def _frozen(messages: list[Said]) -> Conclusion | None:
         moments = {said.time // (FROZEN_SECONDS / 5) for said in {said.body: said for said in same}.values()}
         if not is_coarse and len(moments) > CASES_MIN + 1:
             seconds = round(same[-1].time - same[0].time)
-            return wrong(_("{name} sent the same timestamp for {seconds} s.", name=name, seconds=seconds), same[0], same[-1])
+            return wrong(
+                _("{name} sent the same timestamp for {seconds} s.", name=name, seconds=seconds), same[0], same[-1]
+            )
     return None

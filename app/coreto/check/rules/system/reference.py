@@ -69,7 +69,6 @@ def keeps_list(seen: System) -> Conclusion:
     if not seen.reference or not seen.listings:
         return unsure(_("No list of servers was recognised."), needs="P24")
     lists = [reply for _request, reply in seen.listings]
-    fullest = max(lists, key=lambda reply: len(seen.meaning.servers_in(reply.wire)))
     for reply in (reply for reply in lists if reply.time > seen.calm_until):
         counts = Counter(
             (leaf.path, leaf.value) for leaf in reply.leaves if leaf.is_listed and isinstance(leaf.value, str)
@@ -80,8 +79,9 @@ def keeps_list(seen: System) -> Conclusion:
             if count > 1 and name in seen.meaning.server_names() and not says("coordinator", _path[-1])
         ]:
             return wrong(_("The list has {name} twice.", name=twice[0]), reply)
-    if all(reply.is_transparent and not _numbers(seen, reply) for reply in lists):
-        return wrong(_("The list has names, but no ranks."), fullest)
+    asked = [reply for reply in lists if seen.meaning.act(reply.wire) == "servers"]
+    if asked and all(reply.is_transparent and not _numbers(seen, reply) for reply in lists):
+        return wrong(_("The list has names, but no ranks."), asked[-1])
     found = [_after_death(seen, outage) for outage in seen.outages if seen.survivors_of(outage)]
     sentence = _("The dead server was not seen to leave the list. The assignment sets no time limit for that.")
     best = next((one for one in found if one and one.result == "ok"), None) or worst(found)
@@ -138,12 +138,11 @@ def _beats(seen: System, server: str) -> Conclusion:
     earlier = [said for said in sent if said.time < end]
     served = seen.answered(server, earlier[-1].time if earlier else 0.0, end)
     seconds = served[-1].request.time - served[0].request.time if served else 0.0
-    gaps = [gap for gap in seen.gaps(server, earlier, (0.0, end)) if gap]
-    is_counting = wanted and (
-        not sent or (all(abs(gap - wanted) <= 1 for gap in gaps) and seconds > HEARTBEAT_SECONDS / 6)
-    )
-    is_overdue = (seconds > HEARTBEAT_SECONDS and len(served) >= 3 * (wanted or 1)) or (
-        is_counting and len(served) >= 3 * (wanted or 1)
+    # A heartbeat that goes by the time may still come. One that went by the messages, or never came at all, will not.
+    gaps = seen.gaps(server, [*requests[:1], *earlier], (0.0, end))
+    is_counting = wanted and gaps and all(abs(gap - wanted) <= 1 for gap in gaps) and seconds > HEARTBEAT_SECONDS / 6
+    is_overdue = len(served) >= 3 * (wanted or 1) and (
+        seconds > HEARTBEAT_SECONDS or is_counting or (wanted and not sent)
     )
     unknown = [
         said

@@ -16,7 +16,7 @@ MISSING_SHARE = 0.25
 NEAR_LINES = 6
 """A publication that is printed on several lines has its fields within so many lines of its text."""
 
-_TIME = re.compile(r"(?<![\d:+-])\d{1,2}:\d\d(?::\d\d)?|\d{9,}|\d\.\d+[eE]\+?\d+")
+_TIME = re.compile(r"\d{1,2}[:h]\d\d[:m]\d\d|(?<![\d:+-])\d{1,2}:\d\d|\d{9,}|\d\.\d+[eE]\+?\d+")
 
 
 def displays(seen: System) -> Conclusion:
@@ -60,7 +60,7 @@ def _incomplete(seen: System, printed: Printed) -> Conclusion | None:
     lines = [entry.text for entry in seen.log(printed.name)]
     texts = {call.mark for call in seen.calls_for("publish")}
     marks = [texts.intersection(MARK.findall(line)) for line in lines]
-    is_one_line = any(one and other and one != other for one, other in pairwise(marks))
+    is_one_line = sum(bool(one and other and one != other) for one, other in pairwise(marks)) >= CASES_MIN
     near, best = 0 if is_one_line else NEAR_LINES, (False, 0)
     for said in printed.shown[:20]:
         own = set(marks_in(said)) - set(MARK.findall(said.wire.topic))
