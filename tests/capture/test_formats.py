@@ -246,3 +246,16 @@ def test_lamport_field_is_found_or_said_to_be_unread(encode, formats, field, rea
     assert (summary.formats, summary.lamport, summary.lamport_reason) == (formats, field, reason)
     assert len(summary.problems) == (reason == "unread")
     assert formats[0] in FORMAT_NAMES or reason == "unread"
+
+
+@pytest.mark.parametrize(
+    ("inner", "value"),
+    [
+        (protobuf({5: "#sala7486"}), {"5": "#sala7486"}),
+        (protobuf({6: "x" * 33, 7: "y" * 10}), {"6": "x" * 33, "7": "y" * 10}),
+        (b"20" + b"x" * 48, "20" + "x" * 48),  # also field 6, of 48 bytes
+        (b"*oi* gente", "*oi* gente"),
+    ],
+)
+def test_nested_message_of_printable_bytes_is_told_from_a_text(inner, value):
+    assert read_payload(protobuf({2: inner}), decoder()).value == {"2": value}

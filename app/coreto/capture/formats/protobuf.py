@@ -327,8 +327,11 @@ def _guess(wire: int, value: Any, depth: int) -> object:  # noqa: ANN401 -- an i
         (real,) = unpack("<d" if wire == _FIXED64 else "<f", value)
         return real if 1e-9 < abs(real) < 1e19 else int.from_bytes(value, "little", signed=True)
     text = as_printable(value)
-    # A message whose first field is a string begins with a line feed, and may look like text.
-    if text is not None and not text.startswith("\n"):
+    # A message of strings looks like text if its tags and lengths are printable. But a text that begins with two
+    # letters or digits is far more likely a text, even if its second byte happens to be its length.
+    if text is not None and (not text or value[0] & 7 != _BYTES or value[:2].isalnum()):
         return text
     inner = _split(value) if depth < DEPTH_MAX else None
+    if text is not None and inner and text[0] != "\n" and any(one[1] != _BYTES for one in inner):
+        return text
     return _guessed(inner, depth + 1) if inner else value if text is None else text
