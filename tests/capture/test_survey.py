@@ -102,6 +102,15 @@ def test_socket_that_nothing_places_is_unknown_with_its_reason(read):
     assert any("to which program these sockets belong: PUB:" in sentence for sentence in summary.unexamined)
 
 
+def test_socket_for_one_question_is_placed_by_a_name_in_a_numbered_field(read):
+    system = System("protobuf").chat(12)
+    system.wire.wait(1)
+    system.clocks["beta"] += 50  # as if it had read messages that the capture lacks
+    system.asking["beta"] = system.wire.connect(SERVERS["beta"], "REQ", "10.0.0.4", "REP", 5559)
+    system.ask_reference("beta", "heartbeat")
+    assert roles(read(moved(system.wire.packets, HERE, HERE))) == EXPECTED
+
+
 def test_correction_names_a_program_by_any_of_its_ports(read):
     told = Corrections(names={"127.0.0.1:5556": "meio"}, roles={"127.0.0.1:5558": "unknown"})
     found = roles(read(moved(System().chat().wire.packets, HERE, HERE), corrections=told))

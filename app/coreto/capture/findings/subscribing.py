@@ -111,7 +111,7 @@ class Subscribing:
 
     def has_unseen_reader(self, topic: str) -> bool:
         """Whether a proxy has asked for a topic for a subscriber that the capture does not show."""
-        return any(one and topic.startswith(one) for one in self._forwarded - self._wanted)
+        return any(topic.startswith(one) for one in self._forwarded - self._wanted)
 
     def look(self, now: float) -> None:
         cases: dict[Key, Case] = {}

@@ -201,11 +201,16 @@ class Watch:
         """A capture of one host or one port lacks the connections on which the proxy passes publications on."""
         is_whole = not (self._hosts.is_partial or self._has_unread(proxy) or self.subscribing.has_unseen_reader(topic))
         lacks_clients = any(host.role == "broker" and _has_one_port(host) for host in self._hosts.all)
-        return is_whole and not lacks_clients and any("PUB" in link.socket for link in proxy.links)
+        outlets = [link for link in proxy.links if "PUB" in link.socket]
+        return is_whole and not lacks_clients and bool(outlets) and not any(link.is_inferred for link in outlets)
 
     def _look_at_heartbeats(self, now: float) -> None:
         reference = next((host for host in self._hosts.all if host.role == "reference"), None)
         servers = [host for host in self._hosts.all if host.role == "server" and not host.is_socket]
+        if reference is not None and any(
+            link.peer.role == "unknown" and link.peer.addresses for link in reference.links
+        ):
+            servers = [host for host in servers if self._beats[host]]  # that socket may send anybody's heartbeats
         for server in servers if reference is not None else ():
             if (self._hosts.is_partial or server.addresses) and all(
                 link.peer is not reference for link in server.links

@@ -63,7 +63,7 @@ class Socket:
     """How often another socket had already sent the Lamport value of one of its messages."""
     strangers: set[Socket] = field(default_factory=set)
     relays: set[Socket] = field(default_factory=set)
-    """The sockets whose messages it passes on."""
+    """The sockets whose messages it passes on, or that pass on its messages."""
     stamp_sent: int = -1
     stamp_known: int = -1
     last_time: float = 0.0
@@ -188,6 +188,7 @@ class Sockets:
         if message.origin is not None and sender.listens:
             if (inlet := self.of.get(message.origin.receiver)) and inlet.listens and inlet is not sender:
                 sender.relays.add(inlet)
+                inlet.relays.add(sender)
         else:
             sender.sent += 1
             if sender.sent <= LOOKED_MAX:
