@@ -92,7 +92,8 @@ def test_list_has_the_rules_about_systems_with_the_demand_of_each_edition():
     rows = {row["rule"]: row for row in json.loads(listed("--json"))["rules"]}
     assert {f"P{number}" for number in range(1, 34)} < set(rows)
     assert set(rows["P27"]) == set(rows["C6"])
-    title, old, new = listed("p27").splitlines()
+    title, old, new, *explanation = listed("p27").splitlines()
+    assert any(line.startswith("    Fix: ") for line in explanation)
     assert title == "P27  Servers ask the coordinator for the time"
     assert (old.split(",")[0].strip(), new.split(",")[0].strip()) == ("Assignment 2025", "Assignment 2026")
 
