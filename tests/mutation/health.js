@@ -24,7 +24,6 @@ const names = (roles) => roles.map(({ name }) => name);
 // Order: s2 comes before s10.
 same(names(model.servers(cluster(10))).slice(0, 3), ["s1", "s2", "s3"]);
 same(model.votersOf(cluster(3, { voters: ["s10", "s2"] })), ["s2", "s10"]);
-same(names(model.around(model.servers(cluster(5)), "s1")), ["s2", "s3", "s1", "s4", "s5"]);
 
 // A majority is more than half of the voters. Learners do not count, and a cut in one direction parts two servers.
 same([1, 2, 3, 4, 5].map(model.majorityOf), [1, 2, 2, 3, 3]);

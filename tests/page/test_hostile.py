@@ -16,9 +16,10 @@ from coreto.journal.events import (
     ServerListed,
     Violated,
 )
-from coreto.page.drawing import KINDS, draw_usual
+from coreto.page.drawing import KINDS, draw
 from coreto.page.frames import recorded
 from coreto.page.recording import write_page
+from coreto.views.picture.choice import usual, whole
 from tests.support.journals import BEGUN, sent
 
 HTML = "<img src=x onerror=alert(1)></script><script>alert(2)</script>"
@@ -64,7 +65,8 @@ def test_exported_page_contains_no_script_from_the_journal():
 @pytest.mark.parametrize("kind", KINDS)
 def test_diagram_of_a_hostile_journal_does_not_contain_injected_html(kind):
     events = [event for event in hostile(HTML) if event.time < 1e15]
-    svg = draw_usual(events, kind, "en")
+    window = whole(events) if kind == "plots" else usual(events)
+    svg = draw(events, kind, window.since, window.until, "en", window.last)
     assert "<img" not in svg
     assert "<script" not in svg
 

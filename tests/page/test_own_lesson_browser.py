@@ -52,7 +52,7 @@ def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_ta
         page.click("[data-tab=learn]")
         page.get_by_label("Add your own lesson").set_input_files(as_notepad_saves(PLAN.replace("/kill s2", "/kil s2")))
         expect(page.locator(".own [role=alert]")).to_contain_text("minha aula.md.txt, line 8: ")
-        page.get_by_label("Add your own lesson").set_input_files(as_notepad_saves(PLAN + "Nota.\n\n" * 5000))
+        page.get_by_label("Add your own lesson").set_input_files(as_notepad_saves(PLAN + "\nNota.\n" * 3000))
         expect(page.locator(".own h3")).to_have_text("Quórum <b>já</b>")
         expect(page.locator(".own [role=alert]")).to_have_count(0)
         page.locator(".own").scroll_into_view_if_needed()

@@ -67,7 +67,7 @@ def test_lesson_says_which_commands_it_types():
     )
     lesson.go_on(cluster)
     step = lesson.go_on(cluster)
-    assert (step.commands, step.sentences[0]) == (("/kill s3",), "The lesson now types this for you: /kill s3")
+    assert (step.commands, step.sentences[0]) == (("/kill s3",), "The scenario now types this for you: /kill s3")
 
 
 def test_prompt_of_a_cluster_does_not_blame_a_flag_for_a_silent_reference(session, chat, monkeypatch):

@@ -144,7 +144,7 @@ class Classroom(Part):
         if name in _ours()["en"]:
             return _Run({lang: named[name] for lang, named in _ours().items()})
         own = next((lesson for lesson in self._own().read()[0] if lesson.name == name), None)
-        return own and _Run(dict.fromkeys(LANGUAGES, own))
+        return None if own is None else _Run(dict.fromkeys(LANGUAGES, own))
 
     async def _show(self, call: Call) -> Answer:
         asked = call.body(Present)

@@ -37,15 +37,6 @@ def draw(events: Sequence[Event], kind: Kind, since: float, until: float, lang: 
         return draw_svg(events, DiagramFilter(window=window))
 
 
-def draw_usual(events: Sequence[Event], kind: Kind, lang: str) -> str:
-    """Return the default picture of a journal. If it is a plot, it covers the whole journal. If it is a diagram, it
-    shows the latest election, or the latest events if there was no election."""
-    from coreto.views.picture.choice import usual, whole
-
-    window = whole(events) if kind == "plots" else usual(events)
-    return draw(events, kind, window.since, window.until, lang, window.last)
-
-
 def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[Kind, list[dict[str, object]]]:
     """Draw the plots of a journal and a diagram for each chapter, because an exported page cannot draw them later.
 

@@ -102,7 +102,7 @@ function Voter({ role, full, speaks }) {
 function Exchange({ ends, middle, told, look = "" }) {
   if (!middle || !ends.includes(middle)) {
     const cut = isCut(page.state, ends[0].name, ends[1].name) && electionTexts().arrows.cut;
-    return html`<li class="exchange ${cut ? "bad" : "idle"} ${look}"><b>${cut}</b></li>`;
+    return html`<li class="exchange ${cut ? "bad" : "idle"} ${look}"><p>${cut && look && `${ends[0].name} ↔ ${ends[1].name}: `}<b>${cut}</b></p></li>`;
   }
   const other = ends[0] === middle ? ends[1] : ends[0];
   const { says, to } = exchangeOf(page.state, middle, other, told?.event);
