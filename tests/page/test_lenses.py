@@ -1,5 +1,7 @@
 """Each lens in a real browser: what is on the screen is recomputed, and compared with the journal."""
 
+import re
+
 import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
@@ -43,8 +45,10 @@ def check_sums(events, *, by_the_book, is_from_zero=True):
     counters, carried = {}, {}
     for event in events:
         before = counters.get(event["who"], 0)
-        if not is_from_zero and event["who"] not in counters:  # its earlier events are not drawn
-            before = numbers(event["note"])[0] if "receive" in event["looks"] else event["value"] - 1
+        if not is_from_zero:  # events that are not drawn have been counted too
+            shown = int(re.findall(r"\d+", event["note"])[0]) if "receive" in event["looks"] else event["value"] - 1
+            assert shown >= before
+            before = shown
         if "receive" in event["looks"]:
             came = carried[event["message"]]
             assert event["note"] == f"max({before},{came}){'+1' if by_the_book else ''}"

@@ -76,10 +76,13 @@ export function follow(shown) {
   app.draw();
 }
 
+/** A sandbox and the rule of a count do not depend on the action. @param {import("./types.js").Card} card */
+const needsAction = (card) => !card.moves.length && tabOf(card) !== "lamport";
+
 export function showCard() {
   const card = cardNow();
   if (!card || isInviting()) showPlain("learn");
-  else if (isOpen()) showPlain(tabOf(card));
+  else if (isOpen() && needsAction(card)) showPlain(tabOf(card));
   else showResult(card);
 }
 
@@ -142,7 +145,7 @@ export const advance = () =>
     const card = cardNow();
     if (!shown || !card || mustWait()) return;
     if (!isOpen()) return goTo({ lesson: shown.lesson, card: shown.card + 1 });
-    if (card.action.length) showPlain(tabOf(card));
+    if (card.action.length && needsAction(card)) showPlain(tabOf(card));
     const outcomes = await act(card);
     if (outcomes) await goTo({ ...shown, is_answered: true, outcomes });
   });
