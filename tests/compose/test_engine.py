@@ -18,13 +18,13 @@ CLIENTS = {
     "windows": """echo '{"Server": {"Os": "windows"}}'""",
     "no_compose": "[ $1 != compose ] && echo {}",
 }
+# What `version` and `info` print, in one.
 DOCKER = {
     "Server": {"Version": "28.5.2"}, "MemoryLimit": True, "PidsLimit": True, "CgroupDriver": "systemd",
     "CgroupVersion": "2", "ClientInfo": {"Plugins": [{"Name": "buildx"}]},
 }  # fmt: skip
 ROOTLESS = {"SecurityOptions": ["name=rootless"]}
 PODMAN = {"cgroupManager": "systemd", "cgroupVersion": "v2", "cgroupControllers": ["memory", "pids"]}
-"""What `version` and `info` print, in one."""
 
 
 @pytest.fixture
@@ -67,12 +67,23 @@ def test_each_lack_has_its_own_sentence(code, install):
 )
 def test_doctor_says_what_an_engine_cannot_do(install, program, answer, lacks):
     install(program, f"echo '{json.dumps(answer)}'")
-    install("docker-compose", "")
+    install("docker-compose", "echo 2.40.3")
     (finding,) = check_docker()
     every = ["without BuildKit", "DETACH_NETNS", "cannot limit", "cannot pause", "podman-docker", "health checks"]
     assert [lack for lack in every if lack in finding.found + finding.advice] == lacks
     assert finding.level == ("warn" if lacks else "ok")
     assert finding.found.startswith("Podman" if "podman" in f"{program}{answer}".lower() else "Docker 2")
+
+
+@pytest.mark.parametrize(
+    ("compose", "socket", "cure"),
+    [("exit 1", 0, "2 or newer"), ("echo 1.29.2", 0, "2 or newer"), ("echo 5", 1, "socket")],
+)
+def test_podman_without_a_working_compose_says_which_part_is_missing(install, compose, socket, cure):
+    install("podman", f"[ $1 = compose ] && exit {socket}; echo '{json.dumps({'host': PODMAN})}'")
+    install("docker-compose", compose)
+    with pytest.raises(EngineError, match=cure):
+        Engine.find()
 
 
 def test_client_gets_no_variable_that_it_does_not_need(install, monkeypatch):

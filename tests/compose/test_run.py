@@ -151,7 +151,7 @@ flood:
   command: [python, -c, "print('x' * 100_000); print('line\\\\n' * 5000); raise KeyError(3)"]
 """
 WALLS_PROGRAM = """
-import os, pathlib, threading, time
+import os, pathlib, socket, threading, time
 print(*(repr(os.environ.get(name)) for name in ("TEACHER", "SEEN", "OWN", "PRICE")))
 for path in ("/all/deep/data", "/all/deep"):
     try:
@@ -159,6 +159,10 @@ for path in ("/all/deep/data", "/all/deep"):
     except OSError:
         print("fixed", path)
 pathlib.Path("/outside").write_text("x")
+try:
+    socket.create_connection((socket.gethostbyname("walls").rpartition(".")[0] + ".1", 9), 1)
+except OSError as error:
+    pathlib.Path("/gateway").write_text(type(error).__name__)
 try:
     for count in range(200):
         threading.Thread(target=time.sleep, args=(600,), daemon=True).start()
@@ -177,6 +181,8 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
         run.start()
         wait_until(lambda: {run.state(name) for name in run.containers} == {"down"}, "all have exited", SECONDS)
         assert "/outside" in run.changed_files("walls")
+        is_answered = run.read_files("walls", "/gateway").contents["/gateway"] == b"ConnectionRefusedError"
+        assert not is_answered or engine.traits.is_rootless  # there the gateway is not the machine
         network = engine.run("network", "inspect", "--format={{.Internal}} {{.Options}}", f"{name_of(run)}-default")
     assert network.startswith("true ")
     assert "inhibit_ipv4:true" in network or engine.traits.is_podman

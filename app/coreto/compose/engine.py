@@ -177,8 +177,11 @@ class Engine:
         """Podman passes `compose` on to another program, which calls it back through its socket."""
         folders = [os.environ.get("PATH", ""), *(os.path.expanduser(f"{one}/cli-plugins") for one in _PLUGINS)]  # noqa: PTH111 -- it raises no error
         self._compose = shutil.which("docker-compose", path=os.pathsep.join(folders)) or ""
-        if not self._compose:
-            sentence = _("Podman needs Docker Compose: install docker-compose. podman-compose cannot take its place.")
+        version = ""
+        with contextlib.suppress(ComposeError):
+            version = self.run("version", "--short", program=self._compose) if self._compose else ""
+        if not version or version.startswith("1."):
+            sentence = _("Podman needs docker-compose, version 2 or newer. podman-compose cannot take its place.")
             raise EngineError("no_compose", sentence)
         try:
             self.run("compose", "ls", seconds=PROBE_SECONDS)

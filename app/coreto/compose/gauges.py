@@ -22,7 +22,7 @@ from coreto.texts import _
 READINGS_KEPT = 8
 RESERVE_BYTES, RESERVE_BYTES_MIN = 2 << 30, 100 << 20
 """A project is stopped before less than the first is free. On a disk that was nearly full at the start, it may use
-half of what was free, down to the second."""
+three quarters of what was free, down to the second."""
 STOPPING_SECONDS = 4.0
 """Time to notice and kill, in which the project writes on."""
 _READINGS = "while echo $(date +%s.%N) $(stat -f -c '%a %S' /); do sleep 0.5; done"
@@ -54,7 +54,7 @@ class DiskWatch:
         self._readings: deque[tuple[int, float]] = deque(maxlen=READINGS_KEPT // 2)
 
     def is_nearly_full(self, free: int, now: float) -> bool:
-        self._reserve = self._reserve or max(RESERVE_BYTES_MIN, min(RESERVE_BYTES, free // 2))
+        self._reserve = self._reserve or max(RESERVE_BYTES_MIN, min(RESERVE_BYTES, free // 4))
         self._readings.append((free, now))
         before, then = self._readings[0]
         rate = max(0, before - free) / max(now - then, 1.0)
