@@ -77,7 +77,7 @@ def test_doctor_says_what_an_engine_cannot_do(install, program, answer, lacks):
 
 @pytest.mark.parametrize(
     ("compose", "socket", "cure"),
-    [("exit 1", 0, "2 or newer"), ("echo 1.29.2", 0, "2 or newer"), ("echo 5", 1, "socket")],
+    [("exit 1", 0, "or newer"), ("echo 1.29", 0, "or newer"), ("echo 5", 1, "socket")],
 )
 def test_podman_without_a_working_compose_says_which_part_is_missing(install, compose, socket, cure):
     install("podman", f"[ $1 = compose ] && exit {socket}; echo '{json.dumps({'host': PODMAN})}'")

@@ -4,7 +4,7 @@ import struct
 
 import pytest
 
-from coreto.compose.podman import OwnNamesFilter, without_inner_stamps
+from coreto.compose.podman import FollowedLines, OwnNamesFilter, without_inner_stamps
 
 HEADER = struct.pack("<IHHiIII", 0xA1B2C3D4, 2, 4, 0, 0, 65535, 1)
 
@@ -25,3 +25,12 @@ def test_only_lookups_of_the_projects_names_are_removed(size):
 def test_stamps_between_the_pieces_of_a_line_go_and_the_programs_own_stay():
     stamp, own = "2026-03-01T12:00:00.123456789-03:00 ", "2026-03-01T12:00:00.123Z "
     assert without_inner_stamps(f"{stamp}at {own}half{stamp} whole{stamp}") == f"{stamp}at {own}half whole"
+
+
+def test_second_reading_of_a_log_gives_the_lines_that_were_not_followed():
+    stamps = [f"2026-03-01T12:00:00.00000000{digit}Z" for digit in range(5)]
+    followed = FollowedLines()
+    assert all(map(followed.note, [stamps[1], stamps[3], "Error:"]))
+    assert followed.since() == 1772366399
+    again = [stamps[number] for number in (0, 1, 1, 2, 3, 4)]
+    assert list(map(followed.is_new, again)) == [False, False, True, True, False, True]

@@ -192,7 +192,9 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
     assert seen.lives == {"walls": ["started", 0], "inner": ["started", 137 * limited], "flood": ["started", 1]}
     assert "KeyError: 3" in seen.lines["flood"][-10:]
     assert max(map(len, seen.lines["flood"])) <= 2000
-    assert any("were left out" in line for line in seen.lines["flood"])
+    left_out = [int(line.split()[1]) for line in seen.lines["flood"] if "were left out" in line]
+    assert left_out
+    assert sum(left_out) + seen.lines["flood"].count("line") >= 4990  # the traceback may have cut a line in two
     assert not run.folder.exists()
 
 

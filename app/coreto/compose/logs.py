@@ -13,7 +13,7 @@ from coreto.texts import _
 
 FIRST_LINES, LAST_LINES = 200, 50
 """The lines that are kept of each second. The last ones explain a crash."""
-ERROR_LINES, ERROR_SECONDS = 9, 2
+ERROR_LINES, ERROR_SECONDS = 9, 10
 """The last lines on the error stream, in the last seconds of a container, are taken for the reason of its crash."""
 LEFT_OUT = re.compile(r"\[Coreto\] \D*\d+ ")
 """Begins the line that stands for those that were left out, in either language."""

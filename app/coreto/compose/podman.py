@@ -1,13 +1,16 @@
 """Makes up for what Podman does differently: its bridges have an address, its own name server answers there, and its
-logs have a timestamp on each piece of a line."""
+logs have a timestamp on each piece of a line and end too early."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Collection
+from datetime import datetime
 from typing import Literal
 
 from coreto.capture.wire.dns import read_lookup
+
+STAMPS_KEPT = 1_000
 
 _STAMP = re.compile(r"(?<!^)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(Z|[+-]\d\d:\d\d) ")
 _FILE_HEADER, _PACKET_HEADER, _ETHERNET, _IP_MIN, _UDP_HEADER = 24, 16, 14, 20, 8
@@ -16,6 +19,33 @@ _IPV4, _UDP = b"\x08\x00", 17
 
 def without_inner_stamps(text: str) -> str:
     return _STAMP.sub("", text)
+
+
+class FollowedLines:
+    """When a container exits, Podman's `logs --follow` skips lines and ends early. So the end of the log is read
+    again, and this tells which lines are new. Many lines can have one stamp."""
+
+    def __init__(self) -> None:
+        self._counts: dict[str, int] = {}
+
+    def note(self, stamp: str) -> bool:
+        """Note a line that was followed; it is always new."""
+        if _STAMP.fullmatch(f" {stamp} ", 1):  # else it is a remark of the client
+            self._counts[stamp] = self._counts.get(stamp, 0) + 1
+            if len(self._counts) > STAMPS_KEPT:
+                del self._counts[next(iter(self._counts))]
+        return True
+
+    def since(self) -> int | None:
+        """Return the Unix time from which to read again, or None if no line was followed."""
+        return int(datetime.fromisoformat(next(iter(self._counts))).timestamp()) - 1 if self._counts else None
+
+    def is_new(self, stamp: str) -> bool:
+        """Whether the next line of the second reading was not followed."""
+        if stamp in self._counts:
+            self._counts[stamp] -= 1
+            return self._counts[stamp] < 0
+        return stamp > next(iter(self._counts), "")
 
 
 def wall_rules(table: str, bridges: Collection[str]) -> str:

@@ -155,6 +155,10 @@ class Run:
     def containers(self) -> dict[str, Container]:
         return dict(self._plan.containers)
 
+    def now(self) -> float:
+        """Return the Unix time on the engine's clock."""
+        return self._gauges.clock.now()[1]
+
     def state(self, name: str) -> State:
         """`killed`: on purpose; `down`: by itself."""
         if name not in self._plan.containers:

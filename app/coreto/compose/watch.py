@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime
 from functools import partial
-from typing import Any, Literal, Protocol
+from typing import IO, Any, Literal, Protocol
 
 from coreto.compose import helper
 from coreto.compose.builds import read_line
@@ -27,7 +27,7 @@ from coreto.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
 from coreto.compose.gauges import EngineClock
 from coreto.compose.logs import ERROR_LINES, Throttle, last_errors
 from coreto.compose.plan import Plan
-from coreto.compose.podman import OwnNamesFilter, without_inner_stamps
+from coreto.compose.podman import FollowedLines, OwnNamesFilter, without_inner_stamps
 from coreto.texts import _
 
 NEWS_MAX = 2_000
@@ -189,7 +189,7 @@ class Watch:
         life = details["State"]["StartedAt"]
         if life.startswith("0001") or life == self._lives.get(name):
             return
-        since = [f"--since={self._ends[name]}"] if name in self._ends else []
+        since = f"--since={self._ends.get(name, 1)}"
         self._lives[name], self.states[name] = life, "running"
         networks = details["NetworkSettings"]["Networks"] or {}
         self.addresses[name] = [one["IPAddress"] for one in networks.values() if one["IPAddress"]]
@@ -197,8 +197,8 @@ class Watch:
             self._observer.name(address, name)
         self._observer.started(name, self._unix_time(life))
         self._throttles[name] = Throttle()
-        process = self._engine.spawn("logs", "--follow", "--timestamps", *since, details["Id"])
-        self._read(process, partial(self._follow, process, name))
+        process = self._engine.spawn("logs", "--follow", "--timestamps", since, details["Id"])
+        self._read(process, partial(self._follow, process, name, since))
 
     def _note_line(self, name: str, text: str, moment: float) -> None:
         self.logs.setdefault(name, deque(maxlen=LINES_KEPT)).append(text)
@@ -258,23 +258,33 @@ class Watch:
                 self._put(partial(self._observer.feed, kept, source))
         raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
 
-    def _follow(self, process: subprocess.Popen[bytes], name: str) -> None:
+    def _follow(self, process: subprocess.Popen[bytes], name: str, first: str) -> None:
+        """`first`: the option that leaves out the container's earlier lives."""
         assert process.stdout is not None
-        throttle = self._throttles[name]
-        while (line := read_line(process.stdout)) is not None:
-            stamp, _space, text = line.partition(" ")
-            text = without_inner_stamps(text) if self._engine.traits.is_podman else text
-            for shown in throttle.take(text, self._unix_time(stamp)):
-                self._put(partial(self._note_line, name, *shown))
+        followed = FollowedLines()
+        self._take_lines(process.stdout, name, followed.note)
         while not self._finished.is_set():  # the log can end a moment before the container does
             state = self._engine.inspect(self._plan.docker_name(name))[0]["State"]
             if not state["Running"]:
+                if self._engine.traits.is_podman:
+                    since = f"--since={followed.since()}" if followed.since() else first
+                    with self._engine.spawn("logs", "--timestamps", since, self._plan.docker_name(name)) as rest:
+                        assert rest.stdout is not None
+                        self._take_lines(rest.stdout, name, followed.is_new)
                 has_crashed = state["ExitCode"] and name not in self.doomed
                 ended = self._unix_time(state["FinishedAt"])
                 errors = last_errors(self._engine, self._plan.docker_name(name), ended) if has_crashed else []
                 self._put(partial(self._note_exit, name, state, errors))
                 return
             self._finished.wait(SLICE_SECONDS)
+
+    def _take_lines(self, log: IO[bytes], name: str, is_new: Callable[[str], bool]) -> None:
+        throttle = self._throttles[name]
+        while (line := read_line(log)) is not None:
+            stamp, _space, text = line.partition(" ")
+            text = without_inner_stamps(text) if self._engine.traits.is_podman else text
+            for shown in throttle.take(text, self._unix_time(stamp)) if is_new(stamp) else ():
+                self._put(partial(self._note_line, name, *shown))
 
     def _unix_time(self, stamp: str) -> float:
         try:

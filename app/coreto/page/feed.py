@@ -16,7 +16,7 @@ import heapq
 import time
 import zlib
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from operator import attrgetter
 from pathlib import Path
 
@@ -80,7 +80,9 @@ class Feed:
     """Creates the frames of a running cluster, and keeps them for the browsers. `record` and `events` may be called
     from any thread. Only one thread may call the other methods."""
 
-    def __init__(self) -> None:
+    def __init__(self, now: Callable[[], float] = time.time) -> None:
+        """`now` reads the clock that the events are stamped by."""
+        self._now = now
         self._queue = EventQueue()
         self.record = self._queue.record
         self._frames = Frames(repeats=True)
@@ -103,7 +105,7 @@ class Feed:
         if state_events or traffic:
             self._past_state_events.extend(state_events)
             self._past.add(traffic)
-            self.add(self._frames.frame(heapq.merge(state_events, traffic, key=_time), time.time()))
+            self.add(self._frames.frame(heapq.merge(state_events, traffic, key=_time), self._now()))
 
     def add(self, frame: Frame) -> None:
         self._kept.append(_kept(frame))

@@ -29,7 +29,7 @@ class ProjectPage(Details):
         """`export` returns the run as one HTML file. `trouble` shows an error message to the user."""
         super().__init__()
         self._export = export
-        self._feed = Feed()
+        self._feed = Feed(project.run.now)
         # A feed keeps messages only while it is read, and a user who opens the page late wants the past too.
         self._reader = self._feed.read()
         next(self._reader)
