@@ -125,6 +125,8 @@ def test_project_is_seen_broken_and_removed(engine, tmp_path, context):
         assert run.state("alfa") == "killed"
         assert seen.lines["beta"].count("beta is ready") == 2
         assert len(left_behind(engine, name_of(run))) >= 11
+        run.stop("bot-2", "bot-3")
+        assert [run.state(f"bot-{number}") for number in (1, 2, 3)] == ["running", "killed", "killed"]
 
     assert (seen.lives["alfa"], seen.lives["beta"]) == (["started", "killed"], ["started", "killed", "started"])
     assert seen.is_finished
@@ -182,7 +184,8 @@ def test_project_stays_within_its_walls(engine, tmp_path, monkeypatch):
         wait_until(lambda: {run.state(name) for name in run.containers} == {"down"}, "all have exited", SECONDS)
         assert "/outside" in run.changed_files("walls")
         is_answered = run.read_files("walls", "/gateway").contents["/gateway"] == b"ConnectionRefusedError"
-        assert not is_answered or engine.traits.is_rootless  # there the gateway is not the machine
+        if engine.traits.is_podman and not engine.traits.is_rootless:  # only there is the first address the machine's
+            assert not is_answered
         network = engine.run("network", "inspect", "--format={{.Internal}} {{.Options}}", f"{name_of(run)}-default")
     assert network.startswith("true ")
     assert "inhibit_ipv4:true" in network or engine.traits.is_podman

@@ -202,11 +202,11 @@ class Run:
     # Faults.
 
     def kill(self, name: str) -> None:
-        self._end_container(name, "kill")
+        self._end_containers([name], "kill")
 
-    def stop(self, name: str) -> None:
-        """End a container as `docker compose stop` does: it may first say goodbye."""
-        self._end_container(name, "stop", "-t", str(STOP_SECONDS))
+    def stop(self, *names: str) -> None:
+        """End containers at once, as `docker compose stop` does: each may first say goodbye."""
+        self._end_containers(names, "stop", "-t", str(STOP_SECONDS))
 
     def pause(self, name: str) -> None:
         if not self._engine.traits.can_pause:
@@ -224,7 +224,7 @@ class Run:
             is_alive = self.state(name) in ("running", "paused")
             self._note(Restart(name).event())
             if is_alive:
-                self._end_container(name, "kill", is_noted=False)
+                self._end_containers([name], "kill", is_noted=False)
             self._firewalls.forget(name)
             with self._watch.starting():
                 self._engine.run("start", self._plan.docker_name(name))
@@ -333,20 +333,21 @@ class Run:
         if self.state(name) not in ("running", "paused"):
             raise ComposeError(_("{name} is down: type /restart {name} to start it.", name=name))
 
-    def _end_container(self, name: str, *command: str, is_noted: bool = True) -> None:
+    def _end_containers(self, names: Sequence[str], *command: str, is_noted: bool = True) -> None:
         with self._acting:
             with self.lock:
-                self._admit(name)
-                self._watch.doomed.add(name)
-                if is_noted:
+                for name in names:
+                    self._admit(name)
+                self._watch.doomed.update(names)
+                for name in names if is_noted else ():
                     self._note(Kill(name).event())
             try:
-                self._engine.run(*command, self._plan.docker_name(name))
+                self._engine.run(*command, *map(self._plan.docker_name, names))
             except ComposeError:
-                if self._is_alive(name):
-                    self._watch.doomed.discard(name)
+                if alive := list(filter(self._is_alive, names)):
+                    self._watch.doomed.difference_update(alive)
                     raise
-            self._watch.wait_until(lambda: name not in self._watch.doomed)
+            self._watch.wait_until(lambda: self._watch.doomed.isdisjoint(names))
 
     def _is_alive(self, name: str) -> bool:
         """Ask the engine: a container may have exited by itself a moment ago."""

@@ -175,7 +175,7 @@ class _Stage:
             case "kill":
                 self._run.kill(name)
             case "stop":
-                self._run.stop(name)
+                self._run.stop(name, *(one for one in others if one != name and self._run.state(one) == "running"))
             case "restart":
                 self._run.restart(name)
             case "cut":
