@@ -11,6 +11,8 @@ ROOT = Path(__file__).parents[2]
 MODULES = sorted((ROOT / "app/coreto").rglob("*.py"))
 LONGEST_MODULE = 800
 LONGEST_FUNCTION = 70
+UNFORMATTED_MAX = 75
+"""Files in .prettierignore. Lower it when you take one out."""
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -70,3 +72,9 @@ def test_no_modules_import_each_other_in_a_circle():
     """Imports inside functions and for types count too. The error lists the modules of the circle."""
     graph = grimp.build_graph("coreto", cache_dir=None)
     TopologicalSorter({module: graph.find_modules_directly_imported_by(module) for module in graph.modules}).prepare()
+
+
+def test_list_of_unformatted_javascript_only_shrinks():
+    listed = [line for line in (ROOT / ".prettierignore").read_text("utf-8").splitlines() if not line.startswith("#")]
+    assert len(listed) <= UNFORMATTED_MAX
+    assert not [line for line in listed if "*" in line or (ROOT / line).is_dir()]

@@ -12,7 +12,7 @@ from contextlib import suppress
 import pytest
 import zmq
 
-from tests.support.quick import TESTS, is_listed, only_computing
+from tests.support.quick import LISTED, TESTS, is_listed, only_computing
 
 
 def open_zmq_socket():
@@ -59,3 +59,7 @@ def test_nearest_line_of_the_list_decides():
     assert is_listed(TESTS / "wire/test_new.py")
     assert not is_listed(TESTS / "wire/test_codec.py")
     assert not is_listed(TESTS / "system/test_chat.py")
+
+
+def test_everything_on_the_list_exists():
+    assert [path for path in LISTED if not path.exists()] == []

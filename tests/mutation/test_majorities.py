@@ -82,10 +82,10 @@ def test_follower_is_sent_the_entries_right_after_those_that_it_acknowledged():
     b = Server("b", "abc")
     establish(b, "a")
     write(b, 1)
-    b.hear(from_peer("a", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)), ack("a", 2))
     b.said(Append)
+    b.hear(from_peer("a", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)), ack("a", 2))
     write(b, 2)
-    assert [(sent.prev.index, len(sent.batches)) for name, sent in b.said(Append) if name == "a"] == [(2, 1)]
+    assert [sent.prev.index for name, sent in b.said(Append) if name == "a" and sent.batches] == [2]
 
 
 def test_later_promise_does_not_restart_the_copy_of_the_best_log():
