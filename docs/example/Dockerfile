@@ -1,0 +1,5 @@
+FROM python:3.11-slim
+RUN pip install --no-cache-dir pyzmq msgpack
+ENV PYTHONUNBUFFERED=1
+WORKDIR /app
+COPY *.py ./
