@@ -17,6 +17,7 @@ from tests.support.captures import Wire, pcap
 
 PROJECT = Path(programs.__file__).parent
 HEADER = pcap([])
+programs.PAUSE, programs.EXPIRY = 2.0, 18.0  # simulated time is free, and messages are not
 
 
 def small_edition(name="2026", part=None):

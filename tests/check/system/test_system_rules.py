@@ -73,11 +73,13 @@ def test_correct_system_follows_every_rule(habits, how):
         ("server-deaf-clock", {"part": 3}, "P23"),
         ("one-rank", {"part": 3}, "P24"),
         ("no-reference", {"part": 3}, "P24"),
+        ("long-expiry", {"part": 3}, "P25"),
         ("no-heartbeat", {"part": 3}, "P26"),
         ("rare-heartbeat", {"part": 3}, "P26"),
         ("late-heartbeat", {"part": 3}, "P26"),
         ("rare-sync", {"part": 4}, "P27"),
         ("announces-once", {"part": 4, "servers": 3}, "P29"),
+        ("announces-once", {"part": 4}, "P29"),
         ("no-election", {"part": 4, "servers": 3}, "P28"),
         ("no-replication", {}, "P31"),
         ("gives-up broker-keeps-the-dead", {}, "P33"),
@@ -102,9 +104,7 @@ def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_no
         ("no-catch-up one-volume", {}, {"P32": "fragile"}),
         ("no-volume", {"part": 1}, {"P11": "fragile"}),
         ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
-        ("long-expiry", {"part": 3}, {"P25": "no verdict"}),
         ("prints-no-mark", {"part": 2}, {"P17": "no verdict"}),
-        ("announces-once", {"part": 4}, dict.fromkeys(("P28", "P29"), "no verdict")),
     ],
 )
 def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, how, expected):
@@ -114,7 +114,7 @@ def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, 
 def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from_a_second_try():
     record = recorded("late-sync", part=4)
     assert judge(record).results()["P27"] == "ok"
-    first_try = msgspec.structs.replace(record, acts=record.acts[:3])
+    first_try = msgspec.structs.replace(record, acts=record.acts[:2])
     verdict = next(one for one in judge(first_try).verdicts if one.rule == "P27")
     assert (verdict.result, "only after" in verdict.cause) == ("no verdict", True)
 

@@ -150,7 +150,8 @@ class Meaning:
 
     def _key_of(self, wire: WireMessage) -> Hashable:
         payload = wire.payload
-        value, hint = payload.value, payload.kind
+        value = payload.value
+        hint: object = payload.kind
         if (path := self._usual_kind) is not None:
             inner = value.get(path[0]) if len(path) == 1 and type(value) is dict else content_of(wire).fields.get(path)
             hint = inner if type(inner) in (str, int) else hint

@@ -53,8 +53,8 @@ class Course(Visitor):
         self._work_calmly()
         if victim := self._victim():
             self._kill_and_restart(victim)
+            self._ask_every_server("login")  # a server that starts empty now writes over its file
             self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
-            self._ask_every_server("list")
             self._try_the_election_again()
         self._cut()
         self._wait(printing.PRINT_SECONDS, self._all_had_time_to_print)
@@ -81,12 +81,8 @@ class Course(Visitor):
         place = seen.port_of("XPUB") or seen.port_of("PUB")
         proxy = seen.port_of("XSUB") or seen.port_of("SUB")
         if place is None and proxy:  # nobody has subscribed yet, so the other port has not been seen
-            ports = {self._numbers.xpub_port, self._numbers.xsub_port} - {None, proxy[1]}
-            place = (
-                (proxy[0], self._numbers.xpub_port if self._numbers.xpub_port in ports else min(ports))
-                if ports
-                else None
-            )  # type: ignore[assignment,type-var]
+            ports = (port for port in (self._numbers.xpub_port, self._numbers.xsub_port) if port and port != proxy[1])
+            place = next(((proxy[0], port) for port in ports), None)
         if place is not None and seen.act("listen") is None:
             self._stage.listen(*place)
             self._note("listen", place[0])

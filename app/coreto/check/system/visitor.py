@@ -175,7 +175,12 @@ class Visitor:
         frames = marks.repeated(model, self._sent, self._stage.now() - STAMP_AGE, changes)
         is_req = wire.sender_socket == "REQ"
         target = Target(model.receiver, wire.port, "REQ" if is_req else "DEALER")
-        return self._stage.ask(target, frames[len(wire.envelope) :] if is_req else frames, REPLY_SECONDS)
+        return self._stage.ask(target, frames[len(wire.envelope) :] if is_req else frames, self._patience())
+
+    def _patience(self) -> float:
+        """Return how long to wait for a reply. More requests to a slow system would only make the bots give up."""
+        took = [call.reply.time - call.time for call in self._seen.calls[-30:] if call.reply]
+        return min(max(REPLY_SECONDS, 3 * max(took, default=0.0)), QUIET_SECONDS)
 
     def _next_clock(self) -> int:
         stamps = [self._seen.stamp(said) or 0 for said in self._seen.messages[-20:]]

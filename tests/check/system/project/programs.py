@@ -314,7 +314,7 @@ class Bot(Program):
             channels = self.request("channels").get("channels", ["geral"])
             if len(channels) < 5 and not self.has("creates-nothing"):
                 self.request("channel", channel=f"sala_{self.name}_{cycle}")
-            channel = self.chance.choice(channels)
+            channel = "geral" if self.has("prints-no-mark") else self.chance.choice(channels)
             if (
                 len(subscribed) < 3
                 and channel not in subscribed

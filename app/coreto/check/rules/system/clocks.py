@@ -92,7 +92,7 @@ def _has_only_theirs(seen: System, pair: Pair) -> bool:
 
 
 def takes_maximum(seen: System) -> Conclusion:
-    pairs = [pair for pair in _caused(seen) if _have_stamps(seen, pair)]
+    pairs = [pair for pair in _caused(seen) if _have_stamps(seen, pair) and not _is_quoted(seen, pair)]
     broken = [pair for pair in pairs if not _rises(seen, pair)]
     # A program that is ahead anyway shows nothing, so the share is taken of the cases in which it had to jump.
     before = {second: first for first, second in _in_sequence(seen) if _have_stamps(seen, (first, second))}
@@ -107,11 +107,27 @@ def takes_maximum(seen: System) -> Conclusion:
                      count=_count(habit))  # fmt: skip
         return _accusation(sentence, habit)._replace(result="wrong" if bound else "differs")
     # A program has shown that it follows the rule once it has had to jump, and did.
-    busy = {name for name, calls in (*seen.bots.items(), *seen.served.items()) if len(calls) > CASES_MIN}
+    counts = {name: len(calls) for name, calls in seen.bots.items()} | {
+        one: len(own) for one, own in seen.served.items()
+    }
+    busy = {name for name, count in counts.items() if count > CASES_MIN}
     shown = {second.sender for _first, second in telling}
+    # A broker may answer by itself, without a clock.
+    shown |= {
+        name
+        for name, calls in seen.bots.items()
+        if all(one.reply.author not in seen.servers for one in calls if one.reply)
+    }
     if unshown := busy - shown:
         return unsure(_("No message showed whether {names} take the maximum.", names=names(unshown)), needs="P21")
     return checked([second for _first, second in telling], CASES_MIN, needs="P21")
+
+
+def _is_quoted(seen: System, pair: Pair) -> bool:
+    """Whether the first clock value is nested deeper than the second, and so belongs to a quoted message."""
+    paths = [leaf.path for said in pair if (leaf := seen.meaning.clock(said.wire))]
+    first, second = (sum(key != "data" for key in path) for path in paths)
+    return first > second
 
 
 def _echo(seen: System) -> Pair | None:

@@ -78,13 +78,7 @@ def _by_server(seen: System, calls: Iterable[Call]) -> dict[str, list[Call]]:
 
 def stores_names(seen: System) -> Conclusion:
     found = [_stores(seen, purpose) for purpose in ("login", "create")]
-    bad = worst(
-        [
-            *(one for one in found if isinstance(one, Conclusion)),
-            _forgets(seen, ("login", "create")),
-            _starts_empty(seen),
-        ]
-    )
+    bad = worst([*(one for one in found if isinstance(one, Conclusion)), _forgets(seen, ("login", "create"))])
     files = [file for one in found if not isinstance(one, Conclusion) for file in one]
     return bad or (_is_kept(files) if files else unsure(_("No accepted login was recognised."), needs="P4 P5"))
 
@@ -243,36 +237,6 @@ def _forgets(seen: System, purposes: Sequence[str]) -> Conclusion | None:
         or not seen.survivors_of(outage)
     )
     return Conclusion("wrong" if is_certain else "no verdict", sentence, lines=_file_lines(seen), time=after[0].time)
-
-
-def _starts_empty(seen: System) -> Conclusion | None:
-    """Conclude if the restarted server never again lists a channel that it had created itself."""
-    for outage in seen.kills[:1]:
-        before = [one.call for one in seen.answered(outage.name, until=outage.since)]
-        listed = set().union(*(seen.listed(call) for call in before if call.purpose == "list"))
-        created = listed & {call.channel for call in before if call.purpose == "create" and call.mark}
-        after = [
-            one
-            for one in seen.answered(outage.name, outage.until)
-            if one.call.purpose == "list" and one.call.is_accepted
-        ]
-        if (
-            created
-            and len(after) > 1
-            and not any(one.reply and one.reply.contains(name) for one in after for name in created)
-        ):
-            sentence = _("After its restart, {name} no longer lists the channels that it had.", name=outage.name)
-            dead = looks(seen, outage.name, outage.since, outage.until)
-            if any(
-                file.is_torn for look in dead for file in look.files if file.path in changed_files(seen, outage.name)
-            ):
-                return Conclusion(
-                    "fragile",
-                    sentence + " " + _("The check had killed it while it was writing its file."),
-                    (after[-1].reply,),
-                )
-            return wrong(sentence, after[-1].reply, lines=_file_lines(seen))
-    return None
 
 
 def has_own_files(seen: System) -> Conclusion:

@@ -193,7 +193,9 @@ def _no_successor(seen: System, outage: Outage, talk: list[Said]) -> Conclusion:
     survivors = seen.survivors_of(outage)
     sentence = _("{name} was the coordinator and died. In {seconds} s, no other server was named.", name=outage.name,
                  seconds=round(outage.seconds))  # fmt: skip
-    unknown = [said for said in talk if said in seen.unknown_talk or said in seen.election_calls]
+    # The winner of an election would be asked for the time, as the dead one was.
+    used_to_ask = any(said.time < outage.since for said in seen.time_requests)
+    unknown = [said for said in talk if said in seen.unknown_talk or (said in seen.election_calls and not used_to_ask)]
     is_certain = _has_worked(seen, outage, OUTAGE_SECONDS) and not any(said.number in seen.replies for said in unknown)
     if len(survivors) == 1:
         after = [
@@ -227,6 +229,12 @@ def announces(seen: System) -> Conclusion:
         return _unannounced(seen) if is_heard and not seen.announcements else _not_killed(seen)
     during = [naming for naming in seen.announcements if outage.since < naming.said.time < outage.until]
     if new := [naming.said for naming in during if naming.server != outage.name]:
+        if all(said.sender not in seen.servers for said in new):
+            return Conclusion(
+                "differs",
+                _("The new coordinator was announced by {name}, and not by a server.", name=new[0].sender),
+                new[:1],
+            )
         return ok(_("The new coordinator was announced."), new[0])
     others = [said for said in seen.on_servers if outage.since < said.time < outage.until and said in seen.unknown_talk]
     successor = seen.successor(outage)

@@ -60,7 +60,10 @@ def _is_fair(seen: System, served: Served) -> bool:
 
 
 def lacking(messages: list[Said], lacks: Callable[[Said], bool]) -> list[Said]:
-    return [said for said in messages if said.is_transparent and lacks(said)]
+    """Now and then, the bytes of one binary format happen to be a value of another. They prove nothing."""
+    formats = Counter(said.wire.format for said in messages)
+    usual = {name for name, count in formats.items() if name == "json" or count > len(messages) / 20}
+    return [said for said in messages if said.wire.format in usual and said.is_transparent and lacks(said)]
 
 
 def examples(seen: System, messages: list[Said]) -> list[Said]:
@@ -151,7 +154,8 @@ def _leaves_unanswered(seen: System, server: str) -> Conclusion | None:
     is_of_a_kind = not any(one.reply for one in served if one.call.purpose == first.call.purpose)
     if len(by_bots) >= CASES_MIN or has_stopped or (is_of_a_kind and len(open_) > 1):
         sentence = _("Requests that {name} never answered: {count}.", name=server, count=len(open_))
-        return wrong(sentence, first.request, lines=lines)
+        is_habit = has_stopped or is_of_a_kind or len(open_) > len(served) / 4
+        return Conclusion("wrong" if is_habit else "fragile", sentence, (first.request,), lines)
     return None
 
 
@@ -265,7 +269,7 @@ def _with_fields(seen: System) -> Iterator[tuple[Said, str, tuple[str, ...], boo
             return str(called)
         reason = seen.meaning.reason(said.wire)
         is_doubtful = reason == "left" or (
-            said in upward and reason != "first" and not says({"list": "list"}.get(due, "heartbeat"), str(called))
+            said in upward and reason != "first" and not says("list" if due == "list" else "heartbeat", str(called))
         )
         return "" if (said.sender, due) in used or is_doubtful else due
 
@@ -279,7 +283,7 @@ def _with_fields(seen: System) -> Iterator[tuple[Said, str, tuple[str, ...], boo
 
 
 def has_format(seen: System) -> Conclusion:
-    allowed = {*seen.edition.formats}
+    allowed: set[str] = {*seen.edition.formats}
     allowed |= {name for name, one in FORMATS.items() if one.is_binary} if "binary" in allowed else set()
     messages = [said for said in governed(seen) if said.wire.format != "empty"]
     others = [said for said in messages if said.wire.format not in allowed]
