@@ -85,9 +85,9 @@ def run_folder(options: argparse.Namespace) -> int:
             files={kind: Path(path) for kind in ("csv", "html", "junit") if (path := getattr(options, kind))},
         )
         _refuse_unwritable(options)
+        book = Gradebook(read_class(folder) if is_saved else _checked_class(folder, outputs, options), outputs)
         if is_saved:
             _progress(options)(_("These are saved results. To check again, give the hand-ins."))
-        book = Gradebook(read_class(folder) if is_saved else _checked_class(folder, outputs, options), outputs)
         book.write(say)
     except _PROBLEMS as error:
         return fail(str(error), USAGE, as_json=options.json)
