@@ -49,7 +49,8 @@ class Latest:
     def take(self) -> Sequence[Event]:
         """Return the events, and forget them."""
         self._close_block()
-        decode = msgspec.json.Decoder(AnyEvent).decode_lines
+        decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(AnyEvent)
+        decode = decoder.decode_lines
         if self._events <= IN_MEMORY_EVENTS_MAX:
             return sorted(
                 [*self._older, *(one for block in self._blocks for one in decode(block.lines))], key=attrgetter("time")
