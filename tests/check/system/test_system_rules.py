@@ -164,7 +164,7 @@ def test_slow_engine_changes_no_verdict():
 
 
 def test_first_cause_is_named_even_if_its_rule_comes_later():
-    verdicts = judge(recorded("envelope server-flat refuses-channel", **OLD, part=1)).verdicts
+    verdicts = judge(recorded("envelope server-flat refuses-channel creates-nothing", **OLD, part=1)).verdicts
     assert [(one.result, one.needs) for one in verdicts if one.rule == "P6"] == [("not reached", ("P8",))]
 
 

@@ -201,7 +201,9 @@ class System(Seen):
 
     def hit_coordinator(self, outage: Outage) -> bool:
         """Whether the check killed a server that the others took for the coordinator."""
-        is_accepted = self.is_coordinated(outage.since) or not self.rivals(outage.since)
+        is_accepted = self.is_coordinated(outage.since) or not (
+            self.rivals(outage.since) or (self.rivals(NEVER) and not self.successor(outage))
+        )
         return self.coordinator(outage.since) == outage.name and is_accepted
 
     def successor(self, outage: Outage) -> Naming | None:

@@ -156,7 +156,7 @@ class Server(Program):
             self.net.publish("servers", self.pack("election", coordinator=self.name))
         if self.has("split-start") and not self.records:  # its first announcement is lost
             self.coordinator = self.name
-        if self.has("first-return-lost") and self.name == "s1" and self.records and not self.net.read("/tmp/back"):
+        if self.has("first-return-lost") and self.name == "s2" and self.records and not self.net.read("/tmp/back"):
             self.coordinator = self.name
             self.net.write("/tmp/back", b"1")
         if not self.has("no-reference"):

@@ -119,7 +119,7 @@ def takes_maximum(seen: System) -> Conclusion:
         if all(one.reply.author not in seen.servers for one in calls if one.reply)
     }
     if unshown := busy - shown:
-        return unsure(_("No message showed whether {names} take the maximum.", names=names(unshown)), needs="P21")
+        return unsure(_("No message showed that the maximum is taken by {names}.", names=names(unshown)), needs="P21")
     return checked([second for _first, second in telling], CASES_MIN, needs="P21")
 
 

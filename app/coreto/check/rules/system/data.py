@@ -211,7 +211,8 @@ def _forgets(seen: System, purposes: Sequence[str]) -> Conclusion | None:
     if not seen.kills:
         return None
     outage = seen.kills[0]
-    marks = {call.mark for call in written(seen) if call.purpose in purposes}
+    calls = [call for call in written(seen) if call.purpose in purposes]
+    marks = {call.mark for call in calls if call.purpose != "create" or first_used(seen, call) == NEVER}
     marks = marks or {call.user for call in seen.calls if call.purpose in purposes}
     before = own(seen, outage.name, until=outage.since) & marks
     after = looks(seen, outage.name, outage.until)

@@ -20,6 +20,11 @@ def _alone() -> Conclusion:
     return unsure(_("This needs at least two servers."), needs="P3")
 
 
+def _cannot_announce() -> Conclusion:
+    """Then it is left to chance whether the servers agree."""
+    return unsure(_("No server can announce a coordinator: no publishing socket ever connected."), needs="P13 P14")
+
+
 def asks_for_time(seen: System) -> Conclusion:
     if len(seen.servers) < 2:
         return _alone()
@@ -157,6 +162,8 @@ def elects(seen: System) -> Conclusion:
         sentence = _("The check killed {names} in turn. No server called an election, named a coordinator, or asked "
                      "one for the time.", names=names(outage.name for outage in outages))  # fmt: skip
         return Conclusion("wrong", sentence, time=outages[0].since)
+    if not seen.has_publisher:
+        return _cannot_announce()
     if (outage := seen.election) is None:
         return _not_killed(seen)
     survivors = seen.survivors_of(outage)
@@ -218,7 +225,7 @@ def announces(seen: System) -> Conclusion:
         seen.heard_since(server, seen.meaning.topic) < seen.calm_until for server in seen.servers
     )
     if not seen.has_publisher:
-        return unsure(_("No server can announce a coordinator: no publishing socket ever connected."), needs="P13 P14")
+        return _cannot_announce()
     if is_heard and (outages := _nobody_coordinates(seen)):
         sentence = _(
             "The check killed {names} in turn, and nothing was ever announced on 'servers'.",
@@ -264,6 +271,8 @@ def _unannounced(seen: System) -> Conclusion:
 
 
 def keeps_one_coordinator(seen: System) -> Conclusion:
+    if not seen.has_publisher:
+        return _cannot_announce()
     if (outage := seen.election) is None:
         return _not_killed(seen)._replace(needs=("P28", "P27", "P3"))
     wanted = seen.edition.numbers.sync_messages or 1
