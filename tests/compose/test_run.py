@@ -290,7 +290,7 @@ def test_loss_has_its_share_times_are_the_engines_and_a_filling_disk_stops_all(e
 
 BUILDING = """
 base: {build: base, image: group-base, scale: 0}
-a: {build: {context: ., secrets: [s], no_cache: true}, command: cat /found}
+a: {build: {context: ., secrets: [s]}, command: cat /found}
 """
 
 
@@ -302,7 +302,8 @@ def test_build_gets_its_own_secret_and_base_and_no_cache_of_the_user(engine, tmp
     (folder / "base").mkdir(parents=True)
     (tmp_path / "Dockerfile").write_text(f"FROM python:3.11-slim\nRUN {cache} touch /cache/of-the-user\n")
     engine.run("rmi", engine.run("build", "--quiet", "--no-cache", tmp_path).strip())
-    (folder / "base/Dockerfile").write_text("FROM python:3.11-slim\nENV BASE=base\n")
+    # A new base makes the step run. `no_cache` would too, but it also empties the cache mount.
+    (folder / "base/Dockerfile").write_text(f"FROM python:3.11-slim\nENV BASE=base NEW={secrets.token_hex(8)}\n")
     step = f"RUN {cache} --mount=type=secret,id=s echo $BASE $(cat /run/secrets/s) $(ls /cache) >/found"
     (folder / "Dockerfile").write_text(f"FROM group-base\n{step}\n")
     secret = "s,type=env,src=,env=DOCKER_TEST_MARK"
