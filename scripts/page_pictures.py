@@ -37,7 +37,9 @@ def _scenes(page: Page, cluster: ShownCluster) -> Iterator[str]:
     press(page, "Enter")
     page.wait_for_selector(".step.done")
     page.wait_for_selector(".disk.has >> nth=2")
-    press(page, *" " * 4)
+    press(page, " ")
+    while "has its" not in page.inner_text(".outcome"):
+        press(page, " ")
     yield "overview"
     press(page, "End", "c", "3")
     page.wait_for_selector(".what-if")

@@ -68,9 +68,8 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_d
     press(page, " ")
     expect(page.locator(".mode")).to_have_text("Held")
     expect(page.locator(".outcome")).to_contain_text("no ✓ yet")
-    while "has its" not in page.inner_text(".outcome"):
-        press(page, " ")
-    expect(page.locator(".outcome")).to_contain_text("On 2 of 3 disks.")
+    expect(page.locator(".step.now")).to_contain_text("the disk of s1 was slowed")
+    expect(page.locator(".active-faults")).to_contain_text("every write to the disk of s1")
     assert page.locator(".machine b").all_inner_texts() == ["s1", "s2", "s3"]
     press(page, "1")
     expect(page.locator(".page-notice")).to_contain_text("in the past")

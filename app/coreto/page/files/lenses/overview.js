@@ -18,7 +18,7 @@ import { journeySteps, labelOf, latestMessage } from "./entries.js";
 /** @typedef {import("../model/log.js").Standing} Standing */
 
 const ROOMY_MAX = 3; // more servers are drawn smaller
-const SLOW_DISK = "700ms";
+const SLOW_DISK = "1200ms";
 const REPORT_MS = 3000; // maximum wait for the frames that show the message
 
 /** How far this visitor has come. */

@@ -110,7 +110,9 @@ export function focusOf(state, indexes) {
  * @returns {{ time: number, phase: number, subject: number }[]}
  */
 export function journeyOf({ entry, added, disks, committed }, voters) {
-  const times = [added, disks[0]?.time, disks[majorityOf(voters) - 1]?.time, committed, disks.at(-1)?.time];
+  const majority = disks[majorityOf(voters) - 1]?.time;
+  // A follower may report its disk a moment after the coordinator has heard from it.
+  const times = [added, disks[0]?.time, majority, Math.max(committed, majority ?? 0), disks.at(-1)?.time];
   const known = [...new Set(times.filter(Number.isFinite))].map(Number).sort((one, other) => one - other);
   return known.map((time, place) => ({ time, phase: place + 1, subject: entry.index }));
 }
