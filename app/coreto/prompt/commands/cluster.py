@@ -93,6 +93,7 @@ def _top(session: ChatSession) -> Rows:
 def _status(session: ChatSession, server: str = "") -> Rows | Facts:
     if not server:
         facts = {fact.key: fact.value for fact in status_facts(session.chat.status())}
+        facts.setdefault("learners", None)  # only a coordinator knows them, and any server may have answered
         return msgspec.structs.replace(health_table(check_health(session)), facts=facts)
     told = _report(session, server).status
     keys = [key for key in STATUS_LABELS if key in told]
