@@ -65,10 +65,10 @@ def test_three_steps_lead_from_a_message_to_an_election_and_the_log_equals_the_d
     expect(page.locator(".bubble")).to_have_text("ana<b>oi</b>")
     expect(page.locator(".disk.has")).to_have_count(3)
     expect(page.locator(".step.now")).to_contain_text("two of three disks")
+    expect(page.locator(".step.now")).to_contain_text("the disk of s1 was slowed")
     press(page, " ")
     expect(page.locator(".mode")).to_have_text("Held")
     expect(page.locator(".outcome")).to_contain_text("no ✓ yet")
-    expect(page.locator(".step.now")).to_contain_text("the disk of s1 was slowed")
     expect(page.locator(".active-faults")).to_contain_text("every write to the disk of s1")
     assert page.locator(".machine b").all_inner_texts() == ["s1", "s2", "s3"]
     press(page, "1")

@@ -84,7 +84,7 @@ function Steps() {
     <${Step} number=${1} now=${now} title=${words.write}>
       ${canWrite && !progress.wrote && !page.walk ? html`<${WriteForm} />` : html`<p class="soft">${progress.wrote ? words.wrote(progress.wrote) : words.others}</p>`}<//>
     <${Step} number=${2} now=${now} title=${words.watch(majorityOf(voters), voters)}>
-      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))} ${progress.slowed && words.slowed(progress.slowed)}</p><${NextButton} begin=${words.follow} />`}<//>
+      ${now === 2 && html`<p>${words.survives(voters - majorityOf(voters))} ${!page.walk && progress.slowed && words.slowed(progress.slowed)}</p><${NextButton} begin=${words.follow} />`}<//>
     <${Step} number=${3} now=${now} title=${words.kill}>
       <p class="row"><span class="soft">${isReplaced ? words.tookOver(page.state.coordinator) : words.who}</span>
         ${isReplaced && html`<button onClick=${seeHow}>${words.how}</button>`}</p>
