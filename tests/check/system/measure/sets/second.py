@@ -72,7 +72,7 @@ class BrazilianDates:
             return local(self.world.now(), "%d/%m/%Y %H:%M:%S")
 
 
-@disguise(group="storage")
+@disguise(group="storage", without="OneFolder")
 class GzipMembers:
     """Each record is appended to a gzip file."""
 
@@ -86,7 +86,7 @@ class GzipMembers:
             disk["/data/history.jsonl.gz"] = disk.get("/data/history.jsonl.gz", b"") + member
 
 
-@disguise(group="storage")
+@disguise(group="storage", without="OneFolder")
 class FileForEachRecord:
     """Each record is a MessagePack file of its own."""
 
@@ -517,7 +517,7 @@ class CopiesToOneNeighbour:
             self.ask(servers[(servers.index(self.name) + 1) % len(servers)], "copy", **self.copy_of(record))
 
 
-@removal("P32", part=5, also="P31", without="copies")
+@removal("P32", part=5, also="P31", found="wrong fragile", without="copies")
 class CatchesUpWithoutMessages:
     """A server that returns gets the logins and channels that it missed, but not the messages."""
 
