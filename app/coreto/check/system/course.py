@@ -127,8 +127,10 @@ class Course(Visitor):
         intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
         longest = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
         seen = self._seen
-        own = [seen.heartbeats(server) for server in seen.servers]
-        is_rare = intervals["heartbeat"] and "heartbeat" in self._demands and any(0 < len(beats) < 3 for beats in own)
+        wanted = (intervals["heartbeat"] or 0) * ("heartbeat" in self._demands)
+        own = {server: seen.heartbeats(server) for server in seen.servers if wanted}
+        gaps = [gap for server, beats in own.items() for gap in seen.gaps(server, beats, seen.calm_spans[0])]
+        is_rare = any(0 < len(beats) < 3 for beats in own.values()) or max(gaps, default=0) > wanted + 1
         is_rare = is_rare or (
             "clock-sync" in self._demands and 0 < len(seen.time_requests) < 3 * (len(seen.servers) - 1)
         )

@@ -111,11 +111,8 @@ def interval(
     fewest = seen.gaps(server, moments, span, only_publications=True) if seen.calls_for("publish") else gaps
     full = [gap for gap in gaps if gap]
     # A thread may send it late, and an interval may be full of other requests: go by what is usual.
-    regular = [gap for gap in full if abs(gap - median(full)) <= 1]
-    if (
-        len(regular) >= max(2, REGULAR_SHARE * len(full))
-        and median(gap for gap in fewest if gap or not any(fewest)) > wanted + 1
-    ):
+    regular = [few for gap, few in zip(gaps, fewest, strict=True) if gap and abs(gap - median(full)) <= 1]
+    if len(regular) >= REGULAR_SHARE * len(full) and sum(few > wanted + 1 for few in regular) >= 2:
         sentence = _("{name} sends one every {count} client messages.", name=server, count=round(median(full)))
         return wrong(sentence, *moments[1:3])
     if fewest and max(fewest) > 2 * wanted + 1:
