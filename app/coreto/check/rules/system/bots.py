@@ -121,7 +121,10 @@ def delivers_directly(seen: System) -> Conclusion:
             return wrong(sentence, refused[0].request, refused[0].reply)
     if found := worst(_unpublished(seen, server, "direct") for server in seen.servers):
         return found
-    posts = [post for call in known if (post := seen.post_of(call))]
+    carriers = [said for call in known for said in seen.carriers(call)]
+    posts = [said for said in carriers if said.wire.topic.startswith(PERSON)]
+    if not posts and (astray := [said for said in carriers if said.wire.topic == FRIEND]):
+        return wrong(_("A direct message is published on its sender's topic."), known[0].request, astray[0])
     if posts and (
         taken := [call for call in unknown if seen.is_like(call, (one for one in known if seen.post_of(one)))]
     ):

@@ -181,6 +181,7 @@ def lists_channels(seen: System) -> Conclusion:
     def plain(name: str) -> str:
         return name.lower().lstrip("#")
 
+    missed: list[Call] = []
     found, shown, nothing = [], None, _("No creation of a channel, followed by a list, was recognised.")
     for server, served in seen.served.items():
         answered = [one for one in served if one.reply and one.call.reply and one.request.time < seen.calm_until]
@@ -199,6 +200,11 @@ def lists_channels(seen: System) -> Conclusion:
             for create, call in later
             if call.reply and plain(create.channel).encode() in b"".join(call.reply.wire.frames).lower()
         ]
+        own = {create for create, _call in later if create.mark}
+        if own and own.isdisjoint(create for create, _call in has):
+            missed += [
+                call for call in created if call in own and seen.is_like(call, (one for one in created if not one.mark))
+            ]
         if has:
             shown = shown or has[0]
         elif later and all(call.reply and call.reply.is_transparent for _create, call in later):
@@ -210,6 +216,8 @@ def lists_channels(seen: System) -> Conclusion:
                 "The channel {name} was created at {server}, but its list lacks it.", name=create.channel, server=server
             )
             return wrong(sentence, create.request, create.reply, call.reply)
+    if shown and missed:
+        return unsure(_("Some new channels are listed, but not {name}.", name=missed[0].channel), missed[0].request)
     if shown:
         return ok(_("A channel that was created is then listed."), shown[0].request, shown[1].reply)
     refused = [call for call in seen.calls_for("create", seen.calm_until) if call.reply and not call.is_accepted]
@@ -358,7 +366,8 @@ def _frozen(messages: list[Said]) -> Conclusion | None:
     for (name, times), same in sent.items():
         is_coarse = any(isinstance(value, float) and value % 128 == 0 for value in times)
         moments = {said.time // (FROZEN_SECONDS / 5) for said in {said.body: said for said in same}.values()}
-        if not is_coarse and len(moments) > CASES_MIN + 1:
+        is_only = all(other == times for author, other in sent if author == name)
+        if not is_coarse and len(moments) >= (CASES_MIN if is_only else CASES_MIN + 2):
             seconds = round(same[-1].time - same[0].time)
             return wrong(
                 _("{name} sent the same timestamp for {seconds} s.", name=name, seconds=seconds), same[0], same[-1]

@@ -132,6 +132,8 @@ def _beats(seen: System, server: str) -> Conclusion:
     wanted, requests = seen.edition.numbers.heartbeat_messages, seen.to_reference[server]
     sent = seen.heartbeats(server)
     end = min((outage.since for outage in seen.outages if outage.name == server), default=seen.time_of("cut"))
+    # Nothing can be sent to a reference that is dead, perhaps of a request of the check.
+    end = min([end, *(entry.time for entry in seen.exits if entry.name == seen.reference)])
     earlier = [said for said in sent if said.time < end]
     served = seen.answered(server, earlier[-1].time if earlier else 0.0, end)
     seconds = served[-1].request.time - served[0].request.time if served else 0.0
@@ -152,6 +154,6 @@ def _beats(seen: System, server: str) -> Conclusion:
         return wrong(sentence, *earlier[-1:], served[-1].reply)
     if wanted and (found := interval(seen, server, sent, wanted, seen.calm_spans[0])):
         return found
-    if len(sent) < 2:
+    if max(len(earlier), len(sent) - len(earlier)) < 2:
         return unsure(_("Not every server was seen to send a heartbeat."), needs="P4 P24")
     return ok(_("Heartbeats of {name}: {count}.", name=server, count=len(sent)), sent[0])
