@@ -318,7 +318,7 @@ def test_earlier_coordinator_is_a_rival_only_if_it_did_not_hear_the_later_one(he
     assert any("whether alfa gave way" in problem for problem in summary.problems) == hears
 
 
-@pytest.mark.parametrize("kept", [{ALFA}, {ANA}, {ALFA, BETA}, {PROXY}, {5557}, {5555, 5559}, {5555, 5558}], ids=str)
+@pytest.mark.parametrize("kept", [{ALFA}, {ANA}, {ALFA, BETA}, {PROXY}, {5557}, {5555, 5559}, {5555, 5558}])
 def test_filtered_capture_of_a_correct_system_accuses_nobody(kept):
     wire = System().chat(60).wire
     wire.packets = [one for one in wire.packets if kept & {*one.source, *one.target}]
