@@ -40,6 +40,11 @@ def test_copies_on_the_topic_of_elections_announce_nobody():
     assert results_of(named("NoSecondElection", "OneTopic", part=5))["P29"] == "wrong"
 
 
+def test_missing_announcement_is_not_blamed_while_the_reference_lists_the_dead_coordinator():
+    results = results_of(case_of(153))
+    assert (results["P25"], results["P29"]) == ("wrong", "not reached")
+
+
 def test_bot_is_not_blamed_for_a_request_that_died_with_its_server():
     class DiesWithARequest:
         class World:

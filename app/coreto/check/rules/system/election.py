@@ -127,18 +127,22 @@ def _never_asks(seen: System, wanted: int) -> Conclusion:
     return wrong(f"{sentence} {cause}", *list(rivals.values())[:2])
 
 
-def _has_worked(seen: System, outage: Outage, seconds: float) -> bool:
-    """Whether the survivors had enough time and work, and no reason to believe that the dead server lives."""
-    survivors, wanted = seen.survivors_of(outage), 2 * (seen.edition.numbers.sync_messages or 1)
-    removal = seen.removal(outage)
-    is_still_listed = seen.listings and (removal is None or outage.until - removal.time < QUIET_SECONDS / 2)
+def _is_listed_as_alive(seen: System, outage: Outage) -> bool:
+    """Whether survivors asked the reference for its list, and the dead server stayed on it."""
+    survivors, removal = seen.survivors_of(outage), seen.removal(outage)
     asks = any(said.sender in survivors and outage.since < said.time < outage.until for said, _reply in seen.listings)
+    return asks and (removal is None or outage.until - removal.time < QUIET_SECONDS / 2)
+
+
+def _has_worked(seen: System, outage: Outage, seconds: float) -> bool:
+    """Whether the survivors had enough time and work, and the reference enough time to remove the dead server."""
+    survivors, wanted = seen.survivors_of(outage), 2 * (seen.edition.numbers.sync_messages or 1)
     has_worked = all(len(seen.answered(server, outage.since, outage.until)) >= wanted for server in survivors)
     return (
         bool(survivors)
         and outage.seconds >= seconds - 1
         and has_worked
-        and not (is_still_listed and asks and outage.seconds < OUTAGE_SECONDS + SETTLE_SECONDS)
+        and not (_is_listed_as_alive(seen, outage) and outage.seconds < OUTAGE_SECONDS + SETTLE_SECONDS)
     )
 
 
@@ -248,6 +252,8 @@ def announces(seen: System) -> Conclusion:
     if is_heard and not others and successor and outage.until - successor.said.time > QUIET_SECONDS - 1:
         sentence = _("{name} became the coordinator, but nothing was published on 'servers'.", name=successor.server)
         return wrong(sentence, successor.said)
+    if seen.announcements and _is_listed_as_alive(seen, outage):
+        return unsure(_("No new coordinator was announced."), *others[:2], needs="P25 P28")
     is_first_cause = len(seen.survivors_of(outage)) == 1 or not seen.announcements
     if is_heard and not others and is_first_cause and _has_worked(seen, outage, OUTAGE_SECONDS):
         sentence = _("{name} died, and no new coordinator was announced on 'servers'.", name=outage.name)
