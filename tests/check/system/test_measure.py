@@ -77,6 +77,22 @@ def test_file_that_the_kill_tears_is_fragile_and_not_wrong():
     assert results_of(planted(Torn, 1))["P11"] == "fragile"
 
 
+def test_neighbours_file_without_a_name_in_one_folder_is_no_copy():
+    class Numbered:
+        class World:
+            def volume(self, server):
+                return "all"
+
+        class Server:
+            def path(self, record=""):
+                return f"/data/part{self.name[-1]}.data"
+
+            def replicate(self, record):
+                pass
+
+    assert results_of(planted(Numbered, 5))["P31"] == "wrong"
+
+
 def test_record_gives_the_same_verdicts_when_it_is_read_again():
     recording = recording_of(named("NoLogin", "Portuguese", "UnnamedOneof"))
     assert judge(recording.record) == report_of(recording)

@@ -93,16 +93,22 @@ def shared_files(seen: System) -> list[Stored]:
 
 
 def lacks(seen: System, server: str, owed: Sequence[Call], since: float = 0.0, until: float = NEVER) -> list[Call]:
-    """Return the marks of which a server has no copy of its own. Where files in a shared folder do not tell whose they
-    are, a mark must be in as many of them as there are servers."""
+    """Return the marked calls of which a server has no copy of its own."""
+    missing = absent(seen, server, {call.mark for call in owed}, since, until)
+    return [call for call in owed if call.mark in missing]
+
+
+def absent(seen: System, server: str, texts: set[str], since: float = 0.0, until: float = NEVER) -> set[str]:
+    """Return the texts of which a server has no copy of its own. Where files in a shared folder do not tell whose they
+    are, a text must be in as many of them as there are servers."""
     has = own(seen, server, since, until)
     files = {file.place: file for look in looks(seen, server, since, until) for file in look.files if file.holds}
     common = {place: users for place, file in files.items() if len(users := users_of(seen, file)) > 1}
     if not common or shared_files(seen):
-        return [call for call in owed if call.mark not in has]
+        return texts - has
 
-    def is_kept(mark: str) -> bool:
-        places = {file.place for look in looks(seen, server, since, until) for file in look.files if mark in file.holds}
+    def is_kept(text: str) -> bool:
+        places = {file.place for look in looks(seen, server, since, until) for file in look.files if text in file.holds}
         return bool(places - common.keys()) or len(places) >= max(map(len, common.values()))
 
-    return [call for call in owed if call.mark not in has or not is_kept(call.mark)]
+    return {text for text in texts if text not in has or not is_kept(text)}

@@ -9,6 +9,7 @@ from coreto.check.rules.system.rule import CASES_MIN, Conclusion, names, ok, uns
 from coreto.check.system.coordination import System
 from coreto.check.system.course import SETTLE_SECONDS
 from coreto.check.system.holdings import (
+    absent,
     changed_files,
     first_used,
     holders,
@@ -324,7 +325,8 @@ def _lacks(seen: System, server: str, missing: list[Call], owed: list[Call]) -> 
         or missing[-CASES_MIN:] == [call for call in owed if call.text not in handled][-CASES_MIN:]
     )
     is_certain = all(look.is_complete for look in every) and every[-1].time - missing[-1].time > SETTLE_SECONDS
-    if not is_certain or (len(texts) >= CASES_MIN and texts <= own(seen, server, until=seen.calm_until) and is_many):
+    have_arrived = len(texts) >= CASES_MIN and not absent(seen, server, texts, until=seen.calm_until)
+    if not is_certain or (have_arrived and is_many):
         return unsure(sentence, missing[0].request, lines=_file_lines(seen))
     return Conclusion(
         "wrong" if is_many else "fragile", sentence, (missing[0].request, missing[0].reply), _file_lines(seen)
