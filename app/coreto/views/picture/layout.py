@@ -265,7 +265,7 @@ def _dots(placed: Iterable[Placed]) -> Iterable[Dot]:
 
 
 def _bands(events: Sequence[Event], rows: _Rows, lanes: Sequence[str]) -> Iterable[Band]:
-    for fault in faults_of(events):
+    for fault in faults_of(events) if rows.rows else ():
         if (fault.end is not None and fault.end < rows.started) or (fault.lane and fault.lane not in lanes):
             continue
         last = len(rows.rows) - 1 if fault.end is None else rows.row_at(fault.end)

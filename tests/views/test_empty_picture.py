@@ -1,0 +1,10 @@
+"""A diagram of a time in which nothing happened."""
+
+from coreto.journal.events import FaultChanged
+from coreto.views.picture.choice import DiagramFilter, Window, choose
+from coreto.views.picture.draw import svg_of
+
+
+def test_quiet_time_during_a_cut_is_drawn_as_empty():
+    cut = FaultChanged(role="cluster", time=100.0, fault="cut", source="s1", target="s2")
+    assert "no events in this period" in svg_of(choose([cut], DiagramFilter(window=Window(200.0, 203.0))))
