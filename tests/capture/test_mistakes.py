@@ -239,6 +239,27 @@ def test_bot_that_stops_sending_until_it_goes_on():
     assert codes(system.chat(1).wire) == []
 
 
+def test_killed_bot_whose_connections_look_open_is_not_silent():
+    tap = tapped(without(System().chat(12), "bia", 22), names=NAMES)
+    assert [found.code for found in tap.summary().findings] == ["silent"]
+    tap = Tap()
+    for address, name in NAMES.items():
+        tap.name(address, name)
+    tap.exited("bia", 137, 0.0, killed=True)
+    tap.feed(pcap(without(System().chat(12), "bia", 22).packets))
+    tap.finish()
+    assert tap.summary().findings == []
+
+
+def test_earlier_coordinator_that_misses_the_second_announcement_is_a_rival():
+    system = System()
+    system.announce("alfa")
+    system.chat(2).announce("beta")
+    del system.chat(20).listening["alfa"]
+    system.announce("beta")
+    assert codes(system.chat(20).wire) == ["two_coordinators"]
+
+
 def test_bot_that_waits_for_a_reply_is_not_silent():
     system = System().chat(12)
     system.request("bia", "beta", "list", answered=False)

@@ -81,6 +81,8 @@ class Host:
     """How many of its own messages had each format."""
     connections: int = 0
     """Number of its open connections."""
+    is_down: bool = False
+    """Whether its container has ended. Behind a cut, its connections still look open."""
 
     @property
     def sockets(self) -> tuple[str, ...]:

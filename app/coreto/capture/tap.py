@@ -88,7 +88,6 @@ class Tap:
         self._watch = Watch(self._findings, self._hosts, self._has_unread, self.meaning)
         self._formats = Census()
         self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
-        self._down: set[str] = set()
         self._starts: dict[str, float] = {}
         self._lookups = Lookups(self._findings, self._hosts)
         self._sharing = Sharing()
@@ -119,12 +118,12 @@ class Tap:
             self._look(now)
 
     def started(self, name: str, time: float) -> None:
-        self._hosts.called(name)
+        host = self._hosts.called(name)
         self._lookups.is_live = self._findings.is_live = self._hosts.is_live = True
         self._starts[name], self._first_start = time, self._first_start or time
         self._update(time)
-        if name in self._down:
-            self._down.remove(name)
+        if host.is_down:
+            host.is_down = False
             self._note(RoleStarted(role=OUTSIDE, name=name), OUTSIDE, time)
 
     def logged(self, name: str, text: str, time: float) -> None:
@@ -137,7 +136,7 @@ class Tap:
     def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
         """Note the end of a container; `killed`: on purpose."""
         host = self._hosts.called(name)
-        self._down.add(name)
+        host.is_down = True
         self._first_start = self._first_start or time
         self._hosts.lose(host, self._starts.get(name, time), time)
         self._watch.rivals.on_exit(host)

@@ -78,7 +78,7 @@ class Programs:
 
     def _is_silent(self, host: Host, now: float) -> bool:
         due = host.last_time + max(SILENT_SECONDS, SILENT_FACTOR * host.longest_pause)
-        if now < due or not host.connections or not _was_busy(host):
+        if now < due or host.is_down or not host.connections or not _was_busy(host):
             return False
         if host.role == "server":  # it may only lack work
             return any(other.role == "server" and other.last_time >= due and other.replies for other in self._hosts.all)

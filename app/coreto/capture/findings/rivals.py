@@ -59,7 +59,9 @@ class Rivals:
                 continue
             pair = self._pairs.get((sender, other))
             if pair is None:
-                self._pairs.setdefault((other, sender), _Pair(earlier, announcement))
+                known = self._pairs.setdefault((other, sender), _Pair(earlier, announcement))
+                if not self._is_proven(known):
+                    known.later = announcement  # it may have heard the first announcement, and miss this one
             elif announcement.time - earlier.time > OBJECTION_SECONDS or pair.objections >= OBJECTIONS_MAX:
                 pair.is_contested = True
             elif not pair.is_contested and not self._findings.has(("two_coordinators", (sender, other), "")):
