@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from coreto.launcher.signals import StopRequested, ending, install
+from coreto.launcher.signals import StopRequested, ending, install, wake_main_thread
 from tests.support.cluster import Cluster
 from tests.support.waiting import STATE_SECONDS, wait_until
 
@@ -180,3 +180,30 @@ program()
 """
     ended = subprocess.run([sys.executable, "-c", code, "up"], capture_output=True, timeout=STATE_SECONDS, check=False)
     assert (ended.returncode, ended.stdout, ended.stderr) == (128 + signal.SIGINT, b"", b"")
+
+
+@pytest.mark.usefixtures("restored")
+def test_signal_that_did_not_interrupt_a_read_is_handled_when_the_main_thread_is_woken():
+    reading, writing = os.pipe()
+    over = threading.Event()
+
+    def beside():
+        # A signal that another thread takes interrupts no read, like one that comes just before the read.
+        over.wait(0.2)
+        signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
+        wake_main_thread()
+        if not over.wait(STATE_SECONDS):
+            os.write(writing, b"late")
+
+    install()
+    thread = threading.Thread(target=beside)
+    with pytest.raises(StopRequested):  # noqa: PT012 -- the signal may come at any of these lines
+        thread.start()
+        os.read(reading, 1)
+    is_in_time = thread.is_alive()
+    over.set()
+    thread.join()
+    os.write(writing, b".")
+    assert (is_in_time, os.read(reading, 9)) == (True, b".")
+    os.close(reading)
+    os.close(writing)

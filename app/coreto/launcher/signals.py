@@ -70,9 +70,21 @@ def install() -> None:
     _requests = _Requests()
     for number in _stopping():
         signal.signal(number, _requests.hear)
+    if sys.platform != "win32":
+        signal.signal(signal.SIGURG, lambda _number, _frame: None)  # for `wake_main_thread`
     sys.unraisablehook = _hear_again
     if sys.platform == "win32" and _on_console_event is None:
         _stop_with_the_window()
+
+
+def wake_main_thread() -> None:
+    """Interrupt the system call that the main thread waits in; Python then repeats the call.
+
+    Python handles a signal only between two calls. One that arrives just before a read would wait for the next line.
+    """
+    main = threading.main_thread().ident
+    if sys.platform != "win32" and main is not None:
+        signal.pthread_kill(main, signal.SIGURG)
 
 
 def ending() -> None:
