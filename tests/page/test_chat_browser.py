@@ -140,6 +140,8 @@ def _moderate(prof, ana, bia):
 def _survive_faults(cluster, prof, ana, bia):
     prof.type("/kill s3")
     expect(prof.page.locator(".chat-notice")).to_contain_text("s3")
+    # s3 was the coordinator. During the election the broker gives a write to any server, so a follower may confirm it.
+    prof.say("quem coordena agora?")
     ana.say("dois de três já bastam")
     ana.message("dois de três já bastam").locator(".chat-stored").click()
     steps = ana.page.locator(".chat-journey tbody td:nth-child(2)")
