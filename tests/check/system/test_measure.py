@@ -45,6 +45,11 @@ def test_missing_announcement_is_not_blamed_while_the_reference_lists_the_dead_c
     assert (results["P25"], results["P29"]) == ("wrong", "not reached")
 
 
+def test_values_of_an_uncertain_clock_field_accuse_nobody():
+    results = results_of(case_of(196))
+    assert (results["P21"], results["P23"]) == ("no verdict", "no verdict")
+
+
 def test_bot_is_not_blamed_for_a_request_that_died_with_its_server():
     class DiesWithARequest:
         class World:

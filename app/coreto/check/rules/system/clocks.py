@@ -59,6 +59,12 @@ def _may_have_clock(seen: System, said: Said) -> bool:
     )
 
 
+def _if_field_is_certain(seen: System, found: Conclusion) -> Conclusion:
+    """Values that fall accuse nobody while they may belong to another field than the clock."""
+    doubt = has_clock(seen) if found.result == "wrong" else None
+    return doubt if doubt and doubt.result == "no verdict" else found
+
+
 def ticks(seen: System) -> Conclusion:
     if echo := _echo(seen):
         sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo[1].sender)
@@ -77,7 +83,7 @@ def ticks(seen: System) -> Conclusion:
             second=seen.stamp(habit[0][1]),
             count=_count(habit),
         )
-        return _accusation(sentence, habit)
+        return _if_field_is_certain(seen, _accusation(sentence, habit))
     twins = [pair for pair in _published_and_answered(seen) if _have_stamps(seen, pair)]
     if habit := _habit(seen, twins, [(one, other) for one, other in twins if seen.stamp(one) == seen.stamp(other)]):
         sentence = _("{name} sent two messages with the clock value {value}. Such cases: {count}.",
@@ -105,7 +111,8 @@ def takes_maximum(seen: System) -> Conclusion:
         sentence = _("{name} received the clock value {first}, and then sent {second}. Such cases: {count}.",
                      name=habit[0][1].sender, first=seen.stamp(habit[0][0]), second=seen.stamp(habit[0][1]),
                      count=_count(habit))  # fmt: skip
-        return _accusation(sentence, habit)._replace(result="wrong" if bound else "differs")
+        found = _accusation(sentence, habit)._replace(result="wrong" if bound else "differs")
+        return _if_field_is_certain(seen, found)
     # A program has shown that it follows the rule once it has had to jump, and did.
     counts = {name: len(calls) for name, calls in seen.bots.items()} | {
         one: len(own) for one, own in seen.served.items()
