@@ -2,15 +2,18 @@
 
 import socket
 import threading
+from contextlib import contextmanager
 from typing import get_args
 
 import msgpack
 import pytest
 import zmq
 
+from coreto.client import direct
 from coreto.client.chat import ask_reference
 from coreto.client.direct import ask_direct, publish_direct
 from coreto.client.errors import UnreachableError
+from coreto.net.security import make_key
 from coreto.net.sockets import inner_socket
 from coreto.wire.stamps import TimestampKind, timestamp_kind
 from tests.support.foreign import ForeignReference
@@ -49,6 +52,46 @@ def test_error_for_publishing_without_the_cluster_key_suggests_the_join_flag(gua
         with pytest.raises(UnreachableError, match="--join CODE"):
             publish_direct(guarded, address, [b"geral", b"oi"])
         assert publish_direct(guarded, address, [b"geral", b"oi"], key=key) is False
+
+
+@contextmanager
+def port_that_closes(times):
+    """A port that closes its first connections at once. Then it greets like a socket that requires a key (RFC 37)."""
+    kept = []
+
+    def serve(listener):
+        for _time in range(times):
+            listener.accept()[0].close()
+        kept.append(listener.accept()[0])
+        kept[0].sendall(b"\xff" + bytes(8) + b"\x7f\x03\x01" + b"CURVE".ljust(20, b"\x00") + b"\x01" + bytes(31))
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        thread = threading.Thread(target=serve, args=(listener,), daemon=True)
+        thread.start()
+        yield f"tcp://127.0.0.1:{listener.getsockname()[1]}"
+        thread.join()
+        kept[0].close()
+
+
+@pytest.mark.parametrize(
+    "call", [lambda *place: publish_direct(*place, [b"geral"]), lambda *place: ask_direct(*place, "list")]
+)
+def test_missing_key_is_named_although_the_first_connections_close_without_a_reason(context, monkeypatch, call):
+    monkeypatch.setattr(direct, "CONNECT_MS", 60_000)
+    with port_that_closes(times=4) as address, pytest.raises(UnreachableError, match="requires the key"):
+        call(context, address)
+
+
+def test_nothing_counts_as_published_with_the_key_of_another_cluster(guarded, key):
+    address = free_address()
+    with inner_socket(guarded, zmq.XSUB, [address], "--xsub", key), pytest.raises(UnreachableError, match="closed"):
+        publish_direct(guarded, address, [b"geral", b"oi"], key=make_key())
+
+
+def test_nothing_counts_as_published_at_a_port_that_only_accepts(context):
+    """The port of a suspended proxy does that."""
+    with socket.create_server(("127.0.0.1", 0)) as listener, pytest.raises(UnreachableError, match="No answer"):
+        publish_direct(context, f"tcp://127.0.0.1:{listener.getsockname()[1]}", [b"geral", b"oi"])
 
 
 def answer_as_old_zeromq(listener):

@@ -96,14 +96,16 @@ def ask_direct(
 def publish_direct(context: Context, address: str, frames: Sequence[bytes], *, key: ClusterKey | None = None) -> bool:
     """Publish one message through the proxy; return whether anybody has subscribed to the topic.
 
-    `key` is the cluster's key, if it has one.
+    `key` is the cluster's key, if it has one. Raise `UnreachableError` if the proxy gives no sign of life.
     """
     # An XPUB receives the subscriptions first. ZeroMQ drops messages without a known subscriber.
     socket, monitor = _connected(context, zmq.XPUB, address, key=key)
     socket.linger = LINGER_MS
     try:
-        _wait_connected(monitor, address)
+        has_greeted = _wait_connected(monitor, address, handshake_ms=CONNECT_MS)
         heard = _has_subscriber(socket, frames[0])
+        if not has_greeted and not heard:
+            raise _no_answer(address)
         socket.send_multipart(frames)
         return heard
     finally:
@@ -134,9 +136,10 @@ def _inner(address: str, key: ClusterKey | None) -> str:
 def _connected(
     context: Context, kind: int, address: str, *, patient: bool = False, key: ClusterKey | None = None
 ) -> tuple[Socket, Socket]:
-    # If only this program uses a key, the handshake fails. Treat that as a missing answer.
+    # If only this program uses a key, the mechanisms differ too; but then the other end does not require one.
     watch = (
         zmq.EVENT_CONNECTED
+        | zmq.EVENT_DISCONNECTED
         | zmq.EVENT_HANDSHAKE_SUCCEEDED
         | (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL if key is None else 0)
     )
@@ -147,18 +150,21 @@ def _connected(
     return socket, socket.get_monitor_socket()
 
 
-def _wait_connected(monitor: Socket, address: str, patience_ms: int = 0) -> None:
+def _wait_connected(monitor: Socket, address: str, patience_ms: int = 0, handshake_ms: int = HANDSHAKE_MS) -> bool:
+    """Return whether a handshake has succeeded. If not, a connection is open, and its other end is silent."""
     if address.startswith("inproc:"):
-        return  # inside one process there is no handshake and no event
-    deadline, is_connected = time.monotonic() + (patience_ms or CONNECT_MS) / 1000, False
+        return True  # inside one process there is no handshake and no event
+    limit = deadline = time.monotonic() + (patience_ms or CONNECT_MS) / 1000
+    is_connected = was_closed = False
     while monitor.poll(max(0, int((deadline - time.monotonic()) * 1000))):
         event, value = _EVENT.unpack(monitor.recv_multipart()[0])
         if event == zmq.EVENT_HANDSHAKE_SUCCEEDED:
-            return
-        if event == zmq.EVENT_CONNECTED:
-            is_connected, deadline = True, min(deadline, time.monotonic() + HANDSHAKE_MS / 1000)
-            continue
-        if value == zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH:
+            return True
+        if event == zmq.EVENT_DISCONNECTED:  # the other end may close before it has said that it needs a key
+            is_connected, was_closed, deadline = False, True, limit
+        elif event == zmq.EVENT_CONNECTED and not was_closed:
+            is_connected, deadline = True, min(limit, time.monotonic() + handshake_ms / 1000)
+        elif event == zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL and value == zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH:
             raise UnreachableError(
                 _(
                     "{address} requires the key of its cluster. Run `coreto key` on that machine, then pass its code "
@@ -167,9 +173,24 @@ def _wait_connected(monitor: Socket, address: str, patience_ms: int = 0) -> None
                 ),
                 "refused",
             )
-    if is_connected:
-        return
-    raise UnreachableError(
+    if not is_connected:
+        raise _closed(address) if was_closed else _no_answer(address)
+    return False
+
+
+def _closed(address: str) -> UnreachableError:
+    return UnreachableError(
+        _(
+            "{address} closed the connection. Check the port, and whether it requires the key of its cluster "
+            "(--join CODE).",
+            address=address,
+        ),
+        "silence",
+    )
+
+
+def _no_answer(address: str) -> UnreachableError:
+    return UnreachableError(
         _(
             "No answer from {address}: is the program running there? Choose another address with --host, or with the "
             "option for that program.",
