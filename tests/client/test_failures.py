@@ -213,7 +213,7 @@ def test_client_can_be_closed_twice(asked):
 )
 def test_which_listed_servers_a_client_connects_to(context, monkeypatch, address, is_named, is_entered):
     """127.0.0.99 stands for another computer."""
-    monkeypatch.setattr(lines_module, "has_address", lambda host: host == "127.0.0.1")
+    monkeypatch.setattr(lines_module, "is_here", lambda host: host == "127.0.0.1")
     way = Way(free_address(), "", "either", "float", (lambda: b"proof") if is_named else bytes)
     with closing(Lines(context, way, QUICK, Lamport())) as lines:
         lines.open(0.0)

@@ -14,7 +14,7 @@ from coreto.machines.client.entrances import Entrance, Entrances, Through
 from coreto.machines.lamport import Lamport
 from coreto.machines.settings import Settings
 from coreto.net.frames import DELIMITER
-from coreto.net.reach import has_address, host_of
+from coreto.net.reach import host_of, is_here
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
 from coreto.wire.codec import UndecodableError
 from coreto.wire.entrances import ENTRANCES, ServerList
@@ -160,9 +160,12 @@ class Lines:
 
     def _may_enter(self, address: str) -> bool:
         """Whether to connect to an address from a list of servers. The proof in a routing id counts only on this
-        computer, so a client that has one shows it to no other."""
-        is_near = self._way.name is bytes or address == self._way.reference or has_address(host_of(address))
-        return is_near and address.partition(":")[0] == self._way.broker.partition(":")[0]
+        computer, so a client that has one shows it to no other than the broker's."""
+        way, transport, host = self._way, address.partition(":")[0], host_of(address)
+        if transport != way.broker.partition(":")[0]:
+            return False
+        is_proof_hidden = way.name is bytes or address == way.reference
+        return is_proof_hidden or transport != "tcp" or host == host_of(way.broker) or is_here(host)
 
     def _send(self, line: Line, token: bytes, service: str, data: dict[str, Any]) -> None:
         raw = write_request(service, data, self._lamport.send(), time.time(), self._way.timestamp)

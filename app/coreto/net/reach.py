@@ -54,6 +54,11 @@ def has_address(host: str) -> bool:
     return True
 
 
+def is_here(host: str) -> bool:
+    """Whether a host is surely this computer. Names are not looked up, because that can take seconds."""
+    return is_loopback(host) or (has_address(host) if is_address(host) else host == socket.gethostname())
+
+
 def is_loopback(host: str) -> bool:
     """Whether a host is `localhost` or a loopback address."""
     if host == "localhost":

@@ -1,0 +1,172 @@
+"""Who counts as the teacher at an entrance, who is limited there, and to whom a client shows the teacher's proof."""
+
+import socket
+from types import SimpleNamespace
+
+import msgspec
+import pytest
+
+from coreto.client.lines import Lines, Way
+from coreto.machines.broker.rate_limit import BURST, MACHINE_BURST, PUSH_BACK
+from coreto.machines.lamport import Lamport
+from coreto.machines.settings import DEFAULTS
+from coreto.net import reach
+from coreto.net.security import OwnerSecret
+from coreto.roles import sources as sources_module
+from coreto.roles.server_clients import ServerClients
+from coreto.roles.sources import Sources
+from coreto.texts import Catalogue
+from coreto.wire.envelope import read_reply, write_request
+from coreto.wire.services import TEACHER
+
+HERE, ELSEWHERE, PHONE = "10.0.0.1", "10.0.0.2", "10.0.0.3"
+OWNER, STRANGER = OwnerSecret(b"o" * 32), OwnerSecret(b"s" * 32)
+NOW = 10.0
+
+
+@pytest.fixture(autouse=True)
+def _one_address(monkeypatch):
+    for module in (reach, sources_module):
+        monkeypatch.setattr(module, "has_address", lambda host: not reach.is_address(host) or host == HERE)
+
+
+def sources(senders, *, owner=OWNER, bound="tcp://0.0.0.0:1", rate=0.0):
+    """`senders`: the computer behind each connection."""
+
+    def machines(router, nameless):
+        assert router == "router"
+        return SimpleNamespace(of=lambda name: "" if senders[name] == nameless else senders[name])
+
+    return Sources(SimpleNamespace(machines=machines), "router", [bound], rate, owner)
+
+
+@pytest.mark.parametrize(
+    ("name", "sender", "owner", "source"),
+    [
+        (OWNER.new_routing_id(), HERE, OWNER, TEACHER),
+        (OWNER.new_routing_id(PHONE), HERE, OWNER, PHONE),
+        (OWNER.new_routing_id(), ELSEWHERE, OWNER, ELSEWHERE),
+        (OWNER.new_routing_id(PHONE), ELSEWHERE, OWNER, ELSEWHERE),
+        (OWNER.new_routing_id(), HERE, None, HERE),
+        (STRANGER.new_routing_id(), HERE, OWNER, HERE),
+        (b"plain", HERE, OWNER, HERE),
+    ],
+    ids=["teacher", "page", "elsewhere", "page elsewhere", "no owner", "another secret", "no proof"],
+)
+def test_proof_counts_only_with_the_owners_secret_and_on_this_computer(name, sender, owner, source):
+    assert sources({name: sender}, owner=owner).of(name) == source
+
+
+@pytest.mark.parametrize(
+    ("bound", "rate", "source"),
+    [("tcp://127.0.0.1:1", 0.0, ""), ("tcp://127.0.0.1:1", 5.0, "127.0.0.1"), ("tcp://0.0.0.0:1", 0.0, "127.0.0.1")],
+)
+def test_loopback_is_no_computer_where_everybody_is_there(bound, rate, source):
+    assert sources({b"plain": "127.0.0.1"}, bound=bound, rate=rate).of(b"plain") == source
+
+
+def test_only_so_many_proofs_are_remembered(monkeypatch):
+    monkeypatch.setattr(sources_module, "WINDOWS_MAX", 2)
+    senders = {OWNER.new_routing_id(): HERE for _ in range(3)}
+    first, second, third = senders
+    known = sources(senders)
+    assert known.of(first) == known.of(second) == TEACHER
+    senders[first] = ELSEWHERE
+    assert known.of(first) == known.of(third) == TEACHER
+    assert known.of(first) == ELSEWHERE
+
+
+class Entrance:
+    """A `ServerClients` between a node and lines that only take notes. A route is the result of `sender_of`."""
+
+    def __init__(self):
+        self.taken, self.replies = [], []
+        node = SimpleNamespace(
+            settings=msgspec.structs.replace(DEFAULTS, client_rate=1.0),
+            catalogue=Catalogue("en"),
+            lamport=Lamport(),
+            clock=SimpleNamespace(read=lambda now: now + 100),
+            on_incoming=lambda route, incoming, now, trusted: self.taken.append((route, incoming.source, now, trusted)),
+        )
+        lines = SimpleNamespace(sender_of=tuple, reply=lambda route, raw: self.replies.append((route, read_reply(raw))))
+        self.clients = ServerClients(node, lines)
+
+    def ask(self, route, service="login"):
+        raw = write_request(service, {"user": "ana", "name": "s1"}, 0, NOW, "float")
+        self.clients.take((route, raw), NOW)
+
+
+@pytest.mark.parametrize(
+    ("route", "service", "source"),
+    [
+        ((b"ana", HERE, True), "remove", TEACHER),
+        ((b"ana", HERE, True), "promote", TEACHER),
+        ((b"ana", HERE, True), "login", HERE),
+        ((b"ana", HERE, False), "remove", HERE),
+        ((b"", "", True), "remove", ""),
+    ],
+)
+def test_everybody_changes_the_members_only_at_a_port_that_needs_no_key(route, service, source):
+    entrance = Entrance()
+    entrance.ask(route, service)
+    assert entrance.taken == [(route, source, NOW, route[2])]
+
+
+@pytest.mark.parametrize(("connection", "admitted"), [(b"ana", BURST), (b"", BURST + 1)])
+def test_clients_are_limited_and_servers_are_not(connection, admitted):
+    entrance = Entrance()
+    for _ in range(int(BURST) + 1):
+        entrance.ask((connection, "", True))
+    assert len(entrance.taken) == admitted
+
+
+@pytest.mark.parametrize(
+    ("source", "service", "refused"), [(HERE, "login", 1), (HERE, "users", 0), (TEACHER, "login", 0), ("", "login", 0)]
+)
+def test_writes_of_one_computer_are_limited_together_except_the_teachers(source, service, refused):
+    entrance, count = Entrance(), int(MACHINE_BURST) + 1
+    for number in range(count):
+        entrance.ask((str(number).encode(), source, False), service)
+    assert count - len(entrance.taken) == refused
+
+
+def test_each_client_over_the_limit_is_told_so_after_a_pause():
+    entrance, routes = Entrance(), [(b"ana", "", True), (b"bia", "", True)]
+    for route in routes * (int(BURST) + 1):
+        entrance.ask(route)
+    entrance.clients.tick(NOW)
+    assert (entrance.replies, entrance.clients.deadline()) == ([], NOW + PUSH_BACK)
+    entrance.clients.tick(NOW + PUSH_BACK)
+    assert [route for route, _reply in entrance.replies] == routes
+    service, data = entrance.replies[0][1]
+    assert (service, data["code"], data["clock"], data["timestamp"]) == (
+        "login",
+        "overloaded",
+        1,
+        NOW + PUSH_BACK + 100,
+    )
+    assert data["description"] == Catalogue("en").sentence("overloaded")
+
+
+@pytest.mark.parametrize(
+    ("broker", "address", "with_proof", "without"),
+    [
+        ("tcp://teacher:1", f"tcp://{HERE}:2", True, True),
+        ("tcp://teacher:1", "tcp://localhost:2", True, True),
+        ("tcp://teacher:1", "tcp://teacher:2", True, True),
+        ("tcp://teacher:1", "tcp://this-computer:2", True, True),
+        ("tcp://teacher:1", "tcp://reference:9", True, True),
+        ("tcp://teacher:1", "tcp://reference:2", False, True),
+        ("tcp://teacher:1", f"tcp://{ELSEWHERE}:2", False, True),
+        ("tcp://teacher:1", "tcp://lab-02:2", False, True),
+        ("tcp://teacher:1", "ipc://anything", False, False),
+        ("ipc://broker", "ipc://s1", True, True),
+    ],
+)
+def test_proof_is_shown_to_no_other_computer(monkeypatch, broker, address, with_proof, without):
+    monkeypatch.setattr(socket, "gethostname", lambda: "this-computer")
+
+    def may_enter(name):
+        return Lines(None, Way(broker, "tcp://reference:9", "either", "float", name), DEFAULTS, Lamport())._may_enter
+
+    assert (may_enter(OWNER.new_routing_id)(address), may_enter(bytes)(address)) == (with_proof, without)
