@@ -29,7 +29,7 @@ def main() -> int:
         return 1
     arguments = sys.argv[1:]
     if "--windows" in arguments and not windows.is_possible():
-        print("The programs for Windows are built with Wine and micromamba: install both.", file=sys.stderr)
+        print("The programs for Windows are built with Wine, micromamba and ld: install them.", file=sys.stderr)
         return 1
     try:
         inside = prepare()

@@ -21,8 +21,8 @@ PACKAGES = ("colorama", "pefile", "pywin32-ctypes")
 
 
 def is_possible() -> bool:
-    """Whether this machine has Wine, and micromamba for the Python."""
-    return bool(shutil.which("wine") and shutil.which("micromamba"))
+    """Whether this machine has Wine, micromamba for the Python, and a linker for `complete_wine`."""
+    return all(map(shutil.which, ("wine", "micromamba", "ld")))
 
 
 def settings(prefix: Path = HOME / "wine") -> dict[str, str]:
@@ -49,6 +49,19 @@ def prepare(python: Path) -> None:
     there = ("--platform", "win_amd64", "--python-version", VERSION, "--only-binary", ":all:")
     place = ("--upgrade", "--target", str(PYTHON.parent / "Lib" / "site-packages"))
     show(*pip, "install", *there, *place, f"{wheel}[build]", *PACKAGES)
+    complete_wine()
+
+
+def complete_wine() -> None:
+    """Give Wine the library that code in Rust, such as cbor2, needs for random numbers. Windows 10 has it; Wine 8 has
+    only an older function that does the same. PyInstaller packs nothing from the system's folder."""
+    library = HOME / "wine" / "drive_c" / "windows" / "system32" / "bcryptprimitives.dll"
+    if not library.parent.exists():
+        run("wineboot")
+    if not library.exists():
+        exports = HOME / "exports.def"
+        exports.write_text("EXPORTS\nProcessPrng = advapi32.SystemFunction036\n", "ascii")
+        show("ld", "-m", "i386pep", "--shared", "--entry", "0", "--output", str(library), str(exports))
 
 
 def run(*command: str | Path) -> int:

@@ -22,7 +22,7 @@ from tests.support.waiting import wait_until
 pytestmark = [
     pytest.mark.full,
     pytest.mark.timeout(2400),
-    pytest.mark.skipif(not windows.is_possible(), reason="needs Wine and micromamba"),
+    pytest.mark.skipif(not windows.is_possible(), reason="needs Wine, micromamba and ld"),
 ]
 
 SECONDS = 120
