@@ -257,3 +257,52 @@ def test_direct_client_leaves_a_working_broker_between_two_requests():
     assert (tries(entrances, NOW + 60), entrances.server) == (None, "s3")
     entrances.on_lost("server", NOW + 60)
     assert entrances.current == "broker"
+
+
+def test_broker_that_only_accepts_connections_is_greeted_again_and_again(around):
+    around.on_connected()
+    for now in (NOW, NOW + GREET_BROKER):
+        around.tick(now, is_idle=True)
+        assert around.greetings() == [Greeting("broker", "status")]
+
+
+def test_lost_broker_ends_the_wait_for_its_own_reply_only(around):
+    alone = connected()
+    for entrances in (around, alone):
+        entrances.on_request(NOW)
+        entrances.on_lost("broker", NOW)
+    assert (around.deadline(), alone.deadline()) == (NOW + SILENT, float("inf"))
+
+
+def test_reply_to_a_greeting_shows_that_the_broker_is_not_silent():
+    entrances = informed()
+    entrances.on_request(NOW)
+    entrances.on_greeting("broker", listed(), NOW)
+    assert entrances.deadline() == float("inf")
+
+
+def test_server_that_was_cut_off_is_left_although_another_request_succeeds(around):
+    around.on_reply("server", {"code": "no_quorum"}, NOW)
+    around.on_reply("server", listed(), NOW)
+    assert tries(around)
+
+
+def test_client_stays_at_its_server_during_an_election(around):
+    around.on_reply("server", listed(coordinator=""), NOW)
+    assert (tries(around), around.server) == (None, "s3")
+
+
+@pytest.mark.parametrize("reply", [{"server": "s1"}, {"code": "overloaded"}])
+def test_reply_of_ours_without_a_list_keeps_the_reference_in_use(reply):
+    entrances = connected(reference=REFERENCE)
+    entrances.on_reply("broker", reply, NOW)
+    entrances.on_lost("broker", NOW)
+    assert tries(entrances) == REFERENCE
+
+
+def test_second_round_begins_at_once_if_no_server_has_a_coordinator():
+    entrances = informed()
+    entrances.on_lost("broker", NOW)
+    entrances.tick(NOW, is_idle=True)
+    assert entrances.greetings() == [Greeting("server", "status")]
+    assert [answers(entrances, quorum=False) for _server in SERVERS] == [SERVERS[name] for name in ("s1", "s2", "s2")]

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from coreto.machines.client.session import ATTEMPTS_MAX, RETRY_PAUSE, Session
+from coreto.machines.client.session import ATTEMPTS_MAX, RETRY_PAUSE, Ended, Session
 from coreto.machines.settings import DEFAULTS
 
 NOW = 50.0
@@ -263,3 +263,50 @@ def test_reads_are_linear_until_the_broker_has_shown_as_much_as_a_server(session
     assert level(6, level="local") == "local"
     assert level(8) == "linear"
     assert level(8) is None
+
+
+def test_request_carries_its_service_and_ends_with_its_reply(session):
+    number = write(session)
+    (attempt,) = session.take()
+    assert (attempt.service, session.deadline()) == ("publish", NOW + DEFAULTS.client_attempt)
+    session.on_answer(attempt.token, OK, NOW)
+    assert session.ended() == [Ended(number, "ok", OK)]
+
+
+@pytest.mark.parametrize(("way", "level"), [({}, None), ({"is_direct": True}, "linear")])
+def test_first_entry_of_the_log_counts_as_seen_only_where_it_was_seen(session, way, level):
+    write(session)
+    session.on_answer(session.take(**way)[0].token, {"index": 1}, NOW, **way)
+    session.submit("users", {}, NOW)
+    assert session.take()[0].data.get("level") == level
+
+
+@pytest.mark.parametrize(
+    ("reply", "result"), [({"status": "erro"}, "refused"), (failure("overloaded") | {"final": True}, "overloaded")]
+)
+def test_failure_without_a_code_or_marked_as_final_is_not_repeated(session, reply, result):
+    number = write(session)
+    session.on_answer(session.take()[0].token, reply, NOW)
+    assert ended(session) == [(number, result)]
+
+
+@pytest.mark.parametrize("more", [{"index": 9, "rule": "channel_unknown"}, {}])
+def test_broker_orders_a_refusal_after_a_lost_attempt(session, more):
+    number = write(session)
+    session.take()
+    session.on_disconnected(NOW)
+    session.tick(NOW)
+    session.on_answer(session.take()[0].token, failure("refused") | more, NOW)
+    assert ended(session) == [(number, "refused")]
+
+
+@pytest.mark.parametrize(("service", "is_sent_again"), [("login", False), ("users", True)])
+def test_request_that_cannot_be_stored_times_out_with_its_last_reason(session, service, is_sent_again):
+    number = session.submit(service, {}, NOW)
+    session.on_answer(session.take()[0].token, failure("overloaded"), NOW)
+    assert session.is_idle
+    if is_sent_again:
+        session.tick(NOW + RETRY_PAUSE)
+        assert session.take()
+    session.tick(NOW + DEFAULTS.client_deadline)
+    assert ended(session) == [(number, "overloaded")]
