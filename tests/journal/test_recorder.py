@@ -1,6 +1,6 @@
 """The fields that the recorder adds to an event."""
 
-import time
+from types import SimpleNamespace
 
 from coreto.journal.event import Event
 from coreto.journal.events import BrokerOpened
@@ -44,10 +44,12 @@ def test_event_times_do_not_decrease_when_the_machine_clock_is_set_back(monkeypa
 
 
 def test_events_recorded_after_the_machine_slept_have_the_current_time(monkeypatch):
+    clocks = SimpleNamespace(monotonic=lambda: 50.0, time=lambda: 1000.0)
+    monkeypatch.setattr("coreto.journal.recorder.time", clocks)
+    monkeypatch.setattr("coreto.journal.wall_clock.time", clocks)
     events: list[Event] = []
     recorder = Recorder("broker", events.append)
     recorder.note(EVENT)
-    awake = time.time
-    monkeypatch.setattr("time.time", lambda: awake() + 8 * 3600)
+    clocks.time = lambda: 1000.0 + 8 * 3600
     recorder.note(EVENT)
-    assert events[1].time - events[0].time >= 8 * 3600
+    assert [event.time for event in events] == [1000.0, 1000.0 + 8 * 3600]
