@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 
+import { STRETCH_MAX } from "../../app/coreto/page/files/chat/stretch.js";
+import { HOME, Talk } from "../../app/coreto/page/files/chat/talk.js";
 import { coordinatorsOf, playBoth } from "../../app/coreto/page/files/model/bully.js";
 import {
   PROGRAMS_LATE_SECONDS,
@@ -186,6 +188,24 @@ const PROPERTIES = {
         [3, "prof", 2, ["s1", "s2"], "committed"],
       );
       assert.equal(history.writes.wayOf(entry).committed, 2);
+    }
+  },
+
+  held() {
+    const message = (index) => ({ index, seq: index, place: HOME, user: "ana", text: "oi" });
+    const messages = (first, last) => Array.from({ length: last - first + 1 }, (_, place) => message(first + place));
+    for (const own of [5, STRETCH_MAX + 5]) {
+      const talk = new Talk(null, () => {});
+      const kept = () => talk.stretch.messages.map(({ index }) => index);
+      talk.stretch.takeLatest({ messages: [], more: false });
+      talk.change({ place: HOME, pinned: { index: own, isLast: true } });
+      talk.hear({ chat: messages(1, 3 * STRETCH_MAX).map((one) => ({ message: one })) });
+      const latest = { messages: messages(3 * STRETCH_MAX - 9, 3 * STRETCH_MAX), more: true };
+      talk.stretch.takeLatest(latest);
+      assert.ok(kept().includes(own - 1) && kept().includes(own) && talk.stretch.hasNewer, `${own}`);
+      talk.change({ pinned: null });
+      talk.stretch.takeLatest(latest);
+      assert.equal(kept().at(-1), 3 * STRETCH_MAX);
     }
   },
 

@@ -36,6 +36,10 @@ def test_message_of_a_card_stays_in_the_log_lens_although_no_report_lists_it():
     assert model("pinned") == "holds"
 
 
+def test_chat_of_a_card_keeps_the_earlier_messages_however_much_the_class_writes():
+    assert model("held") == "holds"
+
+
 def test_two_of_four_are_no_majority_on_the_page():
     four = ["s1", "s2", "s3", "s4"]
     cases = [{"names": four, "voters": four, "side": four[:count]} for count in (2, 3)]

@@ -23,9 +23,15 @@ export class Stretch {
   follows = true;
   /** The log index of the message that a search has led to. */
   found = 0;
+  /** The log index of the last message that is shown. Later ones do not push earlier ones out. */
+  heldAt = Infinity;
 
   get last() {
     return this.messages.at(-1);
+  }
+
+  get #moves() {
+    return this.follows && (this.last?.index ?? 0) < this.heldAt;
   }
 
   /** Add a message that has just arrived; return false if it shows that others were missed. @param {Message} message */
@@ -33,7 +39,7 @@ export class Stretch {
     const { last } = this;
     if (this.isStale || this.hasNewer || message.index <= (last?.index ?? 0)) return true;
     if (!isDirect(message.place) && message.seq !== (last?.seq ?? 0) + 1) return false;
-    if (this.messages.length >= STRETCH_MAX && !this.follows) this.hasNewer = true;
+    if (this.messages.length >= STRETCH_MAX && !this.#moves) this.hasNewer = true;
     else this.#merge([message], "end");
     return true;
   }
@@ -41,11 +47,11 @@ export class Stretch {
   /** Take the latest page of the history. @param {Page} page */
   takeLatest({ messages, more }) {
     const touches = this.last && (!more || messages[0].index <= this.last.index);
-    const fits = this.follows || this.messages.length + messages.filter((one) => one.index > (this.last?.index ?? 0)).length <= STRETCH_MAX;
+    const fits = this.#moves || this.messages.length + messages.filter((one) => one.index > (this.last?.index ?? 0)).length <= STRETCH_MAX;
     if (touches && fits) {
       this.#merge(messages, "end");
       this.hasNewer = false;
-    } else if (this.follows || !this.last) Object.assign(this, { messages, hasOlder: more, hasNewer: false });
+    } else if (this.#moves || !this.last) Object.assign(this, { messages, hasOlder: more, hasNewer: false });
     else this.hasNewer = true;
     this.isStale = false;
     this.isLoaded = true;

@@ -67,6 +67,7 @@ export class Talk {
   /** @param {Partial<Talk>} changes */
   change(changes = {}) {
     Object.assign(this, changes);
+    this.stretch.heldAt = this.place === HOME && this.pinned?.isLast ? this.pinned.index : Infinity;
     this.version += 1;
     this.draw();
   }
