@@ -7,7 +7,7 @@ import pytest
 
 from coreto.client.client import Client
 from coreto.faults.roles import Skew
-from coreto.journal.events import ClockCorrected, RoleEnded
+from coreto.journal.events import ClockCorrected, ClockRound, RoleEnded
 from coreto.launcher.cluster import Cluster
 from coreto.launcher.control_client import ControlClient, find_running
 from coreto.machines.settings import DEFAULTS
@@ -189,6 +189,21 @@ def test_clock_jump_is_an_active_fault_until_it_is_corrected():
         control.ask(Skew("s1", 5.0))
         wait_until(lambda: not any(role.faults for role in control.in_force().roles), "the clock is right again")
         wait_until(lambda: any(isinstance(event, ClockCorrected) for event in cluster.ring.events()), "it is told")
+
+
+def wait_for_round(events, after):
+    wait_until(lambda: any(isinstance(event, ClockRound) for event in events[after:]), "the rounds go on")
+
+
+def test_clocks_that_jump_together_are_not_corrected_although_rounds_never_pause():
+    always = msgspec.structs.replace(DEFAULTS, sync_idle=0.001)
+    events = []
+    with running(msgspec.structs.replace(plan("inproc"), settings=always, sink=events.append)) as cluster:
+        control = ControlClient(cluster.folder.control)
+        for seconds in (-3600.0, 3600.0) * ROUNDS:
+            control.ask(Skew("s1,s2,s3", seconds))
+            wait_for_round(events, len(events))
+    assert [event for event in events if isinstance(event, ClockCorrected) and abs(event.seconds) > 60] == []
 
 
 def test_server_that_crashes_repeatedly_stays_down(monkeypatch):

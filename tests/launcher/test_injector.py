@@ -9,7 +9,7 @@ import pytest
 from coreto.faults.in_force import FaultsInForce, RoleState
 from coreto.faults.links import Delay, Drop, Heal, Inject, Partition
 from coreto.faults.roles import Drift, FillDisk, Kill, Pause, Restart, Resume, Skew, SlowDisk
-from coreto.launcher.injector import FAULTS_MAX, FaultInjector
+from coreto.launcher.injector import FAULTS_MAX, HOLD_SECONDS, FaultInjector
 from coreto.launcher.requests import Info, InForce, RefusalError
 from coreto.net import orders
 
@@ -239,6 +239,20 @@ def test_repeated_clock_jumps_add_up(world):
     world.ask(Skew("s1", 5.0))
     world.ask(Skew("s1", -1.0))
     assert world.state("s1").faults == (Skew("s1", 4.0),)
+
+
+def test_no_server_compares_clocks_while_several_of_them_jump(world):
+    for name in ("s1", "s3"):
+        role = world.roles[name]
+        role.on_mark = lambda number, name=name, role=role: (
+            role.suffered.append("wait"),
+            world.injector.marked(name, number),
+        )
+    world.ask(Skew("s1,s2", 5.0))
+    hold, go_on = orders.HoldClockRounds(HOLD_SECONDS), orders.HoldClockRounds(0.0)
+    assert world.roles["s1"].suffered == [hold, "wait", Skew("s1", 5.0), "wait", go_on]
+    assert world.roles["s3"].suffered == [hold, "wait", "wait", go_on]
+    assert world.roles["broker"].suffered == []
 
 
 def test_clock_jump_ends_at_the_first_comparison_that_began_after_it(world):

@@ -8,7 +8,8 @@ from __future__ import annotations
 import itertools
 import threading
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager, nullcontext
 from typing import Any, Literal, Protocol, cast
 
 import msgspec
@@ -25,6 +26,8 @@ FAULTS_MAX = 256
 """Maximum active network faults: faults that affect the messages between roles."""
 FOLLOWED_SECONDS = 2.0
 """Maximum seconds to wait until a command has been carried out."""
+HOLD_SECONDS = 3 * FOLLOWED_SECONDS
+"""Maximum seconds without a comparison of clocks while several of them jump."""
 CLIENTS = "clients"
 """The name that stands for all clients of the broker, as one end of a link."""
 Links = dict[tuple[str, str, str, str], AnyLinkFault]
@@ -94,6 +97,7 @@ class FaultInjector:
                 return dict(msgspec.to_builtins(self._in_force()))
             case RoleFault():
                 self._strike(request.parts())
+                return {"done": True}
             case Inject(faults):
                 self._inject(faults)
             case Heal(ways):
@@ -213,13 +217,29 @@ class FaultInjector:
         self._states[name] = "running"
 
     def _strike(self, faults: list[RoleFault]) -> None:
-        """Inject all of these faults with no wait between them, or none."""
+        """Inject all of these faults or none, and wait until they are in force. Only clock jumps come in groups."""
         for fault in faults:
             self._admit(fault)
-        for fault in faults:
-            self._note_event(fault.event())  # first, because its effects may be reported before it returns
-        for fault in faults:
-            fault.do(self)
+        with self._between_clock_rounds() if len(faults) > 1 else nullcontext():
+            for fault in faults:
+                self._note_event(fault.event())  # first, because its effects may be reported before it returns
+            for fault in faults:
+                fault.do(self)
+            self._wait_for_roles()
+
+    @contextmanager
+    def _between_clock_rounds(self) -> Iterator[None]:
+        self._tell_servers(orders.HoldClockRounds(HOLD_SECONDS))
+        self._wait_for_roles()
+        try:
+            yield
+        finally:
+            self._tell_servers(orders.HoldClockRounds(0.0))
+
+    def _tell_servers(self, order: Request) -> None:
+        for name in self._servers():
+            if name in self._roles and self._roles[name].is_alive():
+                self._roles[name].tell(orders.write_order(order))
 
     def _admit(self, fault: RoleFault) -> None:
         role = self._find(fault.name)

@@ -42,6 +42,12 @@ class RecordMessages(Request, frozen=True, tag="record_messages"):
     """From now on, record messages, in addition to all other events."""
 
 
+class HoldClockRounds(Request, frozen=True, tag="hold_clock_rounds"):
+    """Give up the current comparison of clocks, and begin none for this many seconds; 0 ends the wait."""
+
+    seconds: float
+
+
 class Confirmed(Request, frozen=True, tag="confirmed"):
     """Sent to a server started with `coreto server` when its report with this number has arrived. `time`: when the
     confirmation was sent, in Unix seconds on the sender's clock."""
@@ -56,7 +62,7 @@ class Mark(Request, frozen=True, tag="mark"):
     number: int
 
 
-AnyOrder = PutFaults | Gone | Back | Moved | RecordMessages | Confirmed | Mark | AnyRoleFault
+AnyOrder = PutFaults | Gone | Back | Moved | RecordMessages | HoldClockRounds | Confirmed | Mark | AnyRoleFault
 
 
 def write_order(order: Request) -> bytes:

@@ -16,7 +16,7 @@ from coreto.machines.consensus.repair import Repair
 from coreto.machines.lamport import Lamport
 from coreto.machines.ports import DamageError
 from coreto.machines.server.node import Node, Stored
-from coreto.net.orders import AnyOrder, Moved, RecordMessages
+from coreto.net.orders import AnyOrder, HoldClockRounds, Moved, RecordMessages
 from coreto.net.sockets import Socket
 from coreto.roles.phases import Founding, Joining, Repairing, Serving, WithoutCluster
 from coreto.roles.role import HaltError, Role, Shared
@@ -148,6 +148,8 @@ class ServerRole(Role):
                 self._recorder.detailed = True
                 if isinstance(self._phase, Serving):
                     self._phase.record_messages()
+            case HoldClockRounds(seconds) if isinstance(self._phase, Serving):
+                self._phase.node.berkeley.hold(time.monotonic() + seconds)
             case RoleFault():
                 order.strike(self)
 

@@ -64,6 +64,21 @@ def test_repeated_clock_answer_does_not_count_as_an_answer_to_the_next_request()
     assert keeper.report()["b"].offset == pytest.approx(0.0005, abs=1e-5)
 
 
+@pytest.mark.parametrize("is_released", [False, True])
+def test_held_coordinator_gives_up_its_round_and_begins_the_next_after_the_wait(is_released):
+    keeper = Timekeeper("b", "c")
+    keeper.tell(("b", 0.0))
+    keeper.node.berkeley.hold(keeper.time.now + 2 * DEFAULTS.sync_idle)
+    keeper.node.clock.skew(-HOUR)
+    keeper.tell(("c", HOUR))
+    keeper.turn(DEFAULTS.sync_idle)
+    assert (keeper.told(ClockRound), asked(keeper), keeper.offset()) == ([], [], -HOUR)
+    if is_released:
+        keeper.node.berkeley.hold(keeper.time.now)
+    keeper.turn(0.0 if is_released else DEFAULTS.sync_idle)
+    assert asked(keeper) == ["b", "c"]
+
+
 def test_later_clock_answer_with_a_longer_round_trip_is_ignored():
     keeper = Timekeeper("b")
     for attempt, seconds in ((1, 0.05), (2, 0.1), (3, 0.1)):

@@ -61,6 +61,7 @@ class Berkeley:
         self._round: Round | None = None
         self._rounds = 0
         self._last = -math.inf
+        self._held_until = -math.inf
         self._requests_since_round = 0
         self._foreign: dict[str, str] = {}
         """Addresses of external servers, by name."""
@@ -106,6 +107,11 @@ class Berkeley:
         """Count a request from a client. After many requests, the next round starts earlier."""
         self._requests_since_round += 1
 
+    def hold(self, until: float) -> None:
+        """Give up the current round, and begin none before `until`. While several clocks are being turned, a round
+        would read some before and some after their jump."""
+        self._round, self._held_until = None, until
+
     def tick(self, now: float) -> None:
         """Start a round if one is due, or end the current one at its deadline."""
         epoch = self._own_epoch()
@@ -131,7 +137,7 @@ class Berkeley:
 
     def _due(self) -> float:
         busy = self._requests_since_round >= self._settings.sync_every
-        return self._last + (self._settings.sync_pause if busy else self._settings.sync_idle)
+        return max(self._held_until, self._last + (self._settings.sync_pause if busy else self._settings.sync_idle))
 
     # Servers.
 
