@@ -31,6 +31,6 @@ def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
         return
     with Village(folder) as village:
         wait_until(village.coordinator, "a coordinator", FORMED_SECONDS)
-        servers = [Server(row["name"], row["rank"], row["address"]) for row in village.listed()]
+        servers = [Server(row["name"], row["rank"], row["addr"]) for row in village.listed()]
         village.start("bot", "bot", "--broker", village.frontend, "--rate", "1")
         yield Meeting(village.frontend, village.xpub, servers)

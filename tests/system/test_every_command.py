@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.cli.parser import parse
+from coreto.cli import main
 from tests.support.cluster import Cluster
 from tests.support.program import Finished
 from tests.support.shell_commands import EXAMPLES
@@ -46,8 +46,7 @@ def call(capsys):
     """Runs a command in this process, which is faster than a new interpreter."""
 
     def call(*words):
-        options = parse([*map(str, words), "--lang", "en"])
-        status = options.run(options)
+        status = main([*map(str, words), "--lang", "en"])
         printed = capsys.readouterr()
         return Finished(words, status, printed.out, printed.err)
 

@@ -119,7 +119,7 @@ class TestWithoutARule:
 
         monkeypatch.setattr(Chat, "_execute_once", once)
         finding = assert_broken(run(built_in("duplicate-requests")), "once")
-        assert ":" in finding.message
+        assert "is stored more than once" in finding.what
 
     def test_ignored_lamport_values_make_a_run_invalid(self, monkeypatch, soon):
         monkeypatch.setattr(Lamport, "receive", lambda self, value: None)
@@ -128,7 +128,7 @@ class TestWithoutARule:
     def test_clocks_that_ignore_their_correction_make_a_run_invalid(self, monkeypatch, soon):
         monkeypatch.setattr(ClockFollower, "on_adjust", lambda self, message, now: None)
         scenario = altered(
-            "clocks-and-a-liar", 'event = { event = "clock_corrected", name = "{second}" }', "seconds = 1"
+            "clocks-and-a-liar", 'event = { event = "clock_corrected", name = "{second}", how = "step" }', "seconds = 1"
         )
         finding = assert_broken(run(scenario), "clocks")
         assert finding.message in ("s1", "s2", "s3")
@@ -136,7 +136,7 @@ class TestWithoutARule:
     def test_missing_message_that_is_not_fetched_from_history_makes_a_run_invalid(self, monkeypatch, soon):
         monkeypatch.setattr(InboxWorker, "_ask", lambda self, fetch, readers: None)
         finding = assert_broken(run(built_in("slow-joiner")), "heard")
-        assert ":" in finding.message
+        assert "never received" in finding.what
 
 
 @pytest.mark.full
@@ -146,7 +146,7 @@ class TestWithOneLineChanged:
     def test_partition_that_is_never_healed_makes_a_run_invalid(self, soon):
         scenario = altered("split-brain", 'do = ["/heal"]', "seconds = 0.1")
         finding = assert_broken(run(shorter(scenario)), "caught_up")
-        assert ":" in finding.message
+        assert "lacks the message" in finding.what
 
     def test_lost_majority_makes_a_run_invalid(self, soon):
         scenario = altered("no-majority", 'do = ["/restart {third}"]', "")
