@@ -30,9 +30,9 @@ def compose():
     return understood(PROTOCOL / "compose.yaml")
 
 
-@pytest.mark.parametrize("page", ["connect.md", "conectar.md"])
+@pytest.mark.parametrize("page", ["en/connect.md", "pt/connect.md"])
 def test_host_names_on_the_connect_page_are_valid_in_a_compose_file(tmp_path, page):
-    (lines,) = re.findall(r"```yaml\n(.*?)```", (PROTOCOL / page).read_text("utf-8"), re.DOTALL)
+    (lines,) = re.findall(r"```yaml\n(.*?)```", (PROTOCOL.parent / page).read_text("utf-8"), re.DOTALL)
     file = tmp_path / "compose.yaml"
     file.write_text(f"services:\n  client:\n    image: python:3.12-slim\n{lines}", "utf-8")
     assert "broker:host-gateway" in understood(file)
