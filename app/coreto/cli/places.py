@@ -6,6 +6,7 @@ import argparse
 import hashlib
 import json
 from collections.abc import Sequence
+from contextlib import ExitStack
 from pathlib import Path
 
 from coreto.cli.printing import say
@@ -41,17 +42,17 @@ def here(options: argparse.Namespace, given: Sequence[str] | None, *places: int)
     return list(given or (f"tcp://{host}:{_base_port(options) + port}" for port in places))
 
 
-def server_port(options: argparse.Namespace, rank: int, host: str) -> str:
+def server_port(options: argparse.Namespace, rank: int, host: str, claims: ExitStack | None = None) -> str:
     """Return the port for a server that binds to `host`, or `*` if the system should choose one.
 
-    `rank` is 0 for a server that joins an existing cluster.
+    `rank` is 0 for a server that joins an existing cluster. With `claims`, its port is reserved.
     """
     if rank:
         return str(_base_port(options) + ports.FIRST_SERVER + rank)
     usual = [] if is_loopback(host) else [_base_port(options) + offset for offset in ports.JOINED]
     pairs = [(port, port + PEER_PORT_STEP) for port in usual if port + PEER_PORT_STEP <= PORT_MAX]
     free = (port for port, inner in pairs if ports.is_free(host, port) and ports.is_free(host, inner))
-    return str(next(free, "*"))
+    return str(next((port for port in free if claims is None or ports.claim(port, claims)), "*"))
 
 
 def known_host(options: argparse.Namespace, bound: str, towards: str) -> str:

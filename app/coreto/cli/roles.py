@@ -6,6 +6,7 @@ import argparse
 import os
 import socket
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 
 from coreto.cli.dialects import chosen_dialect
@@ -141,7 +142,8 @@ def run_server(options: argparse.Namespace) -> int:
     problem = unknown_host(options) or _misplaced(_server_addresses(options, 0, key))
     if problem:
         raise CommandError(problem, USAGE)
-    return _locked(options, folder, SERVER_LOCK, lambda: _run_server(options, folder, key))
+    with ExitStack() as claims:
+        return _locked(options, folder, SERVER_LOCK, lambda: _run_server(options, folder, key, claims))
 
 
 def _own_name() -> str:
@@ -163,7 +165,7 @@ def _misplaced(places: ServerAddresses) -> str:
     return lacks_key(places.key, inner) or unreachable(places.advertise, [address for address in others if address])
 
 
-def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | None) -> int:
+def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
     if options.log:
         check_client(options.log)
     birth = read_birth(folder)
@@ -188,7 +190,7 @@ def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | Non
         )
     if birth is not None:
         upgrade(folder, say)
-    places = _server_addresses(options, birth.rank if birth else 0, key)
+    places = _server_addresses(options, birth.rank if birth else 0, key, claims)
     rate = client_rate(options, [host_of(bind) for bind in places.bind])
     journal = "" if options.genesis else journal_there(options)
     of_class = key is not None and (options.steered or bool(journal))
@@ -215,10 +217,12 @@ def _matches_genesis(birth: Birth, count: int) -> bool:
     return len(voters) == count and birth.replica in voters
 
 
-def _server_addresses(options: argparse.Namespace, rank: int, key: ClusterKey | None) -> ServerAddresses:
+def _server_addresses(
+    options: argparse.Namespace, rank: int, key: ClusterKey | None, claims: ExitStack | None = None
+) -> ServerAddresses:
     reference = there(options, options.reference, ports.REFERENCE)
     host = _listens_at(options, reference, key)
-    binds = options.bind or [f"tcp://{host}:{server_port(options, rank, host)}"]
+    binds = options.bind or [f"tcp://{host}:{server_port(options, rank, host, claims)}"]
     return ServerAddresses(
         bind=binds,
         advertise=known_as(options, binds[0], host_of(reference)),

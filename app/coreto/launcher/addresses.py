@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import errno
 import random
 import socket
 import sys
+from contextlib import ExitStack
 from typing import Literal
 
 import msgspec
@@ -122,6 +124,18 @@ def next_base_port(host: str, base: int) -> int:
         if all(is_free(host, base + step * STEP + offset) for offset in OFFSETS):
             return base + step * STEP
     return base
+
+
+def claim(port: int, claims: ExitStack) -> bool:
+    """Reserve a port among Coreto's programs on this computer until `claims` is closed; False if another one has it.
+
+    Programs that start together would all find the same port free. Only one can bind the UDP port of that number.
+    """
+    try:
+        claims.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind((LOOPBACK, port))
+    except OSError as error:
+        return error.errno != errno.EADDRINUSE
+    return True
 
 
 def is_free(host: str, port: int) -> bool:
