@@ -12,7 +12,8 @@ import pytest
 from coreto.launcher.addresses import is_free
 from tests.check.specimens import STARTERS
 
-DO = re.compile(r"^→ Write this in the channel: (.*)$")
+DO = re.compile(r"^→ (Write this in the channel|Send this as a direct message to any user): (.*)$")
+CREATE = re.compile(r"^→ Create a channel with this name: (.*)$")
 
 
 def _start(folder: Path, *words: object, **pipes: Any) -> Any:
@@ -36,8 +37,11 @@ def test_user_who_follows_the_instructions_gets_a_verdict(tmp_path):
                 words = [STARTERS / "client.py", "ana", "geral", *addresses]
                 client = _start(tmp_path, *words, stdout=subprocess.DEVNULL)
             elif wish := DO.match(line):
-                client.stdin.write(f"{wish[1]}\n")
+                client.stdin.write(f"{'@bia ' if 'direct' in wish[1] else ''}{wish[2]}\n")
                 client.stdin.flush()
+            elif wish := CREATE.match(line):  # the starter creates only the channel that it is started with
+                with _start(tmp_path, STARTERS / "client.py", "ana", wish[1], *addresses) as another:
+                    another.stdin.close()
             elif "How many times" in line or "Did your client" in line:
                 checker.stdin.write("1\n" if "How many times" in line else "y\n")
                 checker.stdin.flush()
