@@ -238,8 +238,9 @@ def test_signal_stops_the_prompt_at_any_time(number, tmp_path):
             time.sleep(milliseconds / 1000)
             program.send_signal(number)
             assert program.wait(END_SECONDS) == 0, milliseconds
-            said = program.stderr.read().splitlines()  # the end of the input may be noticed before the signal
-            assert [line for line in said if not line.startswith("There is no input")] == [], milliseconds
+            said = program.stderr.read().splitlines()
+            usual = ("See it in your browser", "There is no input")  # of a prompt that is faster than the signal
+            assert [line for line in said if not line.startswith(usual)] == [], milliseconds
 
 
 @pytest.mark.parametrize("number", SIGNALS)
