@@ -64,7 +64,7 @@ analysis = Analysis(
     [str(HERE / "entry.py")],
     datas=[
         *collect_data_files("coreto", excludes=["**/*.po"]),
-        *collect_data_files("coreto.machines", include_py_files=True, includes=["**/*.py"]),  # lessons link to them
+        *collect_data_files("coreto.core", include_py_files=True, includes=["**/*.py"]),  # lessons link to them
         (str(WORK / "coreto.lock"), "."),
     ],
     hiddenimports=collect_submodules("coreto"),  # commands are named in the parser, not imported

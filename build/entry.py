@@ -16,7 +16,7 @@ def run() -> None:
         raise
     finally:
         if status:
-            from coreto.cli.console import wait_when_alone
+            from coreto.cli.windows_console import wait_when_alone
 
             wait_when_alone()
 

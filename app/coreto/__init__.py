@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING, Any
+
+from coreto.moved_modules import FormerPaths
 
 if TYPE_CHECKING:
     from coreto.client import Client
 
 __all__ = ["Client", "__version__"]
 __version__ = "0.3.0"
+
+sys.meta_path.insert(0, FormerPaths())
 
 
 def __getattr__(name: str) -> Any:  # noqa: ANN401 -- the module protocol of PEP 562 returns any attribute

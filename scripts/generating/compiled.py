@@ -18,9 +18,9 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 COPY = ROOT / ".cache" / "compiled"
 """The folder for PYTHONPATH."""
-COMPILED = ("machines", "wire", "simulator")
+COMPILED = ("core", "wire", "simulator")
 """The compiled packages: those in which a run of the simulator spends its time."""
-SKIPPED = ("__init__", "lessons", "script", "without")
+SKIPPED = ("__init__", "script", "removed_rules")
 """Prefixes of modules that no seed uses."""
 PLAIN = "_plain"
 """Suffix of the interpreted half of a module."""

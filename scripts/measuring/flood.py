@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 
-from coreto.lab.bench.load import Answered, Load, publications
+from coreto.benchmark.load import Answered, Load, publications
 from tests.support.plain import Context, PlainClient
 
 USER, CHANNEL = "medidor", "figuras"

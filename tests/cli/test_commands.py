@@ -84,7 +84,7 @@ def test_usage_error_is_printed_to_standard_error():
     assert "See coreto up --help." in finished.stderr
 
 
-HEAVY = ["zmq", "msgpack", "msgspec", "prompt_toolkit", "coreto.client.client", "coreto.machines"]
+HEAVY = ["zmq", "msgpack", "msgspec", "prompt_toolkit", "coreto.client.client", "coreto.core"]
 
 
 @pytest.mark.parametrize("room", HEAVY)
@@ -94,6 +94,6 @@ def test_help_does_not_import_large_modules(room):
 
 
 def test_starting_a_cluster_imports_neither_the_simulator_nor_scenarios_nor_the_nats_client():
-    rooms = "{'coreto.simulator', 'coreto.lab.scenarios', 'nats'}"
-    look = f"import sys, coreto.cli.up; sys.exit(not {rooms}.isdisjoint(sys.modules))"
+    rooms = "{'coreto.simulator', 'coreto.teaching.scenarios', 'nats'}"
+    look = f"import sys, coreto.cli.launch.up; sys.exit(not {rooms}.isdisjoint(sys.modules))"
     assert subprocess.run([sys.executable, "-c", look], check=False).returncode == 0

@@ -7,7 +7,7 @@ import pytest
 
 from coreto.client.client import Client
 from coreto.client.errors import RefusedError
-from coreto.wire.stamps import timestamp_kind
+from coreto.wire.timestamps import timestamp_kind
 from tests.support.foreign import FOREIGN_OFFSET, Dialect, ForeignReference, ForeignServer
 from tests.support.plain import PlainClient
 from tests.support.program import run

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.cli.places import server_folder
+from coreto.cli.launch.role_options import server_folder
 from coreto.store.server import Birth, ServerStore
 from coreto.wire.log import Config, Voter
 from tests.support.program import run

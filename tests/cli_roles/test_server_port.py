@@ -3,7 +3,7 @@
 from argparse import Namespace
 from contextlib import ExitStack
 
-from coreto.cli.places import server_port
+from coreto.cli.launch.role_options import server_port
 from coreto.launcher import addresses
 from tests.support.ports import free_base_port
 

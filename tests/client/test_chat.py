@@ -146,8 +146,8 @@ def test_stopped_bot_ends_without_waiting_for_its_next_message(bot_client, fresh
 
 
 def test_search_goes_on_where_a_server_has_stopped_until_it_reaches_the_oldest_message(chat, fresh, monkeypatch):
-    monkeypatch.setattr("coreto.machines.chat.search.WORK_MAX", 1)
-    monkeypatch.setattr("coreto.machines.chat.search.LOG_ENTRIES", 1)
+    monkeypatch.setattr("coreto.core.chat.search.WORK_MAX", 1)
+    monkeypatch.setattr("coreto.core.chat.search.LOG_ENTRIES", 1)
     user, channel, shares = fresh("ana"), channel_of(chat, fresh), list[float]()
     chat.login(user)
     for text in ("needle", *["hay"] * 3):

@@ -6,10 +6,10 @@ import time
 import pytest
 
 from coreto.client.chat import NetworkChat
+from coreto.client.cluster_state import Look, best_status, survey
+from coreto.client.coordinator_search import hearing
 from coreto.client.errors import GivenUpError
-from coreto.client.listed import Listed
-from coreto.client.statuses import hearing
-from coreto.client.survey import Look, best_status, survey
+from coreto.client.reference_list import Listed
 from tests.support.waiting import wait_until
 
 NOWHERE = "inproc://nobody"
@@ -51,7 +51,7 @@ def test_survey_contains_the_state_of_every_server(chat):
 
 @pytest.mark.parametrize("house", ["inproc"], indirect=True)
 def test_survey_gives_the_reason_for_a_missing_answer(context, house, monkeypatch):
-    monkeypatch.setattr("coreto.client.direct.CONNECT_MS", 50)
+    monkeypatch.setattr("coreto.client.direct_requests.CONNECT_MS", 50)
     (report,) = survey(context, [Listed("s9", 9, "tcp://127.0.0.1:9", coordinator=False)])
     assert (report.name, report.status) == ("s9", {})
     assert "127.0.0.1:9" in report.error

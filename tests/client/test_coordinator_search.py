@@ -6,9 +6,9 @@ from contextlib import ExitStack, contextmanager
 import pytest
 import zmq
 
+from coreto.client.coordinator_search import wait_established
 from coreto.client.errors import TimedOutError
-from coreto.client.statuses import wait_established
-from coreto.net.frames import split
+from coreto.net.request_frames import split
 from coreto.net.sockets import bound_socket, send
 from coreto.wire.codec import encode
 

@@ -9,13 +9,13 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.client import direct
+from coreto.client import direct_requests
 from coreto.client.chat import ask_reference
-from coreto.client.direct import ask_direct, publish_direct
+from coreto.client.direct_requests import ask_direct, publish_direct
 from coreto.client.errors import UnreachableError
 from coreto.net.security import make_key
 from coreto.net.sockets import inner_socket
-from coreto.wire.stamps import TimestampKind, timestamp_kind
+from coreto.wire.timestamps import TimestampKind, timestamp_kind
 from tests.support.foreign import ForeignReference
 from tests.support.guarded import guarded, key
 from tests.support.sockets import free_address
@@ -77,7 +77,7 @@ def port_that_closes(times):
     "call", [lambda *place: publish_direct(*place, [b"geral"]), lambda *place: ask_direct(*place, "list")]
 )
 def test_missing_key_is_named_although_the_first_connections_close_without_a_reason(context, monkeypatch, call):
-    monkeypatch.setattr(direct, "CONNECT_MS", 60_000)
+    monkeypatch.setattr(direct_requests, "CONNECT_MS", 60_000)
     with port_that_closes(times=4) as address, pytest.raises(UnreachableError, match="requires the key"):
         call(context, address)
 

@@ -10,13 +10,13 @@ import zmq
 
 from coreto.client import Client, UnreachableError
 from coreto.client.chat import NetworkChat
+from coreto.client.connections import Line
 from coreto.client.directory import Directory
-from coreto.client.lines import Line
+from coreto.core.settings import Settings
 from coreto.faults.roles import Kill
 from coreto.launcher.control_client import ControlClient
-from coreto.machines.settings import Settings
 from coreto.net.sockets import bound_socket
-from coreto.wire.entrances import write_server_list
+from coreto.wire.server_list import write_server_list
 from tests.support.running import plan, running
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until

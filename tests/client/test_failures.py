@@ -9,11 +9,11 @@ import pytest
 import zmq
 
 from coreto.client import Client, RefusedError, TimedOutError, UnreachableError
-from coreto.client import lines as lines_module
+from coreto.client import connections as lines_module
+from coreto.client.connections import Lines, Way
 from coreto.client.directory import Directory
-from coreto.client.lines import Lines, Way
-from coreto.machines.lamport import Lamport
-from coreto.machines.settings import Settings
+from coreto.core.lamport import Lamport
+from coreto.core.settings import Settings
 from coreto.net.sockets import bind, bound_socket
 from tests.support.sockets import free_address
 

@@ -9,8 +9,8 @@ import zmq
 
 from coreto.client import membership
 from coreto.client.errors import RefusedError, UnreachableError
-from coreto.client.listed import Listed
 from coreto.client.membership import Membership
+from coreto.client.reference_list import Listed
 from coreto.wire.codec import encode
 
 NOWHERE = "tcp://127.0.0.1:9"
@@ -22,7 +22,7 @@ MEMBERS = {"status": "OK", "cluster": "c", "coordinator": "s2", "voters": ["s1",
 def soon(monkeypatch):
     """Use short waits."""
     monkeypatch.setattr(membership, "LOOK_AGAIN_SECONDS", 0.0)
-    monkeypatch.setattr("coreto.client.direct.CONNECT_MS", 100)
+    monkeypatch.setattr("coreto.client.direct_requests.CONNECT_MS", 100)
 
 
 @pytest.fixture

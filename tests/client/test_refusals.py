@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.client.refusals import sentence_of
-from coreto.machines.chat.answers import error_data
+from coreto.core.chat.replies import error_data
 from coreto.texts import Catalogue
 
 

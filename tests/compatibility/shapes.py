@@ -10,15 +10,15 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.check.system.record import Record
-from coreto.cli.version import formats
+from coreto.cli.about.version import formats
 from coreto.journal.events import AnyEvent
 from coreto.journal.file import Header
-from coreto.journal.routine import Routine
+from coreto.journal.routine_packing import Routine
 from coreto.launcher.arrangement import Arrangement
 from coreto.launcher.offline import Manifest
 from coreto.store.reference import ReferenceStore
 from coreto.store.server import Birth, ServerStore
+from coreto.tools.check.system.record import Record
 from coreto.wire.log import Batch, Entry
 
 FOLDER = Path(__file__).parent / "files/shapes"

@@ -22,11 +22,11 @@ from tests.support.pages import shown_cluster
 from tests.support.program import run
 
 MODULES = ("coreto", "coreto.client")
-DRAWING = ("coreto.lab.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plot_text"))
+DRAWING = ("coreto.teaching.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plot_text"))
 TYPES = {
-    "scenario": "coreto.lab.scenarios.model:Scenario",
+    "scenario": "coreto.teaching.scenarios.model:Scenario",
     "dialect": "coreto.wire.dialect:Dialect",
-    "check.toml": "coreto.check.programs.submission:Submission",
+    "check.toml": "coreto.tools.check.programs.submission:Submission",
     "journal": "coreto.journal.events:AnyEvent",
 }
 LISTS = ("scenario list", "play --all", "dialects", "guide --lang en", "guide --lang pt")

@@ -9,19 +9,19 @@ from pathlib import Path
 import msgpack
 import pytest
 
-from coreto.check.classes.decisions import read_decisions, read_row_corrections
-from coreto.check.classes.group import Group
-from coreto.check.programs.report import ALL_RULES, CheckReport
-from coreto.check.reports.formats import read_weights, report_data
-from coreto.check.reports.tables import folder_csv
-from coreto.check.rules.catalogue import EVERY_RULE
-from coreto.check.rules.rule import Verdict
-from coreto.check.rules.system.catalogue import SYSTEM_RULES
-from coreto.check.system.record import encode_record, read_record
-from coreto.check.system.report import judge
 from coreto.cli import main
-from tests.check.recordings import judged
-from tests.check.test_client_rules import BROKEN
+from coreto.tools.check.classes.decisions import read_decisions, read_row_corrections
+from coreto.tools.check.classes.group import Group
+from coreto.tools.check.programs.report import ALL_RULES, CheckReport
+from coreto.tools.check.reports.formats import read_weights, report_data
+from coreto.tools.check.reports.tables import folder_csv
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.tools.check.rules.rule import Verdict
+from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
+from coreto.tools.check.system.record import encode_record, read_record
+from coreto.tools.check.system.report import judge
+from tests.tools.check.recordings import judged
+from tests.tools.check.test_client_rules import BROKEN
 
 FILES = Path(__file__).parent / "files"
 RECORD = FILES / "system-4b4d2ac1.record"

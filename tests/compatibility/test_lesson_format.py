@@ -5,10 +5,10 @@ import posixpath
 import re
 from pathlib import Path
 
-from coreto.lab.cards import Card, Fact, Lesson, Term, read_plan
-from coreto.lab.casting import USUAL_CAST
-from coreto.page.lesson_fit import cast_card
-from coreto.page.own_lessons import read_own
+from coreto.page.teaching.lesson_fit import cast_card
+from coreto.page.teaching.own_lessons import read_own
+from coreto.teaching.lesson_file import Card, Fact, Lesson, Term, read_plan
+from coreto.teaching.lesson_roles import USUAL_CAST
 from tests.support.program import run
 
 FILES = Path(__file__).with_name("files")
@@ -64,7 +64,7 @@ def test_lesson_of_format_2_keeps_its_meaning():
         "",
         facts=(Fact("stored"), Fact("has", "s3", 0), Fact("coordinator", "s1,s2", 1)),
     )
-    assert lesson.terms == (Term("quórum", "a maioria.", "machines/consensus/tenure.py"),)
+    assert lesson.terms == (Term("quórum", "a maioria.", "core/consensus/tenure.py"),)
     assert lesson.sheet == (("Quantos podem falhar?", "Um."),)
 
 

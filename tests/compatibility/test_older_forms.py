@@ -6,7 +6,7 @@ import os
 import pytest
 import zmq
 
-from coreto.cli.dialects import chosen_dialect
+from coreto.cli.launch.dialects import chosen_dialect
 from coreto.cli.parser import parse
 from coreto.client import Client
 from coreto.journal.file import read_journal

@@ -9,9 +9,9 @@ import shutil
 
 import pytest
 
-from coreto.check.programs.submission import read_submission
 from coreto.cli.parser import parse
 from coreto.client import Client, RefusedError
+from coreto.tools.check.programs.submission import read_submission
 from tests.compatibility.test_first_version import FILES, ran, unpacked
 
 

@@ -4,9 +4,9 @@ import lzma
 from pathlib import Path
 
 from coreto.journal.file import read_journal
+from coreto.views.event_descriptions import say
 from coreto.views.picture.draw import draw_text
 from coreto.views.tapped import changes_of_coordinator, findings_of, hosts_of
-from coreto.views.wording import say
 
 
 def test_journal_of_a_tapped_system_keeps_its_meaning(tmp_path):

@@ -8,9 +8,9 @@ import lzma
 
 import pytest
 
-from coreto.check.editions import read_edition
 from coreto.client import Client, RefusedError
 from coreto.journal.file import read_journal
+from coreto.tools.check.editions import read_edition
 from tests.compatibility.test_first_version import FILES, ran, unpacked
 
 

@@ -1,12 +1,12 @@
 """`coreto --version` prints the formats that the program really writes."""
 
-from coreto.check.system import record
-from coreto.cli.version import formats
+from coreto.cli.about.version import formats
 from coreto.journal import file as journal
-from coreto.lab.scenarios import model as scenario
 from coreto.launcher import arrangement, offline
 from coreto.store import reference, server
 from coreto.store.migrations import newest_format
+from coreto.teaching.scenarios import model as scenario
+from coreto.tools.check.system import record
 from coreto.wire.log import APPLY_VERSION
 
 

@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from coreto.cli.places import own_routing_id
+from coreto.cli.launch.role_options import own_routing_id
 from coreto.client import Client, ClientError
 from coreto.simulator import workload
 from coreto.simulator.chat_checks import judge_chat, judge_sources

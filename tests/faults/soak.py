@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import Any
 
 from coreto.client import ClientError
+from coreto.core.settings import DEFAULTS
 from coreto.launcher.nats import OWN
-from coreto.machines.settings import DEFAULTS
 from coreto.net.sockets import make_context
 from tests.faults.chaos import Chaos
 from tests.faults.checker import EXAMPLES_MAX, Violation, acknowledged, check, excused

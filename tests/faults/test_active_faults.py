@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.faults.in_force import BY_CODE, FaultsInForce, RoleState, fault_of, tell
+from coreto.faults.active import BY_CODE, FaultsInForce, RoleState, fault_of, tell
 from coreto.faults.links import LINK_FAULTS, Delay, Drop, Duplicate, LinkFault, Partition, Reorder
 from coreto.faults.roles import Drift, FillDisk, Kill, RoleFault, Skew, SlowDisk
 

@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from coreto.client.direct import ask_direct
-from coreto.machines.clocks.berkeley import ROUND_TRIP_MAX
+from coreto.client.direct_requests import ask_direct
+from coreto.core.clocks.berkeley import ROUND_TRIP_MAX
 from tests.support.breaking import Broken
 from tests.support.skewed import DRIFTS, LIE_SECONDS, SKEWS, Skewed
 from tests.support.truth import TOGETHER, liars

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from coreto.faults.in_force import tell
+from coreto.faults.active import tell
 from coreto.faults.links import AnyLinkFault, Delay, Drop, Duplicate, Heal, Inject, Partition, Reorder
 from coreto.journal.events import Received, Sent
 from tests.support.breaking import Broken, breaking

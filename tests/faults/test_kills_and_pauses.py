@@ -39,7 +39,7 @@ def test_every_role_can_be_paused_and_resumed(broken: Broken):
 
 
 def test_paused_server_does_not_answer(broken: Broken, monkeypatch):
-    monkeypatch.setattr("coreto.client.direct.ANSWER_MS", 300)
+    monkeypatch.setattr("coreto.client.direct_requests.ANSWER_MS", 300)
     broken.do(Pause("s1"))
     with pytest.raises(ClientError):
         broken.ask("s1", "status")

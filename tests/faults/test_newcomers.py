@@ -2,7 +2,7 @@
 
 from coreto.client.chat import NetworkChat
 from coreto.faults.links import Delay, Inject
-from coreto.prompt.execute import execute
+from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.session import ChatSession
 from tests.support.breaking import Broken
 from tests.support.waiting import wait_until

@@ -10,9 +10,9 @@ import pytest
 from coreto.client.chat import NetworkChat
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, RefusedError
+from coreto.core.settings import DEFAULTS
 from coreto.faults.roles import Kill, Pause, Restart, Resume
-from coreto.machines.settings import DEFAULTS
-from coreto.prompt.health import check_health
+from coreto.prompt.cluster.health import check_health
 from coreto.prompt.session import ChatSession
 from tests.support.breaking import SETTLED_SECONDS, Broken
 from tests.support.plain import PlainClient

@@ -17,7 +17,7 @@ from coreto.wire.envelope import read, write
 from coreto.wire.log import make_batch
 from coreto.wire.names import clean_channel
 from coreto.wire.services import Shape
-from tests.machines.chat.applying import Log
+from tests.core.chat.applying import Log
 from tests.support.logs import EPOCH, after, entry
 
 READ_MAX, WRITE_MAX, NAME_MAX = 4.0, 1.7, 3.0

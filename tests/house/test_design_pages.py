@@ -23,13 +23,13 @@ RULE = re.compile(r"(?<![\w.$%#&\\/-])(?:[GDEPAHLM]\d|C\d[b]?|I\d\d?|S\d\d?)(?![
 """The name of a rule, invariant or scenario."""
 RULES_CITED_IN = (
     "app/coreto/launcher",
-    "app/coreto/machines",
+    "app/coreto/core",
     "app/coreto/roles",
     "app/coreto/simulator",
     "app/coreto/store",
     "app/coreto/wire/peer.py",
     "tests/faults",
-    "tests/machines",
+    "tests/core",
     "tests/simulator",
 )
 
@@ -64,8 +64,9 @@ def written() -> Iterator[tuple[str, str]]:
 
 
 def pages() -> list[Path]:
-    """Every page for people."""
-    return [path for path in tracked() if path.suffix == ".md" and not path.is_symlink()]
+    """Every page for people. The files of earlier releases are data: they stay as those releases wrote them."""
+    released = ROOT / "tests/compatibility/files"
+    return [path for path in tracked() if path.suffix == ".md" and not path.is_symlink() and path.parent != released]
 
 
 def sections(name: str) -> set[str]:
@@ -122,7 +123,7 @@ def test_table_of_rules_says_where_every_rule_is_implemented():
 def test_architecture_page_links_to_every_package():
     page = text_of(DESIGN / "architecture.md")
     packages = {path.parent for path in (ROOT / "app/coreto").glob("*/__init__.py")}
-    packages |= {path.parent for path in (ROOT / "app/coreto/machines").glob("*/__init__.py")}
+    packages |= {path.parent for path in (ROOT / "app/coreto/core").glob("*/__init__.py")}
     missing = [package.name for package in packages if f"](../../{package.relative_to(ROOT).as_posix()})" not in page]
     assert not missing, "docs/design/architecture.md, section 2"
 

@@ -5,10 +5,10 @@ from xml.sax.saxutils import escape
 
 import pytest
 
-from coreto.cli.scenario import PromptRunner
-from coreto.lab.scenarios.reading import names, read
-from scripts.generating.scenario_pages import FOLDER, WORDS, pages
-from scripts.generating.scenario_pictures import BYTES_MAX, PICTURES, picture_path
+from coreto.cli.teaching.scenario import PromptRunner
+from coreto.teaching.scenarios.reading import names, read
+from scripts.generating.drawings.scenario_pictures import BYTES_MAX, PICTURES, picture_path
+from scripts.generating.pages.scenario_pages import FOLDER, WORDS, pages
 
 RUNNER = PromptRunner()
 PAGES = pages()

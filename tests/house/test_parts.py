@@ -8,8 +8,9 @@ from tests.support.program import END_SECONDS, environment
 
 WITHOUT_TOOLS = """
 import sys
-sys.modules.update(dict.fromkeys(["coreto.capture", "coreto.check", "coreto.compose"]))
-import coreto.cli.scenario, coreto.cli.simulate, coreto.page.process, coreto.page.votes
+sys.modules.update({"coreto.tools": None})
+import coreto.cli.teaching.scenario, coreto.cli.teaching.simulate
+import coreto.page.hosting.server_process, coreto.page.teaching.votes
 from coreto.__main__ import program
 program()
 """

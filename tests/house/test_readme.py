@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.lab.guide import chapters, documents
+from coreto.teaching.manual import chapters, documents
 
 ROOT = Path(__file__).parents[2]
 SAME_COMMANDS = (

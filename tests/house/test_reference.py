@@ -4,7 +4,7 @@ import pytest
 
 from coreto.cli import statuses
 from coreto.cli.parser import build, flag_actions
-from scripts.generating.reference_page import PAGES, STATUSES, flag_rows, leaves, page
+from scripts.generating.pages.reference_page import PAGES, STATUSES, flag_rows, leaves, page
 
 
 @pytest.mark.parametrize("language", PAGES)

@@ -13,10 +13,9 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.check.programs.report import Job, Recipe
-from coreto.check.programs.runner import run_enclosed
 from coreto.net.sockets import bound_socket
-from tests.check.specimens import WORDS
+from coreto.tools.check.programs.report import Job, Recipe
+from coreto.tools.check.programs.runner import run_enclosed
 from tests.support.cluster import Cluster
 from tests.support.plain import PlainClient
 from tests.support.program import END_SECONDS, environment
@@ -24,6 +23,7 @@ from tests.support.roles import Role, Village
 from tests.support.sockets import free_address
 from tests.support.subscriber import PROBE_CHANNEL, Subscriber
 from tests.support.waiting import wait_until
+from tests.tools.check.specimens import WORDS
 
 pytestmark = pytest.mark.long
 
@@ -145,7 +145,7 @@ def test_starter_programs_are_short(name):
 
 
 @pytest.mark.parametrize("part", ["client", "server"])
-@pytest.mark.parametrize("kind", ["node", "go", "c", "java"])  # tests/check has those in Python
+@pytest.mark.parametrize("kind", ["node", "go", "c", "java"])  # tests/tools/check has those in Python
 def test_starter_programs_pass_coreto_check(commands, tmp_path, kind, part):
     run = (*map(str, commands(kind, part)), *WORDS[part])
     report = run_enclosed(Job(part, Recipe(run, str(tmp_path))))

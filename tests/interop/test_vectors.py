@@ -6,7 +6,7 @@ import pytest
 
 from coreto.wire.codec import decode
 from coreto.wire.services import READERS
-from scripts.generating.vectors import FILE, make, text
+from scripts.generating.protocol.vectors import FILE, make, text
 
 VECTORS = json.loads(FILE.read_text("utf-8"))
 OURS = {"status", "members", "promote", "remove"}

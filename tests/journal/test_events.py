@@ -53,7 +53,7 @@ from coreto.journal.events import (
     Violated,
     VoterMissing,
 )
-from coreto.journal.traffic import AppliedEntry, Item, LoggedEntry
+from coreto.journal.traffic_events import AppliedEntry, Item, LoggedEntry
 
 EXAMPLES = [
     RoleChanged(role="server", clock=3, name="a", state="candidate", epoch=4, reason="silence"),

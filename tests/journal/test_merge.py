@@ -6,7 +6,7 @@ import pytest
 from coreto.journal.event import life_of
 from coreto.journal.file import read_journal
 from coreto.journal.merge import merge
-from coreto.journal.traffic import Message, Received, Sent
+from coreto.journal.traffic_events import Message, Received, Sent
 from tests.support.journals import PICTURES
 
 AHEAD = {"s1": 0.0, "s2": 90.0, "s3": -45.0}

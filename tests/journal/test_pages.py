@@ -5,8 +5,8 @@ import tracemalloc
 import msgspec
 import pytest
 
-from coreto.journal.pages import PAGE_BYTES, Pages
-from coreto.journal.traffic import Item, Sent
+from coreto.journal.message_buffer import PAGE_BYTES, Pages
+from coreto.journal.traffic_events import Item, Sent
 
 MANY = 10**9
 

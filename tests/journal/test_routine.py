@@ -10,8 +10,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from coreto.cli.journals import header
-from coreto.journal import file, routine
+from coreto.cli.viewing.journal_output import header
+from coreto.journal import file, routine_packing
 from coreto.journal.events import ClockSet, Sent
 from coreto.journal.file import JournalError, JournalFile, open_journal, read_journal
 
@@ -95,7 +95,7 @@ def with_column(place, change):
     [
         lambda packed: packed[:-5],
         lambda packed: packed[:60] + b"\0\0" + packed[62:],
-        lambda _packed: zlib.compress(b"\0" * 2 * routine.UNPACKED_BYTES_MAX),
+        lambda _packed: zlib.compress(b"\0" * 2 * routine_packing.UNPACKED_BYTES_MAX),
         with_column(0, lambda shapes: [shapes[0] | {"id": "x" * 5000}]),
         with_column(1, lambda places: [7] * len(places)),
         with_column(2, lambda times: [2**63 - 1, *times[1:]]),

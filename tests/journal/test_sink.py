@@ -2,7 +2,7 @@
 
 from coreto.journal.events import Applied, BrokerOpened, Received, Sent
 from coreto.journal.sink import RING_EVENTS_MAX, RING_TRAFFIC_MAX, Ring, nowhere
-from coreto.journal.traffic import AppliedEntry, Item
+from coreto.journal.traffic_events import AppliedEntry, Item
 
 
 def event(start):

@@ -10,8 +10,8 @@ import pytest
 from coreto.cli import main
 from coreto.journal import file
 from coreto.journal.events import Received, Sent
+from coreto.journal.events_on_disk import StoredEvents, between, enough_for, in_time_order, state_events, time_span
 from coreto.journal.file import JournalError, open_journal, read_journal
-from coreto.journal.stored import StoredEvents, between, enough_for, in_time_order, state_events, time_span
 
 PICTURES = Path(__file__).parents[2] / "docs/pictures"
 JOURNAL = PICTURES / "plot-kill.jsonl"

@@ -13,7 +13,7 @@ from coreto.client.errors import UnreachableError
 from coreto.launcher.control import ControlWorker
 from coreto.launcher.control_client import ControlClient, find_running
 from coreto.launcher.folder import DataFolder
-from coreto.net.frames import DELIMITER
+from coreto.net.request_frames import DELIMITER
 from coreto.net.sockets import connected_socket
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from coreto.launcher.arrangement import ARRANGEMENT_FILE, read_arrangement
 from coreto.launcher.first_machine import Following, sealed
-from coreto.net.orders import FirstMachine, read_order, write_order
+from coreto.net.role_commands import FirstMachine, read_order, write_order
 from coreto.net.security import make_key
 from coreto.texts import ExplainedError
 

@@ -6,12 +6,12 @@ import time
 import msgspec
 import pytest
 
-from coreto.faults.in_force import FaultsInForce, RoleState
+from coreto.faults.active import FaultsInForce, RoleState
 from coreto.faults.links import Delay, Drop, Heal, Inject, Partition
 from coreto.faults.roles import Drift, FillDisk, Kill, Pause, Restart, Resume, Skew, SlowDisk
 from coreto.launcher.injector import FAULTS_MAX, HOLD_SECONDS, FaultInjector
 from coreto.launcher.requests import Info, InForce, RefusalError
-from coreto.net import orders
+from coreto.net import role_commands
 
 CUT = Partition("s1", "s2")
 LATER_SECONDS = 0.05
@@ -27,8 +27,8 @@ class FakeRole:
         self.on_mark = lambda number: None
 
     def tell(self, message):
-        order = orders.read_order(message)
-        if isinstance(order, orders.Mark):
+        order = role_commands.read_order(message)
+        if isinstance(order, role_commands.Mark):
             self.on_mark(order.number)
         else:
             self.suffered.append(order)
@@ -110,9 +110,9 @@ def test_faults_between_roles_are_sent_to_every_role(world):
     world.ask(Inject((CUT,)))
     world.ask(Inject((BACK,)))
     for name, role in world.roles.items():
-        assert role.suffered == [orders.PutFaults((CUT,)), orders.PutFaults((CUT, BACK))], name
+        assert role.suffered == [role_commands.PutFaults((CUT,)), role_commands.PutFaults((CUT, BACK))], name
     world.ask(Heal())
-    assert world.roles["s1"].suffered[-1] == orders.PutFaults(())
+    assert world.roles["s1"].suffered[-1] == role_commands.PutFaults(())
     assert world.ask(InForce())["links"] == ()
 
 
@@ -231,7 +231,7 @@ def test_active_faults_are_sent_to_a_restarted_role(world):
     world.ask(FillDisk("s1"))
     world.ask(Restart("s1"))
     assert world.done == ["ended s1", "start s1"]
-    assert world.roles["s1"].suffered == [orders.PutFaults((CUT,)), SlowDisk("s1", 0.5), Drift("s1", 300.0)]
+    assert world.roles["s1"].suffered == [role_commands.PutFaults((CUT,)), SlowDisk("s1", 0.5), Drift("s1", 300.0)]
     assert world.state("s1").faults == (SlowDisk("s1", 0.5), Drift("s1", 300.0))
 
 
@@ -249,7 +249,7 @@ def test_no_server_compares_clocks_while_several_of_them_jump(world):
             world.injector.marked(name, number),
         )
     world.ask(Skew("s1,s2", 5.0))
-    hold, go_on = orders.HoldClockRounds(HOLD_SECONDS), orders.HoldClockRounds(0.0)
+    hold, go_on = role_commands.HoldClockRounds(HOLD_SECONDS), role_commands.HoldClockRounds(0.0)
     assert world.roles["s1"].suffered == [hold, "wait", Skew("s1", 5.0), "wait", go_on]
     assert world.roles["s3"].suffered == [hold, "wait", "wait", go_on]
     assert world.roles["broker"].suffered == []
@@ -274,7 +274,7 @@ def test_resumed_role_receives_the_active_faults(world):
     world.ask(Inject((CUT,)))
     assert world.roles["s1"].suffered == ["pause"]
     world.ask(Resume("s1"))
-    assert world.roles["s1"].suffered == ["pause", "resume", orders.PutFaults((CUT,))]
+    assert world.roles["s1"].suffered == ["pause", "resume", role_commands.PutFaults((CUT,))]
     assert world.state("s1").state == "running"
 
 

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from coreto.cli.places import own_routing_id
+from coreto.cli.launch.role_options import own_routing_id
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError, RefusedError
 from coreto.faults.links import Heal, Inject, Partition

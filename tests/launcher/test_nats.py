@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from coreto.client.client import Client
+from coreto.core.settings import Settings
 from coreto.faults.roles import Kill, Pause, Restart, Resume
 from coreto.launcher.base import StartError
 from coreto.launcher.control_client import ControlClient
@@ -16,7 +17,6 @@ from coreto.launcher.moving import move_to_disk, move_to_stream
 from coreto.launcher.nats import NAMES, OWN, NatsError, check_client
 from coreto.launcher.nats_server import find_program
 from coreto.launcher.offline import OfflineFolder, back_up
-from coreto.machines.settings import Settings
 from coreto.net.sockets import make_context
 from tests.faults.village import CrashableCluster
 from tests.support.nats import RECOVERY_SECONDS, wait_replicated

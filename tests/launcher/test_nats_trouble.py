@@ -18,8 +18,8 @@ from coreto.launcher.nats import OWN, LogStream, NatsError, check_client, end_or
 from coreto.launcher.nats_server import NatsServer, find_program
 from coreto.launcher.offline import OfflineFolder, recover, refuse_too_few, survivor
 from coreto.net.nats_address import read_addresses, shown
-from coreto.roles.stream import Troubles
-from coreto.roles.stream_tools import NoStreamError
+from coreto.roles.nats_offline import NoStreamError
+from coreto.roles.nats_stream import Troubles
 from coreto.texts import ExplainedError, Sentence
 from tests.support.nats import Nats
 from tests.support.plain import NoAnswerError, PlainClient

@@ -10,10 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from coreto.check.programs.limits import process_table
-from coreto.cli.doctor import check_folder, check_versions
+from coreto.cli.about.doctor import check_folder, check_versions
 from coreto.journal import file as journal_file
-from coreto.lab.guide import documents
 from coreto.launcher import nats_server
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import KEY_FILE, KeyFileError, exposure, own_key, read_key
@@ -21,6 +19,8 @@ from coreto.launcher.offline import back_up
 from coreto.store.database import StoreError
 from coreto.store.files import write_whole
 from coreto.store.server import ServerStore
+from coreto.teaching.manual import documents
+from coreto.tools.check.programs.limits import process_table
 
 
 def test_files_of_file_managers_are_neither_servers_nor_somebody_elses_data(tmp_path):

@@ -14,8 +14,8 @@ from coreto.launcher import joined, reporting
 from coreto.launcher.joined import JoinedServers
 from coreto.launcher.reporting import MESSAGES_EACH, EventBatch, OtherClock, Reporting
 from coreto.launcher.requests import Events, InForce
-from coreto.net.frames import DELIMITER
-from coreto.net.orders import PutFaults, read_order, write_order
+from coreto.net.request_frames import DELIMITER
+from coreto.net.role_commands import PutFaults, read_order, write_order
 from coreto.net.security import OwnerSecret
 from coreto.net.sockets import connected_socket
 from coreto.net.worker import RESUME

@@ -5,10 +5,10 @@ from pathlib import Path, PurePosixPath, PureWindowsPath
 
 import pytest
 
-from coreto.cli.doctor import FAIL, check_folder
+from coreto.cli.about.doctor import FAIL, check_folder
 from coreto.launcher.folder import DataFolder, FolderError
 from coreto.launcher.surroundings import Surroundings
-from coreto.prompt.keys import typed_history
+from coreto.prompt.screen.key_bindings import typed_history
 from coreto.store.copies import sqlite_uri
 
 

@@ -2,8 +2,8 @@
 
 import argparse
 
-from coreto.lab.bench.course import MachineWatch
-from coreto.lab.bench.load import Sample
+from coreto.benchmark.load import Sample
+from coreto.benchmark.runs import MachineWatch
 from scripts.measuring.peers import compare
 from scripts.measuring.peers.closed_loop import Task, Times
 from scripts.measuring.peers.compare import Pair, interval

@@ -3,8 +3,8 @@
 import argparse
 import xml.etree.ElementTree as ElementTree
 
-from coreto.lab.bench.course import MachineWatch
-from scripts.measuring.growth import Point, _named, _page, _plot, _until
+from coreto.benchmark.runs import MachineWatch
+from scripts.measuring.load.growth import Point, _named, _page, _plot, _until
 
 OPTIONS = argparse.Namespace(curves="users", messages=100, repetitions=3, most=1000, clients=8, window=64)
 CURVE = {1: [Point(100.0, 50.0), Point(300.0, 30.0), Point(200.0, 40.0)], 1000: [Point(100.0, 80.0)]}

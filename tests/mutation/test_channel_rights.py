@@ -2,9 +2,9 @@
 
 import pytest
 
-from coreto.machines.chat.channels import Identity
+from coreto.core.chat.channels import Identity
 from coreto.wire.log import ChannelCommand
-from tests.machines.chat.applying import Log, outcome
+from tests.core.chat.applying import Log, outcome
 
 
 def change(log, user, channel, what, text="", **flags):

@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 from aiohttp import web
 
-from coreto.page import gate as gate_module
-from coreto.page.connections import is_local
-from coreto.page.gate import HEADERS, Gate
-from coreto.page.keys import KEY_HEADER, RIGHTS, TAB_HEADER, Keys
-from coreto.page.routes import Call, StatusError
+from coreto.page.web import request_filter as gate_module
+from coreto.page.web.access_keys import KEY_HEADER, RIGHTS, TAB_HEADER, Keys
+from coreto.page.web.connection_limit import is_local
+from coreto.page.web.request_filter import HEADERS, Gate
+from coreto.page.web.routes import Call, StatusError
 
 HERE, ELSEWHERE = "10.0.0.1", "10.0.0.2"
 PLACE, NAME = f"{HERE}:8000", "lab.example"

@@ -2,12 +2,12 @@
 
 import pytest
 
-from coreto.check.classes.decisions import Decision
-from coreto.check.classes.grades import Grade, grade_of
-from coreto.check.classes.group import Group, class_status
-from coreto.check.programs.report import CheckReport
-from coreto.check.rules.rule import Verdict
-from coreto.check.system.report import SystemReport
+from coreto.tools.check.classes.decisions import Decision
+from coreto.tools.check.classes.grades import Grade, grade_of
+from coreto.tools.check.classes.group import Group, class_status
+from coreto.tools.check.programs.report import CheckReport
+from coreto.tools.check.rules.rule import Verdict
+from coreto.tools.check.system.report import SystemReport
 
 
 def verdicts(results):

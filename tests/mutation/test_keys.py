@@ -1,6 +1,6 @@
 """The keys and the short code of the page."""
 
-from coreto.page.keys import CODE_CHARACTERS, CODE_LETTERS, KEY_BYTES, Keys
+from coreto.page.web.access_keys import CODE_CHARACTERS, CODE_LETTERS, KEY_BYTES, Keys
 
 
 def test_code_may_be_typed_in_capitals():

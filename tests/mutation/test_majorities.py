@@ -1,11 +1,11 @@
 """Who counts towards a majority while the voters change, or are slow."""
 
-from coreto.machines.consensus.replica import Role
-from coreto.machines.settings import DEFAULTS
+from coreto.core.consensus.replica import Role
+from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Noop
 from coreto.wire.peer import Append, Fetch, Mismatch
-from tests.machines.consensus.test_candidacy import batch_of, holding
-from tests.machines.consensus.test_tenure import ack, write
+from tests.core.consensus.test_candidacy import batch_of, holding
+from tests.core.consensus.test_tenure import ack, write
 from tests.support.machines import (
     Server,
     config_of,

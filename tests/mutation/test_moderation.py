@@ -2,10 +2,10 @@
 
 import pytest
 
-from coreto.machines.chat import moderation
+from coreto.core.chat import moderation
 from coreto.texts import Catalogue
 from coreto.wire.log import ERASED
-from tests.machines.chat.test_moderation import ANAS, OI, Class
+from tests.core.chat.test_moderation import ANAS, OI, Class
 from tests.support.machines import request
 
 

@@ -1,7 +1,7 @@
 """The exact bounds of the rate limit."""
 
-from coreto.machines.broker import rate_limit
-from coreto.machines.broker.rate_limit import (
+from coreto.core.broker import rate_limit
+from coreto.core.broker.rate_limit import (
     BURST,
     FLOOD_SECONDS,
     MACHINE_BURST,

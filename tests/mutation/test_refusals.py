@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.compose.refusals import RefusedError, check_settings
+from coreto.tools.compose.safety_checks import RefusedError, check_settings
 
 
 def test_harmless_part_does_not_clear_the_refusal_of_an_earlier_one(tmp_path):

@@ -6,16 +6,16 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
+from coreto.client.connections import Lines, Way
 from coreto.client.directory import Directory
-from coreto.client.lines import Lines, Way
-from coreto.machines.broker.rate_limit import BURST, MACHINE_BURST, PUSH_BACK
-from coreto.machines.lamport import Lamport
-from coreto.machines.settings import DEFAULTS
-from coreto.net import reach
+from coreto.core.broker.rate_limit import BURST, MACHINE_BURST, PUSH_BACK
+from coreto.core.lamport import Lamport
+from coreto.core.settings import DEFAULTS
+from coreto.net import own_address as reach
 from coreto.net.security import OwnerSecret
-from coreto.roles import sources as sources_module
-from coreto.roles.server_clients import ServerClients
-from coreto.roles.sources import Sources
+from coreto.roles import request_sources as sources_module
+from coreto.roles.request_sources import Sources
+from coreto.roles.server_client_port import ServerClients
 from coreto.texts import Catalogue
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.services import TEACHER

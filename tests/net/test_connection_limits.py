@@ -6,9 +6,9 @@ import threading
 import pytest
 import zmq
 
-from coreto.machines.proxy.connection_limits import ConnectionLimits
-from coreto.net.doorkeeper import Doorkeeper, close_connection, has_open_address, usual_limits
-from coreto.net.files import files_max
+from coreto.core.proxy.connection_limits import ConnectionLimits
+from coreto.net.connection_limiter import ConnectionLimiter, close_connection, has_open_address, usual_limits
+from coreto.net.open_file_limit import files_max
 from coreto.net.sockets import bind, bound_socket, send
 from coreto.net.worker import Worker
 from tests.support.sockets import free_address
@@ -126,7 +126,7 @@ def test_one_machine_cannot_use_up_all_connections():
 def test_thousands_of_new_connections_do_not_block_other_sockets(context, address):
     """With a bounded queue of events, ZeroMQ's only I/O thread would block."""
     with bound_socket(context, zmq.ROUTER, (), "--bind") as router:
-        keeper = Doorkeeper(context, router, ConnectionLimits())
+        keeper = ConnectionLimiter(context, router, ConnectionLimits())
         bind(router, address, "--bind")
         host, port = address.removeprefix("tcp://").split(":")
         done = threading.Event()

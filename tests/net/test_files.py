@@ -4,7 +4,7 @@ import resource
 
 import pytest
 
-from coreto.net.files import files_max, is_reserved, raise_files_limit
+from coreto.net.open_file_limit import files_max, is_reserved, raise_files_limit
 
 SYSTEM_MAX = 10_240
 """The maximum for one process on macOS, which does not report a limit."""

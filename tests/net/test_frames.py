@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.net.frames import DELIMITER, UnframedError, split
+from coreto.net.request_frames import DELIMITER, UnframedError, split
 from coreto.wire.limits import FRAMES_PER_MESSAGE
 
 ME = b"me"

@@ -10,7 +10,7 @@ pytestmark = pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only 
 
 THREADS = """
 import ctypes, threading
-from coreto.net.memory import limit_arenas
+from coreto.net.malloc_tuning import limit_arenas
 limit_arenas()
 everybody = threading.Barrier(8)
 def work():
@@ -26,8 +26,8 @@ library.malloc_info(0, ctypes.c_void_p.in_dll(library, "stdout"))
 library.fflush(None)
 """
 FREED = """
-from coreto.lab.bench.course import resident_mib
-from coreto.net.memory import give_memory_back
+from coreto.benchmark.runs import resident_mib
+from coreto.net.malloc_tuning import give_memory_back
 import os
 blocks = [bytes(2_000) for _ in range(20_000)]
 last = bytes(2_000)

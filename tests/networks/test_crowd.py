@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from scripts.measuring.crowd import Figures, measure
+from scripts.measuring.load.crowd import Figures, measure
 
 pytestmark = pytest.mark.timeout(400)
 

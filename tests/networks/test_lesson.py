@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from coreto.net.reach import INTERNET, own_host
+from coreto.net.own_address import INTERNET, own_host
 from tests.networks.hosts import Hosts, NoNamespacesError
 from tests.support.program import COMMAND, END_SECONDS, environment, run
 from tests.support.roles import Role

@@ -6,8 +6,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from coreto.machines.proxy.connection_limits import CONNECTIONS_PER_HOST
-from coreto.net.files import raise_files_limit
+from coreto.core.proxy.connection_limits import CONNECTIONS_PER_HOST
+from coreto.net.open_file_limit import raise_files_limit
 from tests.support.cluster import Cluster
 from tests.support.waiting import wait_until
 

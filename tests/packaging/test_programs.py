@@ -14,7 +14,7 @@ import pytest
 
 import clean_root
 from coreto.launcher.unpacked import PREFIX
-from coreto.page.bundle import joined
+from coreto.page.web.bundle import joined
 from tests.packaging.conftest import ROOT
 from tests.support.cluster import LOGGED
 from tests.support.own_network import machine_network

@@ -5,7 +5,7 @@ import subprocess
 from itertools import permutations
 from pathlib import Path
 
-from coreto.lab.casting import USUAL_CAST
+from coreto.teaching.lesson_roles import USUAL_CAST
 from tests.support.tools import require
 
 SCRIPT = Path(__file__).with_name("card-models.js")

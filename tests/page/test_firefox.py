@@ -9,8 +9,8 @@ from contextlib import contextmanager
 import aiohttp
 import pytest
 
-from coreto.net.reach import LOOPBACK
-from coreto.page.recording import serve_recording
+from coreto.net.own_address import LOOPBACK
+from coreto.page.hosting.journal_page import serve_recording
 from tests.support.lenses import TALK, exported, scripted
 from tests.support.tools import needs, require
 

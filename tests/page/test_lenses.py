@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 
 from coreto.journal.events import ClockRound, FaultChanged, Promised, RoleChanged
-from coreto.journal.traffic import LogChanged
+from coreto.journal.traffic_events import LogChanged
 from tests.support.browser import serious_accessibility_problems
 from tests.support.lenses import (
     TALK,

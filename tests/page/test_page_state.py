@@ -8,10 +8,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from coreto.journal.elections import RoleChanged
+from coreto.journal.election_events import RoleChanged
 from coreto.journal.events import Explained, FaultChanged, RoleEnded
-from coreto.journal.traffic import Applied
-from coreto.page.frames import recorded, with_own_times
+from coreto.journal.traffic_events import Applied
+from coreto.page.timeline.frames import recorded, with_own_times
 from coreto.views.why import why_coordinator
 from tests.support.journals import real
 from tests.support.tools import require

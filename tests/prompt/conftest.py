@@ -10,14 +10,14 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from coreto.client.codes import Codes
+from coreto.client.cluster_state import Look, SurveyedServer
+from coreto.client.conversations import ActiveUser, PlacesState, PlaceState
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
-from coreto.client.listed import Listed
 from coreto.client.membership import Members
-from coreto.client.places import ActiveUser, PlacesState, PlaceState
-from coreto.client.survey import Look, SurveyedServer
+from coreto.client.name_codes import Codes
+from coreto.client.reference_list import Listed
+from coreto.faults.active import FaultsInForce, RoleState
 from coreto.faults.fault import Request
-from coreto.faults.in_force import FaultsInForce, RoleState
 from coreto.journal.event import Event
 from coreto.launcher.requests import Events, Room
 from coreto.prompt.session import ChatSession

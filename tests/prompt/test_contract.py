@@ -7,17 +7,17 @@ import pytest
 from babel.messages.pofile import read_po
 
 from coreto.client.errors import UnreachableError
-from coreto.output.data import as_json, data_of, error_data
+from coreto.output.json_data import as_json, data_of, error_data
 from coreto.output.render import render
 from coreto.output.results import Facts, Leave
-from coreto.prompt.command import GROUPS, placeholder
 from coreto.prompt.commands import BY_NAME, COMMANDS, PLAIN_TEXT
-from coreto.prompt.completion import suggest
 from coreto.prompt.errors import FAILURES, UsageError
-from coreto.prompt.execute import execute
-from coreto.prompt.parse import lane_of, parse
+from coreto.prompt.interpreter.command_definition import GROUPS, placeholder
+from coreto.prompt.interpreter.completion import suggest
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.parse import lane_of, parse
 from coreto.texts import LANGUAGES, activate
-from scripts.generating.command_pages import PAGES, page
+from scripts.generating.pages.command_pages import PAGES, page
 
 CATALOGUE = Path(__file__).parents[2] / "app/coreto/texts/locale/pt/LC_MESSAGES/coreto.po"
 ROWS = 24

@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.output.folding import CONTINUATION, fold_line
+from coreto.output.control_characters import visible, width
+from coreto.output.line_wrapping import CONTINUATION, fold_line
 from coreto.output.render import (
     STORED,
     Days,
@@ -23,7 +24,6 @@ from coreto.output.render import (
 from coreto.output.results import Column, Done, Fact, Facts, Messages, Rows, Sent, Spoken
 from coreto.output.styles import NICK_COLORS, nick_style
 from coreto.output.tables import clock_time
-from coreto.output.visible import visible, width
 from coreto.prompt.errors import ChatError
 
 NOON = 1_700_000_000.0

@@ -9,12 +9,12 @@ import pytest
 from coreto.client.chat import NO_REFERENCE
 from coreto.client.errors import UnreachableError
 from coreto.journal.events import RoleChanged
-from coreto.prompt.cluster_view import ClusterView
+from coreto.prompt.cluster.notices import Notices
+from coreto.prompt.cluster.scenario_player import ScenarioPlayer
+from coreto.prompt.cluster.state import ClusterView
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.execute import execute
-from coreto.prompt.lesson import Lesson
-from coreto.prompt.notices import Notices
-from coreto.prompt.parse import parse
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.parse import parse
 from coreto.prompt.session import ChatSession
 from coreto.views.why import why_coordinator
 
@@ -62,7 +62,7 @@ def test_tour_names_a_command_that_exists_if_coreto_is_not_on_the_path(session, 
 
 def test_lesson_says_which_commands_it_types():
     lesson, cluster = (
-        Lesson("coordinator-killed"),
+        ScenarioPlayer("coordinator-killed"),
         ClusterView(coordinator="s3", voters=dict.fromkeys(("s1", "s2", "s3"), "alive")),
     )
     lesson.go_on(cluster)

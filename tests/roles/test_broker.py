@@ -8,13 +8,13 @@ import pytest
 import zmq
 
 from coreto.journal.events import BrokerOpened, ServerLost
-from coreto.journal.traffic import Received
+from coreto.journal.traffic_events import Received
 from coreto.net.security import BROKER, OwnerSecret
 from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.broker import BrokerRole
 from coreto.roles.role import Shared
 from coreto.texts import Catalogue
-from coreto.wire.backend import Ready, write_backend
+from coreto.wire.broker_messages import Ready, write_backend
 from coreto.wire.envelope import read
 from coreto.wire.log import EPOCH_ZERO
 from tests.support.backend import FakeServer

@@ -4,7 +4,7 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.machines.settings import DEFAULTS, Settings
+from coreto.core.settings import DEFAULTS, Settings
 from coreto.net.sockets import AddressError, bound_socket
 from coreto.roles.broker import BrokerRole
 from coreto.roles.role import Shared

@@ -4,8 +4,8 @@ import time
 from types import SimpleNamespace
 from typing import Any, cast
 
-from coreto.machines.settings import DEFAULTS
-from coreto.roles.phases import Serving
+from coreto.core.settings import DEFAULTS
+from coreto.roles.server_phases import Serving
 from coreto.wire.log import Epoch
 from coreto.wire.peer import ClockAsk
 

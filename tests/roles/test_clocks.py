@@ -6,10 +6,10 @@ import time
 
 import pytest
 
+from coreto.core.application_clock import PPM, ApplicationClock
+from coreto.core.clocks.berkeley import ADJUST_MIN, ROUND_TRIP_GOOD
+from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockCorrected, ClockRound, Event
-from coreto.machines.clock import PPM, ApplicationClock
-from coreto.machines.clocks.berkeley import ADJUST_MIN, ROUND_TRIP_GOOD
-from coreto.machines.settings import DEFAULTS
 from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole

@@ -7,8 +7,8 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.machines.broker.rate_limit import BURST
-from coreto.machines.settings import Settings
+from coreto.core.broker.rate_limit import BURST
+from coreto.core.settings import Settings
 from coreto.net.security import inner_address
 from coreto.net.sockets import AddressError, connected_socket
 from coreto.roles.broker import BrokerRole
@@ -17,7 +17,7 @@ from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.texts import Catalogue
-from coreto.wire.backend import Ready, write_backend
+from coreto.wire.broker_messages import Ready, write_backend
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch, Position
 from coreto.wire.peer import Append, Prepare, write_peer

@@ -6,7 +6,7 @@ import pytest
 import zmq
 
 from coreto.net.worker import Worker
-from coreto.roles.strangers import STRANGERS_MAX, Strangers
+from coreto.roles.external_peers import STRANGERS_MAX, ExternalPeers
 from tests.support.waiting import wait_until
 
 
@@ -21,7 +21,7 @@ def worker(context):
 
 @pytest.fixture
 def strangers(worker, context):
-    return Strangers(worker, context)
+    return ExternalPeers(worker, context)
 
 
 @pytest.fixture

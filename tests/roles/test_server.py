@@ -8,8 +8,8 @@ import msgpack
 import pytest
 import zmq
 
+from coreto.core.consensus.bootstrap import PATIENCE
 from coreto.journal.events import Halted
-from coreto.machines.consensus.birth import PATIENCE
 from coreto.net.sockets import bound_socket
 from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import HaltError, Shared
@@ -17,7 +17,7 @@ from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.database import StoreError
 from coreto.store.server import ServerStore
 from coreto.texts import Catalogue
-from coreto.views.wording import say
+from coreto.views.event_descriptions import say
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch
 from coreto.wire.peer import Prepare, write_peer

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from coreto.machines.effects import Persist
+from coreto.core.effects import Persist
 from coreto.roles.storage_faults import StorageFaults
 
 WRITE = Persist(1, log=(7,))

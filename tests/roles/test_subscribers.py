@@ -5,12 +5,12 @@ import contextlib
 import pytest
 import zmq
 
-from coreto.machines.proxy.connection_limits import SUBSCRIPTIONS_EACH
+from coreto.core.proxy.connection_limits import SUBSCRIPTIONS_EACH
 from coreto.net.security import make_key
 from coreto.net.sockets import connected_socket
 from coreto.net.worker import Worker
-from coreto.roles.listeners import Listeners
 from coreto.roles.proxy import GuardedProxyRole
+from coreto.roles.subscriptions import Listeners
 from coreto.wire.limits import SUBSCRIPTION_BYTES
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until

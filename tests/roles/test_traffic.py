@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.journal.recorder import Recorder
-from coreto.journal.traffic import Received, Sent
+from coreto.journal.traffic_events import Received, Sent
 from coreto.recording.traffic import ServerTraffic
 from coreto.wire.log import EPOCH_ZERO
 from coreto.wire.peer import Fetch, Hello, Join

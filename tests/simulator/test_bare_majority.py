@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from coreto.simulator.cluster import Asked
-from coreto.simulator.seeded import SeededCluster
+from coreto.simulator.random_cluster import SeededCluster
 from coreto.wire.envelope import write_request
 from tests.simulator.test_churn import QUIET
 

@@ -5,15 +5,15 @@ import random
 import msgspec
 import pytest
 
-from coreto.machines.consensus.replica import Role
-from coreto.machines.effects import Persist
+from coreto.core.consensus.replica import Role
+from coreto.core.effects import Persist
 from coreto.simulator.checkers import Checkers, ViolationError
 from coreto.simulator.clients import PlainClient
 from coreto.simulator.disk import Disk
-from coreto.simulator.profile import draw_profile
+from coreto.simulator.fault_profile import draw_profile
+from coreto.simulator.random_cluster import SeededCluster
 from coreto.simulator.run import run
-from coreto.simulator.seeded import SeededCluster
-from coreto.simulator.world import World
+from coreto.simulator.virtual_time import World
 from coreto.wire.log import Config, make_batch
 from tests.support.machines import config_of, entry, epoch, replica
 

@@ -11,7 +11,7 @@ from scripts.generating.compiled import COMPILABLE_BASES, COPY, ROOT, main
 
 RUN = """
 import msgspec
-from coreto.machines.server import node
+from coreto.core.server import node
 from coreto.simulator import run
 modules = [module.__file__ for module in (node, run)]
 print(msgspec.json.encode([modules, run.run({seed}, {servers})]).decode())

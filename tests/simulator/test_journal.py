@@ -8,8 +8,8 @@ import pytest
 from coreto.cli import main
 from coreto.journal.events import Explained, FaultChanged, Received, RoleChanged, Sent, Violated
 from coreto.journal.file import read_journal
+from coreto.simulator.removed_rules import without
 from coreto.simulator.run import run as run_seed
-from coreto.simulator.without import without
 from coreto.views.monitor import Monitor
 from tests.support.program import run
 

@@ -3,21 +3,21 @@
 import msgspec
 import pytest
 
-from coreto.machines.broker import dispatch
-from coreto.machines.broker.dispatch import Dispatch
-from coreto.machines.chat.chat import Chat
-from coreto.machines.chat.owners import Owners
-from coreto.machines.client.session import Session
-from coreto.machines.clock import ApplicationClock
-from coreto.machines.clocks import berkeley
-from coreto.machines.clocks.clock_follower import ClockFollower
-from coreto.machines.consensus.membership import Membership
-from coreto.machines.server import requests
-from coreto.machines.server.node import Node
-from coreto.simulator.profile import draw_profile
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.broker import dispatch
+from coreto.core.broker.dispatch import Dispatch
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.protected_names import Owners
+from coreto.core.client.session import Session
+from coreto.core.clocks import berkeley
+from coreto.core.clocks.clock_follower import ClockFollower
+from coreto.core.consensus.membership import Membership
+from coreto.core.server import requests
+from coreto.core.server.node import Node
+from coreto.simulator.fault_profile import draw_profile
+from coreto.simulator.removed_rules import RULES, instead, replace, without
 from coreto.simulator.run import Simulation
-from coreto.simulator.without import RULES, instead, replace, without
-from coreto.simulator.world import World
+from coreto.simulator.virtual_time import World
 
 OF_NAMES = (
     "protecting a name is a decision",

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from coreto.simulator.checkers import ViolationError
+from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.script import SCRIPTS, run_script
 from coreto.simulator.script_commands import ExpectationError
-from coreto.simulator.without import RULES, without
 from tests.simulator.test_mutants import FOUND_BY
 
 FILES = sorted(Path(str(SCRIPTS)).glob("*.txt"))

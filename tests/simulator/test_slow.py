@@ -5,9 +5,9 @@ import random
 import msgspec
 import pytest
 
-from coreto.machines.consensus.replica import Role
-from coreto.simulator.profile import draw_profile
-from coreto.simulator.seeded import SeededCluster
+from coreto.core.consensus.replica import Role
+from coreto.simulator.fault_profile import draw_profile
+from coreto.simulator.random_cluster import SeededCluster
 
 QUIET = msgspec.structs.replace(draw_profile(random.Random(0)), loss=0.0, duplication=0.0, straggle=0.0)
 FIRST_MINUTE, LATER = 60.0, 240.0

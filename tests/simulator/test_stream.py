@@ -4,9 +4,9 @@ import msgspec
 import pytest
 
 from coreto.simulator.cluster import Cluster
-from coreto.simulator.profile import draw_profile
+from coreto.simulator.fault_profile import draw_profile
 from coreto.simulator.run import Simulation
-from coreto.simulator.world import World
+from coreto.simulator.virtual_time import World
 from tests.support.repetitions import repetitions
 
 

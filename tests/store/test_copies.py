@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from coreto.machines.effects import Persist, TableWrite
+from coreto.core.effects import Persist, TableWrite
 from coreto.store.copies import copy_file, enter_new_cluster, epoch_above, has_wal, survey
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, Birth, ServerStore, opened

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coreto.machines.effects import Mend, Persist
-from coreto.machines.ports import Damaged, DamageError
+from coreto.core.effects import Mend, Persist
+from coreto.core.interfaces import Damaged, DamageError
 from coreto.store.damage import chain_before
 from coreto.store.log import LOG_SCHEMA, SCRUB_BYTES, TAIL_ROWS, StoredLog
 from coreto.store.server import ServerStore

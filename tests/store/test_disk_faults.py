@@ -7,9 +7,9 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from coreto.machines.chat.tables import TABLES
-from coreto.machines.effects import Persist, TableWrite
-from coreto.machines.ports import DamageError
+from coreto.core.chat.tables import TABLES
+from coreto.core.effects import Persist, TableWrite
+from coreto.core.interfaces import DamageError
 from coreto.store.database import DiskError, StoreError
 from coreto.store.server import FILE_NAME, MovedError, ServerStore, read_birth
 from coreto.wire.log import Batch

@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from coreto.machines.effects import TableWrite
+from coreto.core.effects import TableWrite
 from coreto.store.log import LOG_SCHEMA, StoredLog
 from coreto.store.tables import StoredTables, table_schema
 from tests.support.logs import after, entry

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from coreto.machines.effects import Persist, TableWrite
+from coreto.core.effects import Persist, TableWrite
 from coreto.store.database import StoreError
 from coreto.store.reference import FILE_NAME, ReferenceStore
 

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from coreto.machines.effects import Persist, TableWrite
+from coreto.core.effects import Persist, TableWrite
 from coreto.store.server import FILE_NAME, ServerStore, read_birth
 from coreto.wire.log import Epoch
 from tests.support.logs import batches, birth, born, logged

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coreto.machines.chat.tables import TABLES
-from coreto.machines.effects import TableWrite
+from coreto.core.chat.tables import TABLES
+from coreto.core.effects import TableWrite
 from coreto.store.tables import StoredTables, table_schema
 
 MOST = 1000

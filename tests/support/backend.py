@@ -8,9 +8,9 @@ import msgpack
 import zmq
 
 from coreto.net.sockets import connected_socket
-from coreto.wire.backend import PROBE, AnswerItem, Answers, Open, Opened, Ready, Work, WorkItem
-from coreto.wire.backend import read_backend as read
-from coreto.wire.backend import write_backend as write
+from coreto.wire.broker_messages import PROBE, AnswerItem, Answers, Open, Opened, Ready, Work, WorkItem
+from coreto.wire.broker_messages import read_backend as read
+from coreto.wire.broker_messages import write_backend as write
 from coreto.wire.log import Epoch
 from tests.support.plain import Context
 
@@ -21,7 +21,7 @@ Message = TypeVar("Message", Work, Open)
 
 
 class FakeServer:
-    """A DEALER that speaks `wire.backend`; it sends heartbeats while it waits."""
+    """A DEALER that speaks `wire.broker_messages`; it sends heartbeats while it waits."""
 
     def __init__(self, context: Context, address: str, name: str, *, coordinates: int = 0) -> None:
         self._socket = connected_socket(context, zmq.DEALER, address, patient=True)

@@ -8,11 +8,11 @@ from typing import Any
 import msgspec
 
 from coreto.client.client import Client
-from coreto.client.direct import ask_direct
+from coreto.client.coordinator_search import wait_established
+from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import ClientError
-from coreto.client.statuses import wait_established
+from coreto.faults.active import RoleState
 from coreto.faults.fault import Request
-from coreto.faults.in_force import RoleState
 from coreto.faults.links import Inject, Partition
 from coreto.launcher.base import BaseCluster
 from coreto.launcher.cluster import Cluster

@@ -12,7 +12,7 @@ from coreto.launcher.addresses import Addresses
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.requests import ShowPage
 from coreto.net.security import OwnerSecret
-from coreto.page.live import LivePage
+from coreto.page.hosting.live_page import LivePage
 from tests.support.browser import WAIT_MS
 from tests.support.pages import ShownCluster
 from tests.support.running import plan, running

@@ -3,7 +3,7 @@
 import functools
 from pathlib import Path
 
-from coreto.compose.engine import Engine, EngineError
+from coreto.tools.compose.engine import Engine, EngineError
 from tests.support.tools import missing
 
 PROJECT = Path(__file__).parents[1] / "compose/project"

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from coreto.journal.event import Event
 from coreto.journal.events import FaultChanged, Promised, RoleChanged, RoleEnded, Suspected
 from coreto.journal.file import read_journal
-from coreto.journal.traffic import Received, Sent
+from coreto.journal.traffic_events import Received, Sent
 
 PICTURES = Path(__file__).parents[2] / "docs/pictures"
 BEGUN = 1_700_000_000.0

@@ -9,9 +9,9 @@ from pathlib import Path
 from playwright.sync_api import expect
 
 from coreto import Client
-from coreto.lab.cards import LETTERS, lessons
-from coreto.lab.casting import PLACEHOLDER
-from coreto.lab.guide import documents
+from coreto.teaching.lesson_file import LETTERS, lessons
+from coreto.teaching.lesson_roles import PLACEHOLDER
+from coreto.teaching.manual import documents
 from tests.support.browser import accessibility_problems, unreadable_texts
 from tests.support.classroom import PICTURES, windows
 from tests.support.waiting import wait_until

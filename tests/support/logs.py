@@ -3,7 +3,7 @@
 from itertools import accumulate
 from pathlib import Path
 
-from coreto.machines.effects import Persist
+from coreto.core.effects import Persist
 from coreto.store.server import Birth, ServerStore
 from coreto.wire.log import Batch, BrokerKey, Command, Config, Entry, Epoch, Voter, make_batch
 

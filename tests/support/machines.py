@@ -7,17 +7,17 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.consensus.context import Environment
+from coreto.core.consensus.replica import Role
+from coreto.core.effects import Effect, Halt, Persist, Publish, ReplyTo, Report, Route, SendBroker, SendPeer
+from coreto.core.lamport import Lamport
+from coreto.core.server.node import Node
+from coreto.core.settings import DEFAULTS, Settings
 from coreto.journal.events import Event
-from coreto.machines.clock import ApplicationClock
-from coreto.machines.consensus.context import Environment
-from coreto.machines.consensus.replica import Role
-from coreto.machines.effects import Effect, Halt, Persist, Publish, ReplyTo, Report, Route, SendBroker, SendPeer
-from coreto.machines.lamport import Lamport
-from coreto.machines.server.node import Node
-from coreto.machines.settings import DEFAULTS, Settings
 from coreto.simulator.disk import Disk
 from coreto.texts import Catalogue
-from coreto.wire.backend import Answers, BackendMessage, Work, WorkItem
+from coreto.wire.broker_messages import Answers, BackendMessage, Work, WorkItem
 from coreto.wire.envelope import read, read_reply, write_request
 from coreto.wire.log import BrokerKey, Command, Config, Entry, Epoch, Position, Voter
 from coreto.wire.peer import Ack, Append, Call, CallAnswer, Hello, HelloAnswer, PeerMessage, Prepare, Promise

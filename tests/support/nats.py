@@ -8,7 +8,7 @@ from pathlib import Path
 import nats
 
 from coreto.launcher.nats_server import find_program
-from coreto.roles import stream_api
+from coreto.roles import nats_api
 from tests.support.ports import accepts, free_port
 from tests.support.waiting import wait_until
 
@@ -21,19 +21,19 @@ def wait_replicated(urls: list[str]) -> str:
     leaders = []
 
     async def is_replicated_at(url: str) -> bool:
-        connection = await stream_api.connect([url], allow_reconnect=False, max_reconnect_attempts=1)
+        connection = await nats_api.connect([url], allow_reconnect=False, max_reconnect_attempts=1)
         try:
             (listed,) = await connection.jetstream().streams_info()
             copies = (await connection.jetstream().stream_info(listed.config.name)).cluster
         finally:
-            await stream_api.close(connection)
+            await nats_api.close(connection)
         leaders.append(copies.leader)
         return bool(copies.leader) and [copy.current for copy in copies.replicas or ()] == [True] * (len(urls) - 1)
 
     def is_replicated() -> bool:
         try:
             return all(asyncio.run(is_replicated_at(url)) for url in urls)
-        except (*stream_api.TROUBLE, ValueError):  # no reply, or no stream in the list
+        except (*nats_api.TROUBLE, ValueError):  # no reply, or no stream in the list
             return False
 
     wait_until(is_replicated, "every NATS server has caught up", RECOVERY_SECONDS)

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from coreto.lab.scenarios.reading import names
+from coreto.teaching.scenarios.reading import names
 from tests.support.program import run
 
 TIMES = 5

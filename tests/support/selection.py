@@ -40,7 +40,8 @@ class Listing:
                 self.reasons[entry] = reason
 
     def has(self, name):
-        """Whether a file or a test is listed. Its name is pytest's, such as `tests/cli/test_tour.py::test_tour[pt]`."""
+        """Whether a file or a test is listed. Its name is pytest's, such as
+        `tests/cli/teaching/test_tour.py::test_tour[pt]`."""
         name = name.removeprefix("tests/")
         ends = [separator.start() for separator in re.finditer(r"/|::|\[|$", name)]
         return next((self.listed[name[:end]] for end in reversed(ends) if name[:end] in self.listed), False)

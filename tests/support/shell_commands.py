@@ -10,8 +10,8 @@ from coreto.cli.parser import build
 
 Where = Literal["ports", "folder", "stopped", "journal", "alone", "own cluster", "serves"]
 """What an example needs: the ports of a running cluster, the folder of a running or of a stopped cluster, a journal, or
-nothing (`alone`). A command marked `own cluster` starts a cluster for itself; tests/lab and tests/cli run it. A command
-marked `serves` runs until it is stopped; tests/cli_roles and tests/system run it."""
+nothing (`alone`). A command marked `own cluster` starts a cluster for itself; tests/teaching and tests/cli run it. A
+command marked `serves` runs until it is stopped; tests/cli_roles and tests/system run it."""
 
 
 class Example(NamedTuple):

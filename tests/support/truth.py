@@ -8,9 +8,9 @@ import itertools
 import math
 from collections.abc import Iterable, Sequence
 
+from coreto.core.application_clock import PPM, SLEW_RATE
+from coreto.core.clocks.berkeley import ADJUST_MIN, ROUND_TRIP_GOOD
 from coreto.journal.events import ClockCorrected, ClockRound, Event, FaultChanged
-from coreto.machines.clock import PPM, SLEW_RATE
-from coreto.machines.clocks.berkeley import ADJUST_MIN, ROUND_TRIP_GOOD
 
 TOGETHER = 0.020
 """Maximum difference between clocks on a good network, in seconds."""

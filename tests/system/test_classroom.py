@@ -14,9 +14,9 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.cli.places import own_routing_id, secret_file
+from coreto.cli.launch.role_options import own_routing_id, secret_file
 from coreto.client.client import Client
-from coreto.client.direct import ask_direct
+from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import RefusedError
 from coreto.faults.roles import Kill
 from coreto.launcher import addresses as ports

@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.wire.codec import decode
-from coreto.wire.stamps import timestamp_kind
+from coreto.wire.timestamps import timestamp_kind
 from tests.support.dialects import DIALECTS
 
 DELIMITER = b""

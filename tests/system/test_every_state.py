@@ -9,18 +9,18 @@ import pytest
 from msgspec.structs import replace
 from prompt_toolkit.input import create_pipe_input
 
-from coreto.cli.finding import teacher_chat
-from coreto.cli.places import secret_file
+from coreto.cli.launch.role_options import secret_file
+from coreto.cli.operate.find_cluster import teacher_chat
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.key_file import own_secret
 from coreto.output.render import render
 from coreto.prompt.commands import COMMANDS
 from coreto.prompt.errors import FAILURES
-from coreto.prompt.execute import execute
-from coreto.prompt.lanes import Lanes
-from coreto.prompt.parse import lane_of
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.execution_lanes import Lanes
+from coreto.prompt.interpreter.parse import lane_of
 from coreto.prompt.session import ChatSession
-from tests.prompt.screen import Person, Screen
+from tests.prompt.fake_screen import Person, Screen
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from coreto.cli import main
-from coreto.prompt.execute import execute
+from coreto.prompt.interpreter.execute import execute
 from tests.support.program import Finished, run
 from tests.support.waiting import wait_until
 
@@ -165,7 +165,7 @@ def test_watch_command_keeps_the_previous_result_until_it_has_the_next_one(call,
         printed_before.append(capsys.readouterr().out)
         return execute(session, line)
 
-    monkeypatch.setattr("coreto.cli.control.execute", note_and_execute)
+    monkeypatch.setattr("coreto.cli.operate.control.execute", note_and_execute)
     assert call("watch", "--count", "1", "--data", cluster.ready[FOLDER], "election").returncode == 0
     assert printed_before == [""]
 

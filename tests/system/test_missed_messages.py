@@ -9,9 +9,9 @@ from coreto import Client
 from coreto.client.chat import NetworkChat
 from coreto.launcher.control_client import ControlClient
 from coreto.output.render import render
-from coreto.page.people import People
-from coreto.prompt.execute import execute
-from coreto.prompt.memory import FileMemory
+from coreto.page.web.prompt_route import TabPrompts
+from coreto.prompt.chat.saved_users import FileMemory
+from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.session import ChatSession
 from tests.support.waiting import wait_until
 
@@ -90,7 +90,7 @@ def test_page_shows_missed_messages_and_marks_them_as_read_everywhere(town, tmp_
         with Client(town.broker) as bia:
             bia.publish("bia", "geral", "ana, one")
         wait_until(lambda: unread(laptop) == {"geral": 1}, "the message arrives on the laptop")
-        page = stack.enter_context(closing(People(lambda _machine: NetworkChat(**places), ControlClient(tmp_path))))
+        page = stack.enter_context(closing(TabPrompts(lambda _machine: NetworkChat(**places), ControlClient(tmp_path))))
         greeting = asyncio.run(page.run(TAB, "chat", "/login ana", "en", "1"))
         assert "While you were away: geral 1 (mentions: 1)." in greeting["greeting"]
         asyncio.run(page.run(TAB, "chat", "/join geral", "en", "2"))

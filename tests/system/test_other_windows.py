@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from coreto.cli.up import _avoid_busy_ports
+from coreto.cli.launch.up import _avoid_busy_ports
 from coreto.launcher import addresses
 from coreto.launcher.folder import DataFolder
 from tests.support.ports import accepts, free_base_port

@@ -17,15 +17,15 @@ from msgspec.structs import replace
 from coreto import Client, page
 from coreto.client import RefusedError, inbox
 from coreto.client.chat import NetworkChat
+from coreto.core.settings import DEFAULTS
 from coreto.journal.events import Applied
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.nats import OWN
 from coreto.launcher.requests import ShowPage
-from coreto.machines.settings import DEFAULTS
-from coreto.page.chat.desk import ChatDesk
-from coreto.page.drawing import KINDS
-from coreto.page.keys import COMMANDS
-from coreto.page.routes import Part
+from coreto.page.chat.routes import ChatDesk
+from coreto.page.timeline.diagrams import KINDS
+from coreto.page.web.access_keys import COMMANDS
+from coreto.page.web.routes import Part
 from coreto.prompt.commands import BY_NAME
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.name_codes import hash_of, new_code

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coreto.texts.toml_text import parse, repaired
-from coreto.texts.written import (
+from coreto.texts.user_text import (
     UnreadableError,
     open_as_utf8,
     read_file,

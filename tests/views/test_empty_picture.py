@@ -1,8 +1,8 @@
 """A diagram of a time in which nothing happened."""
 
 from coreto.journal.events import FaultChanged
-from coreto.views.picture.choice import DiagramFilter, Window, choose
 from coreto.views.picture.draw import svg_of
+from coreto.views.picture.event_selection import DiagramFilter, Window, choose
 
 
 def test_quiet_time_during_a_cut_is_drawn_as_empty():

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from coreto.journal.elections import RoleChanged
+from coreto.journal.election_events import RoleChanged
 from coreto.journal.events import (
     ClockCorrected,
     ClockReading,
@@ -15,7 +15,7 @@ from coreto.journal.events import (
     RoleEnded,
     RoleStarted,
 )
-from coreto.journal.traffic import Sent
+from coreto.journal.traffic_events import Sent
 from coreto.views.monitor import AcknowledgedRule, OffsetRule
 
 

@@ -4,8 +4,9 @@ from typing import get_args
 
 import pytest
 
-from coreto.faults.in_force import BY_CODE
+from coreto.faults.active import BY_CODE
 from coreto.faults.roles import CUTS
+from coreto.journal.event_sentences import LEFT_OUT_REASONS
 from coreto.journal.events import (
     AnyEvent,
     CallEnded,
@@ -16,11 +17,10 @@ from coreto.journal.events import (
     HandoverChanged,
     Violated,
 )
-from coreto.journal.words import LEFT_OUT_REASONS
 from coreto.texts import activate
+from coreto.views.event_descriptions import SENTENCES as VARIANTS
+from coreto.views.event_descriptions import label_of, say
 from coreto.views.monitor import SENTENCES, describe_violation
-from coreto.views.wording import SENTENCES as VARIANTS
-from coreto.views.wording import label_of, say
 from tests.journal.test_events import EXAMPLES
 
 BEGUN = [code for code, fault in BY_CODE.items() if fault.begun]

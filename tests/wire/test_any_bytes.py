@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.wire.backend import read_backend
+from coreto.wire.broker_messages import read_backend
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import read, read_reply
-from coreto.wire.head import service_of, stamp_of
+from coreto.wire.message_head import service_of, stamp_of
 from coreto.wire.peer import read_peer
 from coreto.wire.publication import read_announcement, read_publication
 from coreto.wire.services import READERS

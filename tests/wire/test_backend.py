@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.wire.backend import (
+from coreto.wire.broker_messages import (
     PROBE,
     AnswerItem,
     Answers,

@@ -7,7 +7,7 @@ import pytest
 
 from coreto.wire.codec import decode
 from coreto.wire.envelope import read, write
-from coreto.wire.stamps import write_timestamp
+from coreto.wire.timestamps import write_timestamp
 from tests.support.dialects import ALIASES, DIALECTS, SECONDS
 
 NOW = SECONDS + 0.25

@@ -7,7 +7,7 @@ from typing import get_args
 import pytest
 from jsonschema import Draft202012Validator
 
-from coreto.wire import backend, peer
+from coreto.wire import broker_messages, peer
 from coreto.wire.codec import encode
 from coreto.wire.envelope import read
 from coreto.wire.schema import schema
@@ -26,7 +26,7 @@ def test_schema_contains_every_request():
 def test_schema_contains_every_message_of_each_family():
     document = schema()
     assert len(document["peers"]) == len(get_args(peer.AnyPeerMessage))
-    assert len(document["backend"]) == len(get_args(backend.AnyBackendMessage))
+    assert len(document["backend"]) == len(get_args(broker_messages.AnyBackendMessage))
     assert len(document["publications"]) == 1
 
 

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.wire.stamps import as_clock, read_clock, timestamp_kind, write_timestamp
+from coreto.wire.timestamps import as_clock, read_clock, timestamp_kind, write_timestamp
 
 NOON = 1_700_000_000.25
 

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from coreto.wire.codec import decode, encode
 from coreto.wire.envelope import read, read_tolerantly
-from coreto.wire.typed import read_typed
+from coreto.wire.fast_requests import read_typed
 
 GOOD = {"user": "ana", "channel": "geral", "message": "oi", "timestamp": 1.5, "clock": 7}
 KEYS = [*GOOD, "src", "dst", "id", "level", "min_index", "username", "name", "content", "lamport_clock"]

@@ -56,7 +56,7 @@ def _run(given: list[str]) -> int:
         activate(choose_language(flag, os.environ))
         options = parse(given)
         if options.command in VISITORS:
-            from coreto.cli.finding import find_cluster
+            from coreto.cli.operate.find_cluster import find_cluster
 
             find_cluster(options, given)
         return int(options.run(options))

@@ -10,10 +10,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple, get_args
 
-from coreto.cli import kinds
+from coreto.cli import argument_types as types
 from coreto.texts import LANGUAGES, N_
 from coreto.views.picture.panels import PANELS, STORIES
-from coreto.wire.stamps import TimestampKind
+from coreto.wire.timestamps import TimestampKind
 
 ROLES = frozenset({"up", "reference", "broker", "proxy", "view", "server", "chat", "bot"})
 """Commands that run until they are stopped."""
@@ -66,10 +66,10 @@ def typed(name: str, help_text: str) -> Flag:
 def address(name: str, help_text: str) -> Flag:
     """Return a flag that takes the address of another program, such as the broker. By default, the address is derived
     from --host."""
-    return value(name, "ADDRESS", kinds.address, help_text)
+    return value(name, "ADDRESS", types.address, help_text)
 
 
-def bind(name: str, help_text: str, kind: Callable[[str], object] = kinds.address) -> Flag:
+def bind(name: str, help_text: str, kind: Callable[[str], object] = types.address) -> Flag:
     """Return a flag that takes an address to bind to; the flag may be repeated."""
     return value(name, "ADDRESS", kind, help_text, action="append")
 
@@ -79,7 +79,7 @@ def bind(name: str, help_text: str, kind: Callable[[str], object] = kinds.addres
 PAGE_HOST = value(
     "--page-host",
     "NAME",
-    kinds.host,
+    types.host,
     N_("another host name under which browsers reach the page, such as that of a reverse proxy"),
     action="append",
 )
@@ -87,12 +87,16 @@ LANG = Flag("--lang", N_("language of messages and help"), {"choices": LANGUAGES
 """Every command has this flag."""
 JSON = switch("--json", N_("print data as JSON"))
 JSON_LINES = switch("--json", N_("one JSON line for each result, message and error"))
-DATA = value("--data", "FOLDER", kinds.folder, N_("data folder of the cluster"))
+DATA = value("--data", "FOLDER", types.folder, N_("data folder of the cluster"))
 BASE_PORT = value(
-    "--base-port", "PORT", kinds.base_port, N_("first of the ports that the cluster uses (default: 5555)"), default=5555
+    "--base-port",
+    "PORT",
+    types.base_port,
+    N_("first of the ports that the cluster uses (default: 5555)"),
+    default=5555,
 )
 HOST = value(
-    "--host", "HOST", kinds.host,
+    "--host", "HOST", types.host,
     N_("machine where the other programs of the cluster run, on their usual ports (default: 127.0.0.1)"),
     default="127.0.0.1",
 )  # fmt: skip
@@ -103,17 +107,17 @@ BROKER = address("--broker", N_("address where the broker accepts connections fr
 PROXY = address("--proxy", N_("address where the proxy receives publications (default port: 5557)"))
 PROXY_SUB = address("--proxy-sub", N_("address where the proxy sends publications (default port: 5558)"))
 JOIN = value(
-    "--join", "CODE", kinds.join_code,
+    "--join", "CODE", types.join_code,
     N_("secret code for joining the cluster, shown by /invite server or `coreto key`"),
 )  # fmt: skip
 TIMESTAMP = value(
     "--timestamp", "KIND", None, N_("time format to send, if a server accepts only one (default: float)"),
     choices=get_args(TimestampKind), default="float",
 )  # fmt: skip
-SERVERS = value("--servers", "N", kinds.servers, N_("number of servers, from 1 to 9 (default: 3)"), default=3)
+SERVERS = value("--servers", "N", types.servers, N_("number of servers, from 1 to 9 (default: 3)"), default=3)
 PROCESSES = switch("--processes", N_("run each program of the cluster as a separate process"))
 LOG = value(
-    "--log", "PLACE", kinds.log_storage,
+    "--log", "PLACE", types.log_storage,
     N_(
         "store the log of a new cluster in NATS JetStream: give `jetstream` for NATS servers on this machine, the "
         "addresses of other NATS servers (nats://HOST:PORT,…), or a file with these addresses"
@@ -124,18 +128,18 @@ JOURNAL = value("--journal", "FILE", None, N_("record every event in this file, 
 OLDER_FORMS = switch("--older-forms", N_("handle journals, CSV tables and settings as earlier releases did"))
 """The forms of release 048bf916, where they contradict those of a later release."""
 ADVERTISE = value(
-    "--advertise", "HOST", kinds.host,
+    "--advertise", "HOST", types.host,
     N_("name or address at which other machines reach this one, if it is not the address in --listen"),
 )  # fmt: skip
 LISTEN = value(
     "--listen",
     "ADDRESS",
-    kinds.interface,
+    types.interface,
     N_("address of this machine to listen on, 0.0.0.0 for all (default: 127.0.0.1)"),
 )
 DIALECT = (
     value(
-        "--dialect", "NAME|FILE", kinds.dialect,
+        "--dialect", "NAME|FILE", types.dialect,
         N_("use the service and field names of other programs: a dialect from `coreto dialects`, or a file"),
         action="append",
     ),
@@ -143,13 +147,13 @@ DIALECT = (
 )  # fmt: skip
 FORMATS = ("msgpack", "json", "text")
 CLIENT_RATE = value(
-    "--client-rate", "RATE", kinds.client_rate,
+    "--client-rate", "RATE", types.client_rate,
     N_("requests per second allowed for each client; 0 means no limit (default: 25 if other machines can connect, "
        "else 0)"),
 )  # fmt: skip
 PERSON = (
-    value("--user", "NAME", kinds.name, N_("log in as this user")),
-    value("--channel", "CHANNEL", kinds.channel, N_("open this channel")),
+    value("--user", "NAME", types.name, N_("log in as this user")),
+    value("--channel", "CHANNEL", types.channel, N_("open this channel")),
 )
 SCRIPT = value("--script", "FILE", None, N_("read prompt commands from a file"))
 PLAIN = switch("--plain", N_("read and print line by line, without completion or colours"))
@@ -174,12 +178,13 @@ ROLE = (LISTEN, BASE_PORT, ADVERTISE, *STEERED, JOURNAL, OLDER_FORMS)
 
 ROLE_COMMANDS = (
     Command("reference", N_("run the reference, which assigns ranks and keeps the list of live servers"),
-            "roles:run_reference", (
+            "launch.roles:run_reference", (
         bind("--bind", N_("address for servers and administrators (default ports: 5560 and 5559)")),
-        value("--data", "FOLDER", kinds.folder, N_("data folder of the reference")),
+        value("--data", "FOLDER", types.folder, N_("data folder of the reference")),
         CLUSTER, CLIENT_RATE, *DIALECT, *KEY, *ROLE,
     )),
-    Command("broker", N_("run the broker, which forwards requests from clients to servers"), "roles:run_broker", (
+    Command("broker", N_("run the broker, which forwards requests from clients to servers"),
+        "launch.roles:run_broker", (
         bind("--frontend", N_("address for clients (default port: 5555)")),
         bind("--backend", N_("address for Coreto's own servers (default port: 5561)")),
         bind("--foreign-backend", N_("address for plain REP servers, with --foreign-servers (default port: 5556)")),
@@ -189,7 +194,7 @@ ROLE_COMMANDS = (
         )),
         CLUSTER, CLIENT_RATE, *DIALECT, *KEY, *ROLE,
     )),
-    Command("proxy", N_("run the proxy, which sends publications to their subscribers"), "roles:run_proxy", (
+    Command("proxy", N_("run the proxy, which sends publications to their subscribers"), "launch.roles:run_proxy", (
         bind("--xsub", N_("address for publishers (default port: 5557)")),
         bind("--xpub", N_("address for subscribers (default port: 5558)")),
         value("--publications", None, None, N_("format of publications for subscribers (default: msgpack)"),
@@ -197,8 +202,8 @@ ROLE_COMMANDS = (
         *DIALECT,
         *KEY, *ROLE,
     )),
-    Command("server", N_("run one server"), "roles:run_server", (
-        value("--name", "NAME", kinds.name, N_("name of the server (default: the name of this machine)")),
+    Command("server", N_("run one server"), "launch.roles:run_server", (
+        value("--name", "NAME", types.name, N_("name of the server (default: the name of this machine)")),
         HOST, BASE_PORT, REFERENCE,
         address("--broker", N_("address where the broker accepts connections from servers (default port: 5561)")),
         address("--broker-rep",
@@ -207,18 +212,18 @@ ROLE_COMMANDS = (
         PROXY, PROXY_SUB,
         [bind("--bind",
               N_("address at which other programs reach this server; with port * the system chooses a free one"),
-              kinds.bindable), LISTEN],
+              types.bindable), LISTEN],
         ADVERTISE,
-        value("--data", "FOLDER", kinds.folder, N_("data folder of the server")),
-        value("--genesis", "N", kinds.servers,
+        value("--data", "FOLDER", types.folder, N_("data folder of the server")),
+        value("--genesis", "N", types.servers,
               N_("in an empty folder: form a new cluster of N servers, all started with this option"), default=0),
         CLIENT_RATE, *KEY, *DIALECT,
-        value("--log", "PLACE", kinds.nats_addresses,
+        value("--log", "PLACE", types.nats_addresses,
               N_("read the log from NATS JetStream: nats://HOST:PORT,…, or a file with these addresses"), default=()),
-        value("--peer", None, kinds.peer, argparse.SUPPRESS, action="append", default=[]), switch("--no-teacher"),
+        value("--peer", None, types.peer, argparse.SUPPRESS, action="append", default=[]), switch("--no-teacher"),
         *STEERED, JOURNAL, OLDER_FORMS,
     )),
-    Command("view", N_("also publish each message in a simpler format, for basic clients"), "roles:run_view", (
+    Command("view", N_("also publish each message in a simpler format, for basic clients"), "launch.roles:run_view", (
         value("--publications", None, None,
               N_("format for subscribers: `text` sends each message as one line; `json` and `msgpack` send a "
                  "topic and a map"),
@@ -232,26 +237,26 @@ ROLE_COMMANDS = (
 )  # fmt: skip
 
 TALK_COMMANDS = (
-    Command("chat", N_("chat in a running cluster"), "talk:run_chat", (
+    Command("chat", N_("chat in a running cluster"), "clients.chat_and_bot:run_chat", (
         *WHERE, BROKER, PROXY_SUB, REFERENCE, *PERSON, TIMESTAMP, SCRIPT, PLAIN, JSON_LINES,
     )),
-    Command("bot", N_("let bots chat in a running cluster"), "talk:run_bot", (
+    Command("bot", N_("let bots chat in a running cluster"), "clients.chat_and_bot:run_bot", (
         *WHERE, BROKER,
-        value("--count", "N", kinds.positive, N_("number of bots (default: 1)"), default=1),
-        value("--prefix", "NAME", kinds.name, N_("what comes before the number in a bot's name (default: bot)"),
+        value("--count", "N", types.positive, N_("number of bots (default: 1)"), default=1),
+        value("--prefix", "NAME", types.name, N_("what comes before the number in a bot's name (default: bot)"),
               default="bot"),
-        value("--rate", "R", kinds.rate, N_("messages per second from each bot (default: 1)"), default=1.0),
-        value("--messages", "N", kinds.messages, N_("stop after this many messages from each bot")),
+        value("--rate", "R", types.rate, N_("messages per second from each bot (default: 1)"), default=1.0),
+        value("--messages", "N", types.messages, N_("stop after this many messages from each bot")),
         switch("--direct", N_("send to the coordinator itself, even while the broker works")),
         TIMESTAMP,
         switch("--json", N_("print a JSON line for each bot that fails, and a summary line at the end")),
     )),
-    Command("pub", N_("send one message directly to the proxy, bypassing the servers"), "pubsub:run_pub", (
-        value("topic", "TOPIC", kinds.topic, N_("a channel, or a user")),
-        value("text", "TEXT", kinds.message, N_("the text to publish")),
+    Command("pub", N_("send one message directly to the proxy, bypassing the servers"), "clients.pubsub:run_pub", (
+        value("topic", "TOPIC", types.topic, N_("a channel, or a user")),
+        value("text", "TEXT", types.message, N_("the text to publish")),
         *WHERE, PROXY, JOIN,
     )),
-    Command("sub", N_("show publications until stopped"), "pubsub:run_sub", (
+    Command("sub", N_("show publications until stopped"), "clients.pubsub:run_sub", (
         value("topics", "TOPIC", None, N_("channels, users, or `servers` for announcements; '' for everything"),
               nargs="+"),
         *WHERE, PROXY_SUB, switch("--json", N_("one JSON line for each publication")),
@@ -262,7 +267,7 @@ _WHICH = [
     value("--server", "NAME", None, N_("name or rank of one server")),
     switch("--all", N_("all servers that the reference lists (default)")),
 ]
-ADMIN = Command("admin", N_("inspect and control the servers"), "admin:run_admin",
+ADMIN = Command("admin", N_("inspect and control the servers"), "operate.admin:run_admin",
     (*WHERE, REFERENCE, PROXY, JOIN, TIMESTAMP, JSON), (
     Command("list", N_("list the live servers"), ""),
     Command("show", N_("show the state of one server, or of the reference"), "", (
@@ -272,7 +277,7 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "admin:run_admin
     Command("election", N_("ask one server or all to hold an election"), "", (_WHICH,)),
     Command("set-clock", N_("set the clock of one server"), "", (
         value("--server", "NAME", None, N_("name or rank of the server"), required=True),
-        value("--time", "TIME", kinds.moment, N_("HH:MM:SS, date and time, seconds since 1970, or `now`"),
+        value("--time", "TIME", types.moment, N_("HH:MM:SS, date and time, seconds since 1970, or `now`"),
               required=True),
     )),
     Command("announce", N_("announce a coordinator to all subscribers, without an election"), "", (
@@ -280,16 +285,21 @@ ADMIN = Command("admin", N_("inspect and control the servers"), "admin:run_admin
     )),
 ))  # fmt: skip
 
-_MEMBERS = (*WHERE, REFERENCE, JSON, value("--join", "CODE", kinds.join_code, argparse.SUPPRESS))
+_MEMBERS = (*WHERE, REFERENCE, JSON, value("--join", "CODE", types.join_code, argparse.SUPPRESS))
 """`--join` is accepted because a release had it; the code gives no right to change the voters."""
 MEMBER_COMMANDS = (
-    Command("members", N_("list voters and learners"), "members:run_members", _MEMBERS),
-    Command("promote", N_("turn a learner into a voter"), "members:run_members", (SERVER, *_MEMBERS)),
-    Command("remove", N_("turn a voter into a learner"), "members:run_members", (SERVER, *_MEMBERS)),
+    Command("members", N_("list voters and learners"), "operate.members:run_members", _MEMBERS),
+    Command("promote", N_("turn a learner into a voter"), "operate.members:run_members", (SERVER, *_MEMBERS)),
+    Command("remove", N_("turn a voter into a learner"), "operate.members:run_members", (SERVER, *_MEMBERS)),
 )
 
 _FILES = (
-    value("--data", "FOLDER", kinds.folder, N_("the folder of the cluster, or of one server that runs on its own")),
+    value(
+        "--data",
+        "FOLDER",
+        types.folder,
+        N_("the folder of the cluster, or of one server that runs on its own"),
+    ),
     JSON,
 )
 _NEW_CLUSTER = typed(
@@ -297,31 +307,35 @@ _NEW_CLUSTER = typed(
 )  # fmt: skip
 _YES = typed("--yes", N_("do not ask for confirmation"))
 DATA_COMMANDS = (
-    Command("backup", N_("copy the servers of a stopped cluster to a new folder"), "data:run_data", (
+    Command("backup", N_("copy the servers of a stopped cluster to a new folder"),
+        "operate.backup_and_recovery:run_data", (
         value("target", "TARGET", None, N_("folder to create")), *_FILES,
     )),
-    Command("restore", N_("make a new cluster from a backup"), "data:run_data", (
+    Command("restore", N_("make a new cluster from a backup"), "operate.backup_and_recovery:run_data", (
         value("source", "SOURCE", None, N_("folder that `coreto backup` made")), _NEW_CLUSTER, *_FILES,
     )),
-    Command("reset", N_("wipe the data of a stopped cluster, or only of some servers"), "data:run_data", (
-        value("names", "NAME", kinds.name, N_("servers to wipe, or `reference` (default: everything)"), nargs="*"),
+    Command("reset", N_("wipe the data of a stopped cluster, or only of some servers"),
+        "operate.backup_and_recovery:run_data", (
+        value("names", "NAME", types.name, N_("servers to wipe, or `reference` (default: everything)"), nargs="*"),
         _YES, *_FILES,
     )),
-    Command("recover", N_("make a new cluster from one server, when no majority is left"), "data:run_data", (
+    Command("recover", N_("make a new cluster from one server, when no majority is left"),
+        "operate.backup_and_recovery:run_data", (
         _NEW_CLUSTER,
-        value("--from", "NAME", kinds.name, N_("server whose data to use (default: the one with the longest log)"),
+        value("--from", "NAME", types.name, N_("server whose data to use (default: the one with the longest log)"),
               dest="survivor"),
         _YES, *_FILES,
     )),
-    Command("erase", N_("erase messages from every file of a stopped cluster"), "erase:run_erase", (
+    Command("erase", N_("erase messages from every file of a stopped cluster"), "operate.erase:run_erase", (
         value("words", "WORDS", None, N_("erase the messages and topics that contain these words"), nargs="?"),
-        value("--entry", "N", kinds.messages, N_("erase the message at this index of the log"), dest="erased_entry"),
-        value("--user", "NAME", kinds.name, N_("erase all messages and topics of this user"), dest="erased_user"),
+        value("--entry", "N", types.messages, N_("erase the message at this index of the log"), dest="erased_entry"),
+        value("--user", "NAME", types.name, N_("erase all messages and topics of this user"), dest="erased_user"),
         _YES, *_FILES,
     )),
-    Command("move-log", N_("move the log of a stopped cluster to NATS JetStream, or back"), "data:run_data", (
+    Command("move-log", N_("move the log of a stopped cluster to NATS JetStream, or back"),
+        "operate.backup_and_recovery:run_data", (
         Flag("--to", N_("`disk` for the disks of the servers, or a value that `coreto up --log` accepts"),
-             {"metavar": "PLACE", "type": kinds.new_storage, "required": True}),
+             {"metavar": "PLACE", "type": types.new_storage, "required": True}),
         *_FILES,
     )),
 )  # fmt: skip
@@ -329,55 +343,58 @@ DATA_COMMANDS = (
 _LINE = (
     value("line", "COMMAND", None, N_("a prompt command in quotes, with or without its slash: 'publish geral oi'"),
           nargs="+"),
-    value("--user", "NAME", kinds.name, N_("log in as this user first")),
+    value("--user", "NAME", types.name, N_("log in as this user first")),
 )  # fmt: skip
 RUNNING_COMMANDS = (
-    Command("status", N_("check whether a cluster works, with an exit status for scripts"), "control:run_status", (
+    Command("status", N_("check whether a cluster works, with an exit status for scripts"),
+        "operate.control:run_status", (
         DATA, JSON,
-        value("--host", "HOST", kinds.host,
+        value("--host", "HOST", types.host,
               N_("check the cluster on the given host, instead of the one that uses the data folder")),
         BASE_PORT,
     )),
-    Command("exec", N_("run one prompt command in a running cluster"), "control:run_exec", (*_LINE, DATA, JSON)),
-    Command("watch", N_("run a prompt command again and again"), "control:run_watch", (
+    Command("exec", N_("run one prompt command in a running cluster"),
+        "operate.control:run_exec", (*_LINE, DATA, JSON)),
+    Command("watch", N_("run a prompt command again and again"), "operate.control:run_watch", (
         *_LINE,
-        value("--interval", "S", kinds.seconds, N_("seconds between two runs (default: 2)"), default=2.0),
-        value("--count", "N", kinds.positive, N_("stop after this many runs")),
+        value("--interval", "S", types.seconds, N_("seconds between two runs (default: 2)"), default=2.0),
+        value("--count", "N", types.positive, N_("stop after this many runs")),
         DATA, JSON,
     )),
-    Command("wait", N_("wait until the cluster is running, or has a coordinator"), "control:run_wait", (
+    Command("wait", N_("wait until the cluster is running, or has a coordinator"), "operate.control:run_wait", (
         switch("--coordinator", N_("wait until a majority of the servers follows one coordinator")),
-        value("--timeout", "S", kinds.seconds, N_("give up after this many seconds (default: 30)"), default=30.0),
+        value("--timeout", "S", types.seconds, N_("give up after this many seconds (default: 30)"), default=30.0),
         DATA, JSON,
     )),
-    Command("key", N_("print the code that lets servers on other machines join"), "places:run_key", (DATA, JSON)),
+    Command("key", N_("print the code that lets servers on other machines join"),
+        "launch.role_options:run_key", (DATA, JSON)),
 )  # fmt: skip
 
-BENCH = Command("bench", N_("measure a cluster, and check its answers"), "bench:run_bench", (
+BENCH = Command("bench", N_("measure a cluster, and check its answers"), "clients.bench:run_bench", (
     value("work", "WORK", None, ", ".join(WORKS), choices=(*WORKS, LOAD)),
-    value("--clients", "LIST", kinds.counts,
+    value("--clients", "LIST", types.counts,
           N_("numbers of simultaneous clients, separated by commas; each is measured separately (default: 1,8)"),
           default=(1, 8)),
-    value("--window", "LIST", kinds.counts,
+    value("--window", "LIST", types.counts,
           N_("how many requests each client sends without waiting for replies; separate several values by commas to "
              "measure each one (default: 1,64)"),
           default=(1, 64)),
-    value("--size", "LIST", kinds.sizes, N_("bytes per message (default: 100)"), default=(100,)),
-    value("--subscribers", "LIST", kinds.counts,
+    value("--size", "LIST", types.sizes, N_("bytes per message (default: 100)"), default=(100,)),
+    value("--subscribers", "LIST", types.counts,
           N_("numbers of subscribers, separated by commas; each is measured separately (default: 1,10,100)"),
           default=(1, 10, 100)),
-    value("--messages", "N", kinds.messages,
+    value("--messages", "N", types.messages,
           N_("number of messages to read with `history`, or to publish with `memory` (default: 10000)"),
           default=10_000),
-    value("--rate", "N", kinds.messages,
+    value("--rate", "N", types.messages,
           N_("messages to publish per second, evenly spaced (default: as fast as the cluster answers)"), default=0),
-    value("--runs", "N", kinds.positive, N_("runs of each case, in random order (default: 5)"), default=5),
-    value("--seconds", "S", kinds.seconds, N_("length of each run in seconds (default: 3)"), default=3.0),
-    value("--warmup", "S", kinds.seconds,
+    value("--runs", "N", types.positive, N_("runs of each case, in random order (default: 5)"), default=5),
+    value("--seconds", "S", types.seconds, N_("length of each run in seconds (default: 3)"), default=3.0),
+    value("--warmup", "S", types.seconds,
           N_("seconds of warm-up before each run, not included in the results (default: 1)"), default=1.0),
     SERVERS, PROCESSES,
-    value("--data", "FOLDER", kinds.folder, N_("folder for the files of the measured cluster")),
-    value("--host", "HOST", kinds.host, N_("measure the cluster that is running on this host, instead of a new one")),
+    value("--data", "FOLDER", types.folder, N_("folder for the files of the measured cluster")),
+    value("--host", "HOST", types.host, N_("measure the cluster that is running on this host, instead of a new one")),
     BASE_PORT, BROKER, PROXY_SUB,
     [JSON, switch("--csv", N_("print one row for each run, for a spreadsheet"))],
     value("--svg", "FILE", None, N_("write a plot to this file")),
@@ -399,105 +416,106 @@ _WINDOW = (
     [value("--around", "STORY", None,
            N_("only the last election (`coordinator`) or the last crash (`kill`)"),
            choices=STORIES),
-     value("--last", "N", kinds.messages, N_("only the last N events"))],
+     value("--last", "N", types.messages, N_("only the last N events"))],
 )  # fmt: skip
 _CAPTURE = (
-    value("--project", "FOLDER", kinds.folder,
+    value("--project", "FOLDER", types.folder,
           N_("for a capture: the folder with its .proto files and check.toml (default: beside the capture)")),
     value("--proto", "FILE", None, N_("for a capture: a .proto file that names its fields"), action="append"),
 )  # fmt: skip
 _CHOICE = (
     _JOURNALS, *_CAPTURE, *_WINDOW,
-    value("--lanes", "LIST", kinds.words, N_("only these programs (for example: s1,s2,broker)")),
-    value("--kinds", "LIST", kinds.words,
+    value("--lanes", "LIST", types.words, N_("only these programs (for example: s1,s2,broker)")),
+    value("--kinds", "LIST", types.words,
           N_("only these messages (for example: append,ack) or groups of messages: `election`, `log`, `clients`, "
              "`clocks`, `members`, `heartbeats`")),
-    value("--entry", "N", kinds.messages, N_("only events about this log entry")),
-    value("--channel", "NAME", kinds.topic, N_("only events about messages in this channel")),
+    value("--entry", "N", types.messages, N_("only events about this log entry")),
+    value("--channel", "NAME", types.topic, N_("only events about messages in this channel")),
     OLDER_FORMS,
 )  # fmt: skip
 _PICTURE = (
     value(
         "--svg", "FILE", None, N_("save an SVG picture in this file, instead of printing text (- for standard output)")
     ),
-    value("--title", "TEXT", kinds.message, N_("title above the picture")),
+    value("--title", "TEXT", types.message, N_("title above the picture")),
     JSON,
 )
 JOURNAL_COMMANDS = (
-    Command("tap", N_("decode the traffic of any ZeroMQ system, and report likely bugs"), "tap:run_tap", (
+    Command("tap", N_("decode the traffic of any ZeroMQ system, and report likely bugs"), "tools.tap:run_tap", (
         value("place", "FOLDER|FILE", None, N_("a project with a compose file, or a capture (pcap or pcapng)")),
         value("more", "FILE", None, N_("the further files of a capture in several parts"), nargs="*"),
         *_CAPTURE, JSON,
         value("--file", "FILE", None, N_("for a project: its compose file, if it has several")),
         value("--profile", "NAME", None, N_("for a project: also start the services of this profile"), action="append"),
         switch("--publish", N_("for a project: open its ports on 127.0.0.1")),
-        value("--seconds", "S", kinds.seconds, N_("for a project: run this long without a prompt, and summarise")),
-        value("--time-limit", "S", kinds.seconds, N_("for a project: stop it after this many seconds (default: 7200)"),
+        value("--seconds", "S", types.seconds, N_("for a project: run this long without a prompt, and summarise")),
+        value("--time-limit", "S", types.seconds, N_("for a project: stop it after this many seconds (default: 7200)"),
               default=7200.0),
-        value("--memory", "MIB", kinds.memory, N_("for a project: memory of each container (default: 1024)"),
+        value("--memory", "MIB", types.memory, N_("for a project: memory of each container (default: 1024)"),
               default=1024),
         switch("--no-page", N_("for a project: offer no page in the browser")),
         JOURNAL, PLAIN,
     )),
     Command("diagram", N_("draw the messages in a journal: who sent what to whom, and when"),
-            "pictures:run_pictures", (
+            "viewing.diagram_plot_export:run_pictures", (
         *_CHOICE,
-        value("--most", "N", kinds.positive,
+        value("--most", "N", types.positive,
               N_("maximum number of events to draw; those of an election are always drawn (default: 100)")),
         switch("--by-the-book", N_("show Lamport clocks as in textbooks (receiving a message also adds 1), instead of "
                                    "the values in the messages")),
         *_PICTURE,
     )),
-    Command("plot", N_("plot a journal over time: clocks, latency, commits, log"), "pictures:run_pictures", (
-        _JOURNALS, *_CAPTURE, *_WINDOW, value("--only", "LIST", kinds.words, ", ".join(PANELS)), *_PICTURE,
+    Command("plot", N_("plot a journal over time: clocks, latency, commits, log"),
+        "viewing.diagram_plot_export:run_pictures", (
+        _JOURNALS, *_CAPTURE, *_WINDOW, value("--only", "LIST", types.words, ", ".join(PANELS)), *_PICTURE,
     )),
     Command("export", N_("export a journal: as an HTML page that replays it, or in the format of another program"),
-            "pictures:run_pictures", (
+            "viewing.diagram_plot_export:run_pictures", (
         value("format", "FORMAT", None,
               N_("`page` (HTML), `shiviz` (for the ShiViz viewer) or `lines` (JSON Lines with vector clocks)"),
               choices=("page", "shiviz", "lines")),
         *_CHOICE,
         value("--output", "FILE", None, N_("write to this file (default: standard output)")),
     )),
-    Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "open_page:run_open", (
+    Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "viewing.open_page:run_open", (
         _FILE, *_CAPTURE, switch("--no-browser", N_("only print the address")), REPORTS,
     )),
 )  # fmt: skip
 
 LAB_COMMANDS = (
-    Command("learn", N_("list or open lessons and failure scenarios"), "learn:run_learn", (
+    Command("learn", N_("list or open lessons and failure scenarios"), "teaching.learn:run_learn", (
         value("step", "STEP", None,
               N_("a name from the list, or the file of your own lesson (default: show the list)"), nargs="?"),
         DATA, JSON,
     )),
     Command("scenario", N_("run scenarios: a real cluster with faults, and a verdict at the end"), "",
             (JSON, OLDER_FORMS), (
-        Command("list", N_("list the scenarios that come with the program"), "scenario:run_list"),
-        Command("run", N_("run a scenario; exit status: 0 valid, 1 invalid, 3 unknown"), "scenario:run_run", (
+        Command("list", N_("list the scenarios that come with the program"), "teaching.scenario:run_list"),
+        Command("run", N_("run a scenario; exit status: 0 valid, 1 invalid, 3 unknown"), "teaching.scenario:run_run", (
             value("scenario", "NAME|FILE", None, N_("name from `coreto scenario list`, or a file (format: "
                                                     "docs/en/scenarios.md)")),
             PROCESSES, LOG, JOURNAL,
             value("--svg", "FILE", None, N_("draw what happened, and save the picture in this file")),
             REPORTS,
         )),
-        Command("check", N_("check a scenario file, line by line"), "scenario:run_check", (
+        Command("check", N_("check a scenario file, line by line"), "teaching.scenario:run_check", (
             value("scenario", "FILE", None, N_("scenario file")),
         )),
     )),
-    Command("tour", N_("show in two to three minutes what the program does"), "tour:run_tour", (
+    Command("tour", N_("show in two to three minutes what the program does"), "teaching.tour:run_tour", (
         switch("--fast", N_("run without pauses between the steps")),
         value("--out", "FOLDER", None, N_("folder for the files that the tour writes (default: coreto-tour)")),
         switch("--json", N_("print only the verdict, as JSON")),
         REPORTS,
     )),
     Command("guide", N_("read the manual and the plans of the lessons offline"),
-            "guide:run_guide", (
+            "about.guide:run_guide", (
         value("name", "NAME", None, N_("name of the chapter (default: list them all)"), nargs="?"),
         switch("--sheet", N_("print only the questions of a lesson, as a sheet for students")),
         value("--save", "FOLDER", None, N_("write all chapters and question sheets to this new folder")),
         JSON,
     )),
-    Command("play", N_("step through a scripted case of replication"), "play:run_play", (
+    Command("play", N_("step through a scripted case of replication"), "teaching.play:run_play", (
         value("lesson", "NAME|FILE", None,
               N_("name of the script, or a file of your own (default: list the scripts)"), nargs="?"),
         switch("--to-the-end", N_("play every step without asking; exit status 1 if a check or an invariant fails")),
@@ -508,9 +526,9 @@ LAB_COMMANDS = (
     )),
 )  # fmt: skip
 
-_SEED = value("--seed", "N", kinds.natural, N_("random seed for test data (default: 1)"), default=1)
+_SEED = value("--seed", "N", types.natural, N_("random seed for test data (default: 1)"), default=1)
 _MEMORY = value(
-    "--memory", "MIB", kinds.messages, N_("memory that a program may use, in MiB (default: 512)"), default=512
+    "--memory", "MIB", types.messages, N_("memory that a program may use, in MiB (default: 512)"), default=512
 )
 _REPORTS = (
     value("--junit", "FILE", None, N_("also write the results as JUnit XML")),
@@ -521,15 +539,15 @@ _REPORTS = (
 )
 EDITION = (
     value("--edition", "YEAR|FILE", None, N_("the edition of the assignment: 2025, 2026, or a file of your own")),
-    value("--part", "N", kinds.positive, N_("judge only what is due up to this part of the assignment")),
+    value("--part", "N", types.positive, N_("judge only what is due up to this part of the assignment")),
 )
 _PATIENCE = value(
-    "--patience", "FACTOR", kinds.seconds,
+    "--patience", "FACTOR", types.seconds,
     N_("multiply the waits for a start, a heartbeat or an election by this (default: 1)"), default=1.0,
 )  # fmt: skip
 _CHECKED = (
     value("words", "COMMAND", None, N_("the command that starts the program, after --"), nargs="*"),
-    value("--only", "LIST", kinds.words, N_("only these rules (for example: C6,C7)"), default=()),
+    value("--only", "LIST", types.words, N_("only these rules (for example: C6,C7)"), default=()),
     *EDITION, _PATIENCE, _SEED, _MEMORY, *_REPORTS,
     value("--gradescope", "FILE", None, N_("also write the results for Gradescope")),
     value("--prepared", None, None, argparse.SUPPRESS),
@@ -537,61 +555,63 @@ _CHECKED = (
 """`--prepared` is for the isolated process in which `coreto check` runs the program."""
 _SYSTEMS = (
     *EDITION,
-    value("--out", "FOLDER", kinds.folder, N_("folder for the results (default: the input's name plus -check)")),
+    value("--out", "FOLDER", types.folder, N_("folder for the results (default: the input's name plus -check)")),
     value("--members", "N|FILE", None, N_("students per group, or a file with lines such as: g1 = 3")),
-    value("--profile", "LIST", kinds.words, N_("also start the services of these Compose profiles"), default=()),
-    value("--build-seconds", "SECONDS", kinds.seconds, N_("time to build a group's images (default: 900)"),
+    value("--profile", "LIST", types.words, N_("also start the services of these Compose profiles"), default=()),
+    value("--build-seconds", "SECONDS", types.seconds, N_("time to build a group's images (default: 900)"),
           default=900.0),
 )  # fmt: skip
-CLASS = value("folder", "FOLDER", kinds.folder, N_("the folder with a subfolder for each group"))
+CLASS = value("folder", "FOLDER", types.folder, N_("the folder with a subfolder for each group"))
 CHECK = Command("check", N_("check a program that you wrote, a whole system, or a class"), "", (JSON, OLDER_FORMS), (
-    Command("client", N_("start a client, type commands into it, and check it"), "check:run_one", (
+    Command("client", N_("start a client, type commands into it, and check it"), "tools.check_program:run_one", (
         switch("--by-hand", N_("you use the client yourself, and the checker shows the next step")),
         DIALECT[0], *_CHECKED,
     )),
-    Command("server", N_("start several copies of a server behind Coreto's broker, and check them"), "check:run_one", (
-        value("--copies", "N", kinds.servers, N_("number of copies to start (default: 3)"), default=3),
+    Command("server", N_("start several copies of a server behind Coreto's broker, and check them"),
+        "tools.check_program:run_one", (
+        value("--copies", "N", types.servers, N_("number of copies to start (default: 3)"), default=3),
         DIALECT[0], *_CHECKED,
     )),
-    Command("reference", N_("check a reference"), "check:run_one", _CHECKED),
+    Command("reference", N_("check a reference"), "tools.check_program:run_one", _CHECKED),
     Command("system", N_("run a group's Compose project, break it, and check it against the assignment"),
-            "check_class:run_system", (
-        value("folder", "FOLDER", kinds.folder, N_("the project's folder or zip, or the results of an earlier check")),
+            "tools.check_class:run_system", (
+        value("folder", "FOLDER", types.folder, N_("the project's folder or zip, or the results of an earlier check")),
         value("--file", "FILE", None, N_("the compose file, if the project has several")),
         *_SYSTEMS, _MEMORY, *_REPORTS,
         value("--gradescope", "FILE", None, N_("also write the results for Gradescope")),
     )),
-    Command("folder", N_("check and grade a whole class"), "check_class:run_folder", (
-        value("folder", "FOLDER", kinds.folder, N_("the folder or zip with the groups, or the results of a check")),
+    Command("folder", N_("check and grade a whole class"), "tools.check_class:run_folder", (
+        value("folder", "FOLDER", types.folder, N_("the folder or zip with the groups, or the results of a check")),
         value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
         switch("--excel", N_("write the CSV in the format that Excel expects in Brazil")),
-        value("--jobs", "N", kinds.jobs, N_("number of groups at a time (default: one for each processor, up to 4)")),
+        value("--jobs", "N", types.jobs, N_("number of groups at a time (default: one for each processor, up to 4)")),
         switch("--again", N_("also check the groups whose results are saved")),
         switch("--decide", N_("afterwards, open a page to grade undecided rules or overrule a verdict")),
         switch("--no-browser", N_("only print the address")),
         *_SYSTEMS, _PATIENCE, _SEED, _MEMORY, *_REPORTS,
     )),
-    Command("pairs", N_("try the client of each group with the server of each group"), "check:run_pairs", (
+    Command("pairs", N_("try the client of each group with the server of each group"),
+        "tools.check_program:run_pairs", (
         CLASS, _PATIENCE, _SEED, _MEMORY,
     )),
-    Command("list", N_("show the rules, or explain one"), "check:run_list", (
+    Command("list", N_("show the rules, or explain one"), "tools.check_program:run_list", (
         value("rule", "RULE", None, N_("number of the rule (for example: C6)"), nargs="?"), *EDITION,
     )),
 ))  # fmt: skip
 
 COMMANDS = (
-    Command("up", N_("start a cluster and a prompt (`coreto` alone does the same)"), "up:run_up", (
+    Command("up", N_("start a cluster and a prompt (`coreto` alone does the same)"), "launch.up:run_up", (
         SERVERS,
-        value("--bots", "N", kinds.natural, N_("number of bots that chat"), default=0),
+        value("--bots", "N", types.natural, N_("number of bots that chat"), default=0),
         value("--transport", None, None, N_("transport between the programs of the cluster"),
               choices=("inproc", "tcp", "both"), default="both"),
         PROCESSES, LOG,
-        value("--listen", "ADDRESS", kinds.interface, N_("address to listen on (default: 127.0.0.1)"),
+        value("--listen", "ADDRESS", types.interface, N_("address to listen on (default: 127.0.0.1)"),
               default="127.0.0.1"),
-        value("--take-over", "HOST", kinds.host,
+        value("--take-over", "HOST", types.host,
               N_("replace the lost machine that ran `coreto up`; HOST is any machine that still runs a server")),
-        value("--join", "CODE", kinds.join_code, N_("with --take-over: the join code of the lab"), dest="lab_key"),
-        value("--teacher", "CODE", kinds.teacher_code, N_("with --take-over: the code that /invite teacher showed")),
+        value("--join", "CODE", types.join_code, N_("with --take-over: the join code of the lab"), dest="lab_key"),
+        value("--teacher", "CODE", types.teacher_code, N_("with --take-over: the code that /invite teacher showed")),
         ADVERTISE, BASE_PORT,
         [DATA, switch("--ephemeral", N_("delete all data at the end"))],
         switch("--json-view", N_("also publish every message as JSON, on port 5569")),
@@ -614,32 +634,33 @@ COMMANDS = (
     *ROLE_COMMANDS, *TALK_COMMANDS, ADMIN, *MEMBER_COMMANDS, *DATA_COMMANDS, *RUNNING_COMMANDS, BENCH,
     *JOURNAL_COMMANDS, *LAB_COMMANDS, CHECK,
     Command("dialects", N_("list the dialects, for programs that use different names for services and fields"),
-            "dialects:run_dialects", (
+            "launch.dialects:run_dialects", (
         value("name", "NAME", None, N_("print the file for this dialect, as a starting point for your own"), nargs="?"),
         JSON,
     )),
     Command("schema", N_("print the JSON Schema of every message"), "parser:run_schema"),
-    Command("selftest", N_("test whether Coreto works on this machine"), "selftest:run", (PROCESSES, JSON)),
-    Command("simulate", N_("run servers in a virtual network with random faults"), "simulate:run_simulate", (
-        value("--seeds", "A-B", kinds.seeds, N_("seeds to test (default: 0-99)"), default=(0, 99)),
+    Command("selftest", N_("test whether Coreto works on this machine"), "about.selftest:run", (PROCESSES, JSON)),
+    Command("simulate", N_("run servers in a virtual network with random faults"), "teaching.simulate:run_simulate", (
+        value("--seeds", "A-B", types.seeds, N_("seeds to test (default: 0-99)"), default=(0, 99)),
         SERVERS,
-        value("--jobs", "N", kinds.jobs, N_("number of processes"), default=1),
+        value("--jobs", "N", types.jobs, N_("number of processes"), default=1),
         switch("--check-determinism", N_("test each seed twice and compare the results")),
         value("--replay", "FILE", Path,
               N_("replay the failed run saved in this file, instead of testing other seeds")),
         JOURNAL, OLDER_FORMS,
         switch("--json", N_("print a JSON line for each seed that fails, and a summary line at the end")),
     )),
-    Command("doctor", N_("check whether this machine can run Coreto, and show what to fix"), "doctor:run_doctor", (
+    Command("doctor", N_("check whether this machine can run Coreto, and show what to fix"),
+        "about.doctor:run_doctor", (
         DATA, BASE_PORT,
-        value("--host", "HOST", kinds.host, N_("another machine with a cluster: check its ports and clock too")),
+        value("--host", "HOST", types.host, N_("another machine with a cluster: check its ports and clock too")),
         JSON,
     )),
     Command("completion", N_("print the script that completes coreto commands in your shell"),
-            "completion:run_completion", (
+            "about.shell_completion:run_completion", (
         value("shell", None, None, N_("the shell that you use"), choices=("bash", "zsh", "fish", "powershell")),
     )),
-    Command("help", N_("list all commands, or explain one"), "help:run_help", (
+    Command("help", N_("list all commands, or explain one"), "about.help:run_help", (
         value("words", "COMMAND", None, N_("the command to explain"), nargs="*"),
     )),
 )  # fmt: skip

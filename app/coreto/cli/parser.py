@@ -13,13 +13,13 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cache, partial
 from typing import Any
 
-from coreto.cli import kinds
+from coreto.cli import argument_types
+from coreto.cli.about.short_help import overview
 from coreto.cli.commands import COMMANDS, LANG, Command, Flag
-from coreto.cli.overview import overview
 from coreto.cli.settings import apply_settings, as_meant
 from coreto.cli.statuses import USAGE
 from coreto.texts import N_, _
-from coreto.texts.written import CURLY_CLOSING, CURLY_OPENING, HIDDEN, with_hyphens, without_quotes
+from coreto.texts.user_text import CURLY_CLOSING, CURLY_OPENING, HIDDEN, with_hyphens, without_quotes
 
 HELP = ("--help", "-h", "--version")
 """Flags that are answered without a command."""
@@ -44,7 +44,7 @@ class _Parser(argparse.ArgumentParser):
 
     def _get_value(self, action: argparse.Action, arg_string: str) -> Any:  # noqa: ANN401 -- argparse's own
         """Remove quotes that were copied along with a value."""
-        is_text = action.nargs is not None or action.type is kinds.message
+        is_text = action.nargs is not None or action.type is argument_types.message
         return super()._get_value(action, arg_string if is_text else as_meant(action, without_quotes(arg_string)))
 
     def error(self, message: str) -> None:  # type: ignore[override]  # argparse says NoReturn, and raising is that
@@ -62,7 +62,7 @@ class _Version(argparse.Action):
     """Prints the version. Git is asked for the commit only then."""
 
     def __call__(self, parser: argparse.ArgumentParser, *_parsed: object, **_named: object) -> None:
-        from coreto.cli.version import version_lines
+        from coreto.cli.about.version import version_lines
 
         print(*version_lines(), sep="\n")
         parser.exit()
@@ -180,7 +180,7 @@ def _with_command_first(arguments: list[str], parser: argparse.ArgumentParser, c
 
 
 def _no_command(word: str, commands: Iterable[str]) -> str:
-    from coreto.prompt.near import nearest
+    from coreto.prompt.interpreter.name_suggestions import nearest
 
     if near := nearest(word, commands):
         return _("there is no command '{word}' (did you mean '{near}'?)", word=word, near=near)

@@ -11,13 +11,13 @@ from collections.abc import Mapping
 from typing import TextIO
 
 from coreto.cli.commands import ROLES
-from coreto.cli.console import obeys_escapes
 from coreto.cli.statuses import FAILED
-from coreto.output.data import as_json as one_line
-from coreto.output.data import error_data
+from coreto.cli.windows_console import obeys_escapes
+from coreto.output.control_characters import visible, width, write_lines
+from coreto.output.json_data import as_json as one_line
+from coreto.output.json_data import error_data
 from coreto.output.render import render, render_error
 from coreto.output.results import Result
-from coreto.output.visible import visible, width, write_lines
 from coreto.texts import ExplainedError
 
 RED, PLAIN = "\x1b[31m", "\x1b[0m"

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from coreto.texts import ExplainedError, _
 from coreto.texts.languages import language_code
-from coreto.texts.written import as_typed, with_home, without_quotes
+from coreto.texts.user_text import as_typed, with_home, without_quotes
 
 if TYPE_CHECKING:
     from coreto.texts.toml_file import TomlFile

@@ -1,8 +1,8 @@
 """The client library: requests (`Client`), subscriptions (`InboxWorker`), and a `Bot`."""
 
 from coreto.client.client import Client
+from coreto.client.conversations import PlacesState, PlaceState
 from coreto.client.errors import ClientError, ProtocolError, RefusedError, TimedOutError, UnreachableError
-from coreto.client.places import PlacesState, PlaceState
 
 __all__ = [
     "Client",

@@ -14,24 +14,24 @@ import zmq
 
 from coreto.client.client import SLICE_SECONDS, Client
 from coreto.client.clocks import read_clocks, set_clock_of
-from coreto.client.direct import ask_direct
+from coreto.client.cluster_state import SHOWN, Look, SurveyedServer, best_status, survey
+from coreto.client.coordinator_search import hearing
+from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, UnreachableError
 from coreto.client.inbox import ChannelChange, InboxWorker, Received
-from coreto.client.listed import Listed, read_list
 from coreto.client.membership import Members, Membership
-from coreto.client.statuses import hearing
-from coreto.client.survey import SHOWN, Look, SurveyedServer, best_status, survey
-from coreto.machines.client.inbox import LATEST
-from coreto.machines.client.session import Ended
-from coreto.machines.settings import DEFAULTS
-from coreto.net.frames import DELIMITER
+from coreto.client.reference_list import Listed, read_list
+from coreto.core.client.inbox import LATEST
+from coreto.core.client.session import Ended
+from coreto.core.settings import DEFAULTS
+from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, connected_socket, end_context, make_context
 from coreto.texts import _
 from coreto.wire.envelope import names_in, read_reply, write_request
 from coreto.wire.name_codes import new_code
-from coreto.wire.stamps import TimestampKind
+from coreto.wire.timestamps import TimestampKind
 
 NO_REFERENCE = "no_reference"
 """The `rule` of the error if the reference does not answer."""

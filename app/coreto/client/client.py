@@ -14,7 +14,8 @@ from typing import Any, Self
 import msgspec
 import zmq
 
-from coreto.client.codes import Codes
+from coreto.client.connections import Lines, Way
+from coreto.client.conversations import PlacesState
 from coreto.client.directory import Directory
 from coreto.client.errors import (
     ClientError,
@@ -24,13 +25,12 @@ from coreto.client.errors import (
     TimedOutError,
     UnreachableError,
 )
-from coreto.client.lines import Lines, Way
-from coreto.client.places import PlacesState
+from coreto.client.name_codes import Codes
 from coreto.client.refusals import sentence_of
-from coreto.machines.client.entrances import Through
-from coreto.machines.client.session import Ended, Session
-from coreto.machines.lamport import Lamport
-from coreto.machines.settings import DEFAULTS, Settings
+from coreto.core.client.endpoint_choice import Through
+from coreto.core.client.session import Ended, Session
+from coreto.core.lamport import Lamport
+from coreto.core.settings import DEFAULTS, Settings
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.texts import N_, _
 from coreto.wire.codec import UndecodableError
@@ -38,7 +38,7 @@ from coreto.wire.envelope import names_in
 from coreto.wire.name_codes import new_code
 from coreto.wire.publication import Publication, read_history_row
 from coreto.wire.services import WRITES, read_index
-from coreto.wire.stamps import TimestampKind
+from coreto.wire.timestamps import TimestampKind
 
 CONNECT_SECONDS = 3.0
 """Maximum wait for the connection to the broker."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from coreto.client.direct import ask_direct
+from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import RefusedError
-from coreto.client.listed import Listed, ServerAnswer, ask_each, find
+from coreto.client.reference_list import Listed, ServerAnswer, ask_each, find
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.texts import _
-from coreto.wire.stamps import TimestampKind
+from coreto.wire.timestamps import TimestampKind
 
 SYNCHRONIZATION_KEYS = {
     "cluster_offset": "clock_offset",

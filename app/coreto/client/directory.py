@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Self
 
-from coreto.client.listed import Listed, ServerAnswer, ask_each
-from coreto.net.reach import host_of
+from coreto.client.reference_list import Listed, ServerAnswer, ask_each
+from coreto.net.own_address import host_of
 from coreto.net.sockets import Context
-from coreto.wire.entrances import ENTRANCES, ServerList, take_server_list
+from coreto.wire.server_list import ENTRANCES, ServerList, take_server_list
 
 PATIENCE_MS = 1000
 """Maximum wait for a server to accept a connection, and then to answer, in milliseconds."""

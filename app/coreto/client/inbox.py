@@ -15,18 +15,18 @@ from contextlib import suppress
 import msgspec
 import zmq
 
-from coreto.client.codes import Codes
+from coreto.client.connections import Line, Lines, Reply, Way
 from coreto.client.directory import Directory
-from coreto.client.lines import Line, Lines, Reply, Way
-from coreto.machines.client.inbox import LATEST, ChannelChange, Fetch, Inbox
-from coreto.machines.lamport import Lamport
-from coreto.machines.settings import DEFAULTS
+from coreto.client.name_codes import Codes
+from coreto.core.client.inbox import LATEST, ChannelChange, Fetch, Inbox
+from coreto.core.lamport import Lamport
+from coreto.core.settings import DEFAULTS
 from coreto.net.sockets import AddressError, Context, Socket, receive_all
 from coreto.net.worker import Worker
 from coreto.wire.codec import UndecodableError
 from coreto.wire.name_codes import NAME_CODE
 from coreto.wire.publication import Publication, read_history_page, read_publication, topic_and_body
-from coreto.wire.stamps import TimestampKind
+from coreto.wire.timestamps import TimestampKind
 
 __all__ = ["ChannelChange", "InboxWorker", "Received"]
 

@@ -10,15 +10,15 @@ from typing import Any
 
 import msgspec
 
-from coreto.client.direct import Answer, ask_direct
+from coreto.client.direct_requests import Answer, ask_direct
 from coreto.client.errors import ClientError, ProtocolError, RefusedError, TimedOutError, UnreachableError
-from coreto.client.listed import Listed
+from coreto.client.reference_list import Listed
 from coreto.client.refusals import explained
-from coreto.machines.settings import DEFAULTS
-from coreto.net.reach import host_of
+from coreto.core.settings import DEFAULTS
+from coreto.net.own_address import host_of
 from coreto.net.sockets import Context
 from coreto.texts import _
-from coreto.wire.stamps import TimestampKind
+from coreto.wire.timestamps import TimestampKind
 
 LOOKS_MAX = 5
 """Maximum requests for the reference's list until it shows a coordinator."""

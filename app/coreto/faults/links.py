@@ -21,7 +21,7 @@ from coreto.faults.fault import Fault, Request
 from coreto.journal.events import FaultChanged
 from coreto.texts import N_, _
 from coreto.texts.quantities import UnreadableError, read_delay, read_share
-from coreto.wire.backend import AnyBackendMessage
+from coreto.wire.broker_messages import AnyBackendMessage
 from coreto.wire.peer import AnyPeerMessage
 from coreto.wire.services import Request as ServiceRequest
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from coreto.journal.elections import (
+from coreto.journal.election_events import (
     Announced,
     CallEnded,
     CallStarted,
@@ -16,8 +16,8 @@ from coreto.journal.elections import (
     Suspected,
 )
 from coreto.journal.event import Event
-from coreto.journal.tapped import CoordinatorNamed, Found, HostSeen, Inferred
-from coreto.journal.traffic import Applied, LogChanged, Logged, Received, Sent, TimerSet
+from coreto.journal.tapped_events import CoordinatorNamed, Found, HostSeen, Inferred
+from coreto.journal.traffic_events import Applied, LogChanged, Logged, Received, Sent, TimerSet
 from coreto.texts import NO_FIELDS, Sentence
 
 __all__ = [
@@ -158,7 +158,7 @@ class BrokerOpened(Event, frozen=True, kw_only=True, tag="broker_opened"):
 class Halted(Event, frozen=True, kw_only=True, tag="halted"):
     """Reports that a role stopped itself, because it could have harmed the other roles.
 
-    `reason` is the key of a translated sentence (see `texts.sentences`), and `fields` are the values for its
+    `reason` is the key of a translated sentence (see `texts.error_sentences`), and `fields` are the values for its
     placeholders. In older journals, `reason` is the complete sentence.
     """
 

@@ -17,13 +17,13 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent, JournalFull
+from coreto.journal.events_on_disk import StoredEvents
 from coreto.journal.new_file import open_new
-from coreto.journal.routine import Packer, Routine, unpacked
+from coreto.journal.routine_packing import Packer, Routine, unpacked
 from coreto.journal.sink import Sink
-from coreto.journal.stored import StoredEvents
-from coreto.journal.traffic import Traffic
+from coreto.journal.traffic_events import Traffic
 from coreto.texts import ExplainedError, _
-from coreto.texts.written import open_as_utf8
+from coreto.texts.user_text import open_as_utf8
 from coreto.wire.codec import MALFORMED
 
 VERSION = 3

@@ -17,7 +17,7 @@ from statistics import median
 import msgspec
 
 from coreto.journal.event import Event, life_of
-from coreto.journal.traffic import Message, Received, Sent
+from coreto.journal.traffic_events import Message, Received, Sent
 
 _Clocks = dict[tuple[int, int], float]
 """For each pair of journals: how far the second clock is ahead of the first one, in seconds."""

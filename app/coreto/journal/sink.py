@@ -10,8 +10,8 @@ from collections import deque
 from collections.abc import Callable
 
 from coreto.journal.event import Event
-from coreto.journal.pages import Pages
-from coreto.journal.traffic import Traffic
+from coreto.journal.message_buffer import Pages
+from coreto.journal.traffic_events import Traffic
 
 RING_EVENTS_MAX = 10_000
 """Maximum state events in memory."""

@@ -11,8 +11,8 @@ from typing import Literal
 
 import msgspec
 
-from coreto.net.reach import EVERY_INTERFACE, LOOPBACK, has_address, is_loopback, room_host
-from coreto.net.room_address import RoomAddress
+from coreto.net.advertised_address import RoomAddress
+from coreto.net.own_address import EVERY_INTERFACE, LOOPBACK, has_address, is_loopback, room_host
 from coreto.texts import _
 from coreto.wire.dialect import Format
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.net.orders import FirstMachine
+from coreto.net.role_commands import FirstMachine
 from coreto.store.files import write_whole
 from coreto.texts import ExplainedError, _
-from coreto.texts.written import UnreadableError, read_file
+from coreto.texts.user_text import UnreadableError, read_file
 
 ARRANGEMENT_FILE = "lab.json"
 FORMAT = 1

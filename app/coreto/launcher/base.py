@@ -19,9 +19,11 @@ from typing import Any, Protocol, cast
 
 import msgspec
 
+from coreto.core.broker.rate_limit import CLIENT_RATE
+from coreto.core.settings import DEFAULTS, Settings
 from coreto.faults.fault import Request
 from coreto.faults.roles import Restart
-from coreto.journal.entries import story_of
+from coreto.journal.entry_lookup import story_of
 from coreto.journal.events import (
     AddressChanged,
     BrokerOpened,
@@ -60,13 +62,11 @@ from coreto.launcher.spawn import STOP_SECONDS
 from coreto.launcher.stream_troubles import StreamTroubles
 from coreto.launcher.surroundings import Surroundings
 from coreto.launcher.upgrading import upgrade
-from coreto.machines.broker.rate_limit import CLIENT_RATE
-from coreto.machines.settings import DEFAULTS, Settings
-from coreto.net.files import files_max
-from coreto.net.memory import TRIM_SECONDS, give_memory_back
-from coreto.net.orders import Back, Gone, Moved, RecordMessages, write_order
-from coreto.net.reach import EVERY_INTERFACE, LOOPBACK, is_address, own_addresses
-from coreto.net.room_address import RoomAddress
+from coreto.net.advertised_address import RoomAddress
+from coreto.net.malloc_tuning import TRIM_SECONDS, give_memory_back
+from coreto.net.open_file_limit import files_max
+from coreto.net.own_address import EVERY_INTERFACE, LOOPBACK, is_address, own_addresses
+from coreto.net.role_commands import Back, Gone, Moved, RecordMessages, write_order
 from coreto.net.security import ClusterKey, OwnerSecret
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.store.server import Birth

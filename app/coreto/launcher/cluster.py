@@ -8,7 +8,7 @@ from functools import partial
 from coreto.launcher import addresses as ports
 from coreto.launcher.base import BaseCluster, Plan, StartError, not_ready
 from coreto.launcher.collector import collect_ended_roles
-from coreto.net.files import files_max, is_reserved
+from coreto.net.open_file_limit import files_max, is_reserved
 from coreto.net.worker import START_SECONDS, Worker
 from coreto.roles.broker import BrokerRole
 from coreto.roles.proxy import make_proxy

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gc
 
-from coreto.net.memory import give_memory_back
+from coreto.net.malloc_tuning import give_memory_back
 
 THRESHOLDS = 50_000, 50, 100
 """Thresholds of `gc`. They are high, because a loaded server has many live objects and creates few cycles."""

@@ -20,7 +20,7 @@ import zmq
 
 from coreto.faults.fault import Request
 from coreto.launcher.requests import AnyRequest, RefusalError
-from coreto.net.frames import UnframedError, split
+from coreto.net.request_frames import UnframedError, split
 from coreto.net.sockets import Context, Socket, bound_socket, send
 from coreto.net.worker import Worker
 from coreto.store.files import write_whole

@@ -16,14 +16,14 @@ import zmq
 
 from coreto.client.directory import Directory
 from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
+from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import Request
-from coreto.faults.in_force import FaultsInForce
 from coreto.journal.events import AnyEvent, Event
 from coreto.launcher.key_file import read_key
 from coreto.launcher.notices import awaiting
 from coreto.launcher.requests import EVENTS_TOLD_MAX, Events, Info, InForce, Open, Room
-from coreto.net.frames import DELIMITER
-from coreto.net.reach import own_addresses
+from coreto.net.own_address import own_addresses
+from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, is_open
 from coreto.net.sockets import AddressError, connected_socket, end_context, make_context
 from coreto.texts import N_, _

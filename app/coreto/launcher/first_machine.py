@@ -23,11 +23,11 @@ import msgspec
 import zmq
 
 from coreto.client.directory import Directory, listening
-from coreto.client.listed import AT_ONCE_MAX, Listed
+from coreto.client.reference_list import AT_ONCE_MAX, Listed
 from coreto.launcher import addresses as ports
 from coreto.launcher.arrangement import Arrangement, write_arrangement
 from coreto.launcher.joined import JOINED_MAX
-from coreto.net.orders import FirstMachine, Follow, read_order, write_order
+from coreto.net.role_commands import FirstMachine, Follow, read_order, write_order
 from coreto.net.security import TEACHER_ID, ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, send
 from coreto.net.worker import Worker

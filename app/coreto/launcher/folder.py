@@ -36,10 +36,10 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO
 
+from coreto.core.consensus.stream import Bookmark
+from coreto.core.interfaces import DamageError
 from coreto.launcher.arrangement import ARRANGEMENT_FILE, read_arrangement
 from coreto.launcher.key_file import KEY_FILE, TEACHER_KEY_FILE
-from coreto.machines.consensus.stream import Bookmark
-from coreto.machines.ports import DamageError
 from coreto.store.database import StoreError, delete_database
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE

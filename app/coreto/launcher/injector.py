@@ -14,13 +14,13 @@ from typing import Any, Literal, Protocol, cast
 
 import msgspec
 
+from coreto.faults.active import FaultsInForce, RoleState, State
 from coreto.faults.fault import Request
-from coreto.faults.in_force import FaultsInForce, RoleState, State
 from coreto.faults.links import AnyLinkFault, Heal, Inject
 from coreto.faults.roles import AnyRoleFault, RoleFault
 from coreto.journal.sink import Sink, nowhere
 from coreto.launcher.requests import InForce, RefusalError
-from coreto.net import orders
+from coreto.net import role_commands
 
 FAULTS_MAX = 256
 """Maximum active network faults: faults that affect the messages between roles."""
@@ -133,7 +133,7 @@ class FaultInjector:
         number = next(self._numbers)
         awake = [name for name in self._roles if self._state(name) == "running"]
         for name in awake:
-            self._roles[name].tell(orders.write_order(orders.Mark(number)))
+            self._roles[name].tell(role_commands.write_order(role_commands.Mark(number)))
 
         def is_settled() -> bool:
             return all(self._marks.get(name, 0) >= number or not self._roles[name].is_alive() for name in awake)
@@ -158,9 +158,9 @@ class FaultInjector:
         """Apply the active faults to a restarted role."""
         self._set_state(name, "running")
         if self._links:
-            self._roles[name].tell(orders.write_order(self._put_faults()))
+            self._roles[name].tell(role_commands.write_order(self._put_faults()))
         for fault in self._faults_of(name):
-            self._roles[name].tell(orders.write_order(fault))
+            self._roles[name].tell(role_commands.write_order(fault))
 
     def _set_state(self, name: str, state: State) -> None:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
@@ -178,7 +178,7 @@ class FaultInjector:
             faults.pop(code, None)
         else:
             faults[code] = cast(AnyRoleFault, total)
-        self._roles[fault.name].tell(orders.write_order(fault))
+        self._roles[fault.name].tell(role_commands.write_order(fault))
 
     def kill(self, name: str) -> None:
         self._states[name] = "killed"
@@ -213,7 +213,7 @@ class FaultInjector:
     def resume(self, name: str) -> None:
         """Resume a role, and apply the active faults to it."""
         self._roles[name].resume()
-        self._roles[name].tell(orders.write_order(self._put_faults()))
+        self._roles[name].tell(role_commands.write_order(self._put_faults()))
         self._states[name] = "running"
 
     def _strike(self, faults: list[RoleFault]) -> None:
@@ -229,17 +229,17 @@ class FaultInjector:
 
     @contextmanager
     def _between_clock_rounds(self) -> Iterator[None]:
-        self._tell_servers(orders.HoldClockRounds(HOLD_SECONDS))
+        self._tell_servers(role_commands.HoldClockRounds(HOLD_SECONDS))
         self._wait_for_roles()
         try:
             yield
         finally:
-            self._tell_servers(orders.HoldClockRounds(0.0))
+            self._tell_servers(role_commands.HoldClockRounds(0.0))
 
     def _tell_servers(self, order: Request) -> None:
         for name in self._servers():
             if name in self._roles and self._roles[name].is_alive():
-                self._roles[name].tell(orders.write_order(order))
+                self._roles[name].tell(role_commands.write_order(order))
 
     def _admit(self, fault: RoleFault) -> None:
         role = self._find(fault.name)
@@ -266,14 +266,14 @@ class FaultInjector:
         for place, fault in links.items():
             if before.get(place) != fault:
                 self._note_event(fault.event(on=True))
-        line = orders.write_order(self._put_faults())
+        line = role_commands.write_order(self._put_faults())
         for name, role in self._roles.items():
             # `resume` applies the faults to a paused role.
             if self._state(name) != "paused":
                 role.tell(line)
 
-    def _put_faults(self) -> orders.PutFaults:
-        return orders.PutFaults(tuple(self._links.values()))
+    def _put_faults(self) -> role_commands.PutFaults:
+        return role_commands.PutFaults(tuple(self._links.values()))
 
     def _on_links(self, faults: tuple[AnyLinkFault, ...]) -> list[AnyLinkFault]:
         """Return the given faults, without those between roles that never exchange messages."""

@@ -17,16 +17,16 @@ from typing import Any, Protocol
 import msgspec
 import zmq
 
+from coreto.core.broker.rate_limit import RateLimit
+from coreto.core.effects import Route
 from coreto.journal.event import Event
 from coreto.launcher.child import ChildMarked, read_line
 from coreto.launcher.reporting import KILL, START, EventBatch
 from coreto.launcher.requests import Events, InForce
 from coreto.launcher.spawn import STOP_SECONDS
-from coreto.machines.broker.rate_limit import RateLimit
-from coreto.machines.effects import Route
-from coreto.net.entrances import bind_entrances
-from coreto.net.frames import UnframedError, split
-from coreto.net.orders import Confirmed, write_order
+from coreto.net.port_pair import bind_entrances
+from coreto.net.request_frames import UnframedError, split
+from coreto.net.role_commands import Confirmed, write_order
 from coreto.net.security import ClusterKey, OwnerSecret
 from coreto.net.sockets import Context, Frames, Socket, inner_socket, send
 from coreto.net.worker import PAUSE, RESUME, STOP, Worker

@@ -12,7 +12,7 @@ from coreto.journal.new_file import keep_beside
 from coreto.net.security import ClusterKey, KeyCodeError, OwnerSecret, is_network_trusted, make_key, read_code
 from coreto.store.files import has_modes, make_folder, make_private, write_whole
 from coreto.texts import ExplainedError, _
-from coreto.texts.written import UnreadableError, read_file
+from coreto.texts.user_text import UnreadableError, read_file
 
 KEY_FILE = "cluster.key"
 TEACHER_KEY_FILE = "teacher.key"

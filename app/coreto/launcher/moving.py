@@ -11,13 +11,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from coreto.core.effects import Persist
 from coreto.launcher.addresses import Addresses, free_base_port
 from coreto.launcher.folder import STREAM, FolderError, bookmark_of
 from coreto.launcher.nats import LogStream
 from coreto.launcher.offline import OfflineFolder, nothing_usable, populate, refuse_minority, surveys
 from coreto.launcher.upgrading import upgrade
-from coreto.machines.effects import Persist
-from coreto.net.reach import LOOPBACK
+from coreto.net.own_address import LOOPBACK
 from coreto.store.copies import Progress
 from coreto.store.log import StoredLog
 from coreto.store.server import FILE_NAME, Birth, ServerStore, opened
@@ -25,7 +25,7 @@ from coreto.texts import ExplainedError, Sentence, _
 from coreto.wire.log import Batch, is_intact
 
 if TYPE_CHECKING:
-    from coreto.roles.stream_tools import Stream
+    from coreto.roles.nats_offline import Stream
 
 MESSAGE_BYTES = 256 * 1024
 """Batches are combined into messages of up to this many bytes."""
@@ -83,7 +83,7 @@ def move_to_disk(
 def _read_on(store: ServerStore, stream: Stream) -> bool:
     """Append to a server's log the entries that only the stream has, as the running server would do. Return False if
     the stream is missing, or ends before the server's log."""
-    from coreto.roles.stream_tools import NoStreamError  # only this needs the NATS client
+    from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
 
     _place, index = store.place()
     last = store.log.last_batch()

@@ -25,16 +25,16 @@ from typing import TYPE_CHECKING
 from coreto.launcher.addresses import NATS, NATS_INNER, Addresses, is_free
 from coreto.launcher.nats_server import LOG, PROGRAM, SETTINGS, NatsServer, end_orphan, find_program
 from coreto.net.nats_address import read_addresses, shown
-from coreto.net.reach import LOOPBACK
+from coreto.net.own_address import LOOPBACK
 from coreto.store.files import make_folder, write_whole
 from coreto.texts import ExplainedError, Sentence, _
-from coreto.texts.written import read_file
+from coreto.texts.user_text import read_file
 
 if TYPE_CHECKING:
     from nats.js.api import StreamInfo
 
-    from coreto.machines.consensus.stream import Bookmark
-    from coreto.roles.stream_tools import Stream
+    from coreto.core.consensus.stream import Bookmark
+    from coreto.roles.nats_offline import Stream
 
 __all__ = ["NAMES", "OWN", "PROGRAM", "LogStream", "NatsError", "check_client", "end_orphans"]
 
@@ -161,7 +161,7 @@ class LogStream:
             raise
 
     def stream(self, cluster: str) -> Stream:
-        from coreto.roles.stream_tools import RUNNING, STARTING, Stream  # only this needs the NATS client
+        from coreto.roles.nats_offline import RUNNING, STARTING, Stream  # only this needs the NATS client
 
         return Stream(self.urls, cluster, STARTING if self.servers else RUNNING, self._check_own)
 
@@ -192,7 +192,7 @@ class LogStream:
         write_whole(self.file, "\n".join([*self.urls, ""]).encode())
 
     def _verify(self, cluster: str, read: Sequence[Bookmark], recorded: Sequence[str]) -> None:
-        from coreto.roles.stream_tools import NoStreamError
+        from coreto.roles.nats_offline import NoStreamError
 
         is_moved = recorded not in ((), OWN if self.servers else self.urls)
         try:
@@ -335,7 +335,7 @@ def _check(program: str, settings: Path) -> None:
 
 def _risks(info: StreamInfo, *, is_own: bool) -> Iterable[str]:
     """Yield sentences about how the stream can lose or refuse messages."""
-    from coreto.roles.stream_api import REPLICAS
+    from coreto.roles.nats_api import REPLICAS
 
     config = info.config
     count = config.num_replicas or 1

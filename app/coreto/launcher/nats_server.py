@@ -20,8 +20,8 @@ from pathlib import Path
 
 from coreto.launcher.folder import FolderLock, try_lock
 from coreto.launcher.spawn import apart, wait_or_kill
-from coreto.net.orders import Mark, read_order
-from coreto.texts.written import excerpt
+from coreto.net.role_commands import Mark, read_order
+from coreto.texts.user_text import excerpt
 
 PROGRAM = "nats-server"
 OTHER_PLACES = ("/usr/local/sbin", "/usr/sbin", "/opt/homebrew/bin")

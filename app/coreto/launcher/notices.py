@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from coreto.journal.event_sentences import write_span
 from coreto.journal.events import (
     AddressChanged,
     ClockJumped,
@@ -17,7 +18,6 @@ from coreto.journal.events import (
     StreamTrouble,
     VoterMissing,
 )
-from coreto.journal.words import write_span
 from coreto.texts import N_, Sentence, _
 
 

@@ -11,7 +11,7 @@ from coreto.launcher.addresses import Addresses
 from coreto.launcher.arrangement import Arrangement, read_arrangement, write_arrangement
 from coreto.launcher.first_machine import Caller, next_generation, roles_at, sealed
 from coreto.launcher.key_file import TEACHER_KEY_FILE, own_key
-from coreto.net.orders import FirstMachine, Follow
+from coreto.net.role_commands import FirstMachine, Follow
 from coreto.net.security import Gatekeeper
 from coreto.net.sockets import Context
 

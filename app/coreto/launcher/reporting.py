@@ -26,10 +26,10 @@ import zmq
 from coreto.faults.roles import Drift, SlowDisk
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent
-from coreto.journal.traffic import Traffic
+from coreto.journal.traffic_events import Traffic
 from coreto.launcher.child import ChildMarked
-from coreto.net.orders import Confirmed, PutFaults, read_order, write_order
-from coreto.net.reach import with_host
+from coreto.net.own_address import with_host
+from coreto.net.role_commands import Confirmed, PutFaults, read_order, write_order
 from coreto.net.security import ClusterKey, OwnerSecret, inner_address
 from coreto.net.sockets import Context, Socket, connected_socket, send
 from coreto.net.worker import RESUME, Worker

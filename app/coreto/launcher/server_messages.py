@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from coreto.journal.words import write_span
+from coreto.journal.event_sentences import write_span
 from coreto.texts import N_, _, plural
 
 PATIENCE_SECONDS = 5.0

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from coreto.journal.events import AddressChanged, ClockJumped, DiskRoom, Event
 from coreto.journal.wall_clock import wall_time
-from coreto.net.reach import is_address, is_loopback
-from coreto.net.room_address import RoomAddress
+from coreto.net.advertised_address import RoomAddress
+from coreto.net.own_address import is_address, is_loopback
 
 LOOK_SECONDS = 1.0
 """Seconds between two checks."""

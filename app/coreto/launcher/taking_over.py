@@ -7,18 +7,18 @@ import secrets
 
 import msgspec
 
-from coreto.client.direct import ask_direct
+from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, UnreachableError
-from coreto.client.listed import Listed
+from coreto.client.reference_list import Listed
+from coreto.core.broker.rate_limit import CLIENT_RATE
+from coreto.core.consensus.bootstrap import Newcomer
 from coreto.launcher import addresses as ports
 from coreto.launcher.arrangement import Arrangement, read_arrangement, write_arrangement
 from coreto.launcher.first_machine import call, next_generation
 from coreto.launcher.folder import DataFolder, FolderError
 from coreto.launcher.key_file import TEACHER_KEY_FILE, keep_key
-from coreto.machines.broker.rate_limit import CLIENT_RATE
-from coreto.machines.consensus.birth import Newcomer
-from coreto.net.orders import FirstMachine
+from coreto.net.role_commands import FirstMachine
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.store.server import Birth, opened

@@ -15,9 +15,9 @@ from collections.abc import Callable
 import zmq
 
 from coreto.faults.links import Fate, FaultTable
-from coreto.net.reach import with_host
+from coreto.net.own_address import with_host
 from coreto.net.sockets import QUEUE_MESSAGES, Frames, Socket, receive_all, send
-from coreto.wire.head import service_of
+from coreto.wire.message_head import service_of
 
 
 class Link:

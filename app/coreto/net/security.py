@@ -39,7 +39,7 @@ import msgspec
 import zmq
 from zmq.utils import z85
 
-from coreto.net.reach import host_of, is_loopback
+from coreto.net.own_address import host_of, is_loopback
 from coreto.texts import N_, _
 
 DOMAIN = "coreto"

@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 
 import zmq
 
-from coreto.net.files import raise_files_limit
-from coreto.net.reach import host_of
+from coreto.net.open_file_limit import raise_files_limit
+from coreto.net.own_address import host_of
 from coreto.net.security import NEEDS_KEY, ClusterKey, ask_for, is_network_trusted, is_open, show
 from coreto.texts import N_, ExplainedError, _
 from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAME_BYTES_PEER
@@ -231,7 +231,7 @@ def receive_all(
 
     `expected`: whether we know that at least one message has arrived. `meet` is called with the first frame of each
     message. Connections from which a message has arrived are removed from `suspects` (see
-    `machines.proxy.connection_limits`).
+    `core.proxy.connection_limits`).
     """
     messages: list[Frames] = []
     while len(messages) < limit:

@@ -14,9 +14,9 @@ from typing import NoReturn
 import zmq
 
 from coreto.faults.links import FaultTable
-from coreto.net.doorkeeper import Doorkeeper, usual_limits
+from coreto.net.client_hosts import ClientHosts
+from coreto.net.connection_limiter import ConnectionLimiter, usual_limits
 from coreto.net.links import Link
-from coreto.net.machines import Machines
 from coreto.net.selector import Selector
 from coreto.net.sockets import Context, Frames, Socket, has_message, send
 
@@ -46,7 +46,7 @@ class Worker:
         self._selector = Selector()
         self._sockets: list[Socket] = []
         self._links: list[Link] = []
-        self._doors: dict[Socket, Doorkeeper] = {}
+        self._doors: dict[Socket, ConnectionLimiter] = {}
         self._broken: set[Socket] = set()
         """Sockets with a connection that has closed since the previous call of `turn`."""
         self.faults = FaultTable()
@@ -169,9 +169,9 @@ class Worker:
         """Report any other use of a socket for which `listen` was told `tells`."""
         self._selector.sent(socket)
 
-    def machines(self, socket: Socket, nameless: str = "") -> Machines:
+    def machines(self, socket: Socket, nameless: str = "") -> ClientHosts:
         """Return the addresses of the computers that send messages to this ROUTER, except the address `nameless`."""
-        machines = Machines(nameless)
+        machines = ClientHosts(nameless)
         self.pass_first_frames(socket, machines.meet)
         return machines
 
@@ -189,12 +189,14 @@ class Worker:
         door.read += len(messages)
         return messages
 
-    def guard(self, socket: Socket, addresses: Sequence[str]) -> Doorkeeper | None:
-        """Limit the connections to a socket. Return its `Doorkeeper`, or None if no address uses TCP. Call this before
-        the socket is bound."""
+    def guard(self, socket: Socket, addresses: Sequence[str]) -> ConnectionLimiter | None:
+        """Limit the connections to a socket. Return its `ConnectionLimiter`, or None if no address uses TCP. Call this
+        before the socket is bound."""
         if not any(address.startswith("tcp:") for address in addresses):
             return None
-        door = self._doors[socket] = Doorkeeper(self._context, socket, usual_limits(addresses, int(socket.maxmsgsize)))
+        door = self._doors[socket] = ConnectionLimiter(
+            self._context, socket, usual_limits(addresses, int(socket.maxmsgsize))
+        )
         self._selector.add(door.monitor, tells=True)
         return door
 

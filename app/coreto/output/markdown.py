@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from itertools import count
 
+from coreto.output.control_characters import visible, width
 from coreto.output.results import Column, Rows
 from coreto.output.tables import folded, table_lines
-from coreto.output.visible import visible, width
 from coreto.texts import _
 
 COLUMNS_MAX = 88

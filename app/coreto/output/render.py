@@ -10,12 +10,12 @@ from collections.abc import Iterable
 
 import msgspec
 
-from coreto.output.folding import CONTINUATION, INDENT, Line, fold_line
-from coreto.output.moments import day_of
+from coreto.output.control_characters import visible, visible_lines
+from coreto.output.dates import day_of
+from coreto.output.line_wrapping import CONTINUATION, INDENT, Line, fold_line
 from coreto.output.results import Done, Drawing, Facts, Leave, Messages, Result, Rows, Sent, Spoken
 from coreto.output.styles import nick_style
 from coreto.output.tables import clock_time, drawing_lines, fact_lines, table_lines
-from coreto.output.visible import visible, visible_lines
 from coreto.texts import _
 
 STORED = "✓"

@@ -6,9 +6,9 @@ import time
 from collections.abc import Iterator
 from datetime import datetime
 
-from coreto.output.moments import day_of
+from coreto.output.control_characters import visible, width
+from coreto.output.dates import day_of
 from coreto.output.results import Column, Drawing, Fact, Facts, Rows
-from coreto.output.visible import visible, width
 from coreto.texts import _
 
 GAP = "  "

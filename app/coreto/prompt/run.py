@@ -11,12 +11,12 @@ from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError
 from coreto.launcher.control_client import ControlClient, FarJournal
 from coreto.launcher.signals import resume_waker
-from coreto.output.visible import DUMB_TERMINALS, visible, write_lines
+from coreto.output.control_characters import DUMB_TERMINALS, visible, write_lines
 from coreto.prompt import GO_ON
-from coreto.prompt.hangup import outliving
-from coreto.prompt.lines import LineMode
-from coreto.prompt.ports import Chat, Memory
-from coreto.prompt.screen_reader import prefers_plain
+from coreto.prompt.interfaces import Chat, Memory
+from coreto.prompt.screen.closed_terminal import outliving
+from coreto.prompt.screen.line_mode import LineMode
+from coreto.prompt.screen.screen_reader import prefers_plain
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
 
@@ -99,7 +99,7 @@ def _run_terminal(
     no_color: bool,
 ) -> int | None:
     """Return the exit status, or None if the user switched to line mode (/plain)."""
-    from coreto.prompt.terminal import TerminalPrompt
+    from coreto.prompt.screen.terminal import TerminalPrompt
 
     prompt = TerminalPrompt(
         session, terminal_input=ends[0], terminal_output=ends[1], history_file=history_file, no_color=no_color

@@ -10,26 +10,26 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from coreto.client.cluster_state import Look
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
-from coreto.client.survey import Look
-from coreto.faults.in_force import FaultsInForce
+from coreto.faults.active import FaultsInForce
 from coreto.launcher.control_client import ControlClient, FarJournal, JournalClient
 from coreto.output.render import View
 from coreto.output.results import Spoken
-from coreto.prompt.arrivals import Arrivals
-from coreto.prompt.cluster_view import ClusterView, cut_off_in, unreachable_view, view_of
+from coreto.prompt.chat.active_users import ActiveUsers
+from coreto.prompt.chat.incoming_messages import Arrivals
+from coreto.prompt.chat.own_messages import OwnMessages
+from coreto.prompt.chat.read_position_sync import Sharing
+from coreto.prompt.chat.unread_counts import Places
+from coreto.prompt.cluster.notices import Notices
+from coreto.prompt.cluster.state import ClusterView, cut_off_in, unreachable_view, view_of
 from coreto.prompt.errors import ChatError, NobodyError
-from coreto.prompt.name_dialogue import NameDialogue
-from coreto.prompt.notices import Notices
-from coreto.prompt.own import OwnMessages
-from coreto.prompt.people import People
-from coreto.prompt.places import Places
-from coreto.prompt.ports import Chat, HistoryRow, Known, Memory, Remembered
-from coreto.prompt.sharing import Sharing
+from coreto.prompt.interfaces import Chat, HistoryRow, Known, Memory, Remembered
+from coreto.prompt.names.dialogue import NameDialogue
 from coreto.texts import _
 
 if TYPE_CHECKING:
-    from coreto.prompt.lesson import Lesson
+    from coreto.prompt.cluster.scenario_player import ScenarioPlayer
 
 SEEN_MAX = 200
 """Maximum shown messages that /why and /diagram can find."""
@@ -78,7 +78,7 @@ class ChatSession:
         self.names = NameDialogue()
         self.places = Places()
         self.sharing = Sharing(self.places)
-        self.people = People()
+        self.people = ActiveUsers()
         self.notices = Notices()
         self.own = OwnMessages()
         self._look = Look({}, None, None)
@@ -93,7 +93,7 @@ class ChatSession:
         self.is_abandoned = False
         """Whether the `coreto up` that ran the cluster was closed."""
         self._looking = threading.Lock()
-        self.lesson: Lesson | None = None
+        self.lesson: ScenarioPlayer | None = None
         """The scenario of /learn that is in progress."""
         self.question = ""
         """The command that is executed if the user answers yes."""

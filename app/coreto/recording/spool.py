@@ -15,7 +15,7 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.events import AnyEvent, JournalFull
 from coreto.journal.file import FILE_BYTES_MAX
-from coreto.journal.traffic import Traffic
+from coreto.journal.traffic_events import Traffic
 
 BLOCK_BYTES = 1 << 20
 TRAFFIC_MAX = 200_000

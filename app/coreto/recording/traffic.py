@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from coreto.core.effects import AppendStream, AskReference, Connect, Effect, Publish, ReplyTo, Route, SendBroker
+from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
-from coreto.journal.traffic import CLIENTS, STREAM, Item, Received, Sent
-from coreto.machines.effects import AppendStream, AskReference, Connect, Effect, Publish, ReplyTo, Route, SendBroker
-from coreto.machines.server.node import Node
-from coreto.wire.backend import Answers, BackendMessage, Open, Ready, Work
+from coreto.journal.traffic_events import CLIENTS, STREAM, Item, Received, Sent
+from coreto.wire.broker_messages import Answers, BackendMessage, Open, Ready, Work
 from coreto.wire.envelope import is_failure, read_reply
-from coreto.wire.head import stamp_of
 from coreto.wire.log import Batch
+from coreto.wire.message_head import stamp_of
 from coreto.wire.message_ids import other_message_id, peer_message_id, server_message_id
 from coreto.wire.peer import (
     Ack,
@@ -33,7 +33,7 @@ from coreto.wire.peer import (
 )
 from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announcement
 from coreto.wire.services import WRITES, Request, read_index
-from coreto.wire.stamps import as_clock
+from coreto.wire.timestamps import as_clock
 
 LINKS_MAX = 256
 """Maximum connections of the broker whose servers are remembered."""

@@ -1,4 +1,4 @@
-"""The broker sends the clients' requests to the servers, and the replies back (`machines.broker`)."""
+"""The broker sends the clients' requests to the servers, and the replies back (`core.broker`)."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from collections.abc import Iterable, Sequence
 
 import zmq
 
-from coreto.journal.traffic import CLIENTS
-from coreto.machines.broker.dispatch import Dispatch
-from coreto.machines.broker.foreign import ForeignDispatch
-from coreto.machines.effects import Effect, Probe, ReplyTo, Report, SendServer
-from coreto.net.frames import UnframedError, split
-from coreto.net.orders import AnyOrder, RecordMessages
+from coreto.core.broker.dispatch import Dispatch
+from coreto.core.broker.external_servers import ForeignDispatch
+from coreto.core.effects import Effect, Probe, ReplyTo, Report, SendServer
+from coreto.journal.traffic_events import CLIENTS
+from coreto.net.request_frames import UnframedError, split
+from coreto.net.role_commands import AnyOrder, RecordMessages
 from coreto.net.security import BROKER, ClusterKey, OwnerSecret
 from coreto.net.sockets import Socket, bound_socket, inner_socket
 from coreto.recording.traffic import BrokerTraffic
-from coreto.roles.foreign_servers import ForeignServers
+from coreto.roles.external_servers import ForeignServers
+from coreto.roles.request_sources import Sources
 from coreto.roles.role import DRAIN_MAX, MachineClock, Role, Shared
-from coreto.roles.sources import Sources
-from coreto.wire.backend import PROBE, Answers, BackendMessage, Opened, Ready, read_backend, write_backend
+from coreto.wire.broker_messages import PROBE, Answers, BackendMessage, Opened, Ready, read_backend, write_backend
 from coreto.wire.limits import FRAMES_PER_MESSAGE
 
 

@@ -13,18 +13,18 @@ from collections.abc import Callable, Sequence
 
 import zmq
 
+from coreto.core.effects import Report
+from coreto.core.proxy.view import Follow, Forward, View
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
-from coreto.journal.traffic import Sent
-from coreto.machines.effects import Report
-from coreto.machines.proxy.view import Follow, Forward, View
-from coreto.net.doorkeeper import Doorkeeper, usual_limits
-from coreto.net.orders import Mark, read_order
+from coreto.journal.traffic_events import Sent
+from coreto.net.connection_limiter import ConnectionLimiter, usual_limits
+from coreto.net.role_commands import Mark, read_order
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_socket, inner_socket, send
 from coreto.net.worker import PAUSE, RESUME, STOP, Worker
-from coreto.roles.listeners import Listeners
 from coreto.roles.role import DRAIN_MAX, Role
+from coreto.roles.subscriptions import Listeners
 from coreto.wire.dialect import Dialect
 
 _LIBZMQ_COMMANDS = {STOP: b"TERMINATE", PAUSE: b"PAUSE", RESUME: b"RESUME"}
@@ -66,7 +66,7 @@ class Entrance(Worker):
         context: Context,
         addresses: Sequence[str],
         inward: str,
-        subscribers: Doorkeeper,
+        subscribers: ConnectionLimiter,
         reporter: Reporter,
         count: Callable[[], int],
     ) -> None:
@@ -121,7 +121,7 @@ class ProxyRole(Worker):
         self._xsub_addresses = xsub
         self._xpub_addresses = xpub
         self._entrance: Entrance | None = None
-        self._subscribers: Doorkeeper | None = None
+        self._subscribers: ConnectionLimiter | None = None
 
     def open(self) -> None:
         """Bind the addresses for publishers and subscribers. Publishers connect over TCP through an `Entrance`, which
@@ -174,7 +174,7 @@ class ProxyRole(Worker):
         return int(COUNTER.unpack(counters[SENT_OUT])[0]) // FRAMES_EACH if counters else 0
 
     def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
-        self._subscribers = Doorkeeper(self._context, socket, usual_limits(addresses))
+        self._subscribers = ConnectionLimiter(self._context, socket, usual_limits(addresses))
 
     def loop(self, control: zmq.Socket[bytes]) -> None:
         zmq.proxy_steerable(self._xsub, self._xpub, None, control)

@@ -12,19 +12,19 @@ from typing import NoReturn
 
 import zmq
 
+from coreto.core.effects import Persist, ReplyTo, Report, Route
+from coreto.core.reference.registry import Registry
 from coreto.journal.events import Halted
-from coreto.journal.traffic import CLIENTS, Received, Sent
-from coreto.machines.effects import Persist, ReplyTo, Report, Route
-from coreto.machines.reference.registry import Registry
-from coreto.net.entrances import bind_entrances
-from coreto.net.frames import UnframedError, split
+from coreto.journal.traffic_events import CLIENTS, Received, Sent
+from coreto.net.port_pair import bind_entrances
+from coreto.net.request_frames import UnframedError, split
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Socket, bound_socket, send
 from coreto.roles.role import DRAIN_MAX, HaltError, MachineClock, Role, Shared
 from coreto.store.database import DiskError
 from coreto.store.reference import ReferenceStore
 from coreto.wire.envelope import read
-from coreto.wire.head import stamp_of
+from coreto.wire.message_head import stamp_of
 from coreto.wire.message_ids import other_message_id
 from coreto.wire.names import printable
 

@@ -6,12 +6,12 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.settings import DEFAULTS, Settings
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.journal.wall_clock import wall_time
-from coreto.machines.clock import ApplicationClock
-from coreto.machines.settings import DEFAULTS, Settings
-from coreto.net.orders import AnyOrder, Back, Gone, Mark, PutFaults, RecordMessages, read_order
+from coreto.net.role_commands import AnyOrder, Back, Gone, Mark, PutFaults, RecordMessages, read_order
 from coreto.net.sockets import Context
 from coreto.net.worker import Worker
 from coreto.texts import Catalogue, ExplainedError, Sentence

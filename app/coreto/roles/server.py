@@ -8,20 +8,20 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.consensus.context import Environment
+from coreto.core.consensus.repair import Repair
+from coreto.core.interfaces import DamageError
+from coreto.core.lamport import Lamport
+from coreto.core.server.node import Node, Stored
 from coreto.faults.roles import RoleFault
 from coreto.journal.events import ClockSet, ClusterRefused, Halted
 from coreto.journal.recorder import Recorder
-from coreto.machines.clock import ApplicationClock
-from coreto.machines.consensus.context import Environment
-from coreto.machines.consensus.repair import Repair
-from coreto.machines.lamport import Lamport
-from coreto.machines.ports import DamageError
-from coreto.machines.server.node import Node, Stored
-from coreto.net.orders import AnyOrder, Follow, HoldClockRounds, Moved, RecordMessages
+from coreto.net.role_commands import AnyOrder, Follow, HoldClockRounds, Moved, RecordMessages
 from coreto.net.sockets import Socket
-from coreto.roles.phases import Founding, Joining, Repairing, Serving, WithoutCluster
 from coreto.roles.role import HaltError, Role, Shared
-from coreto.roles.server_lines import ServerAddresses, ServerLines
+from coreto.roles.server_phases import Founding, Joining, Repairing, Serving, WithoutCluster
+from coreto.roles.server_sockets import ServerAddresses, ServerSockets
 from coreto.roles.storage_faults import StorageFaults
 from coreto.store.database import DiskError
 from coreto.store.server import Birth, ServerStore
@@ -29,7 +29,7 @@ from coreto.texts import Sentence
 from coreto.wire.names import printable
 
 if TYPE_CHECKING:
-    from coreto.roles.stream import StreamLink
+    from coreto.roles.nats_stream import StreamLink
 
 __all__ = ["ServerAddresses", "ServerRole"]
 
@@ -75,7 +75,7 @@ class ServerRole(Role):
         """The application clock. It keeps running when the server restarts."""
         self.disk = StorageFaults(self._killed, self._stopping, self.perish)
         self._store: ServerStore | None = None
-        self._lines: ServerLines | None = None
+        self._lines: ServerSockets | None = None
         self._phase: Phase | None = None
         self._stream: StreamLink | None = None
         self._has_refused = False
@@ -84,7 +84,7 @@ class ServerRole(Role):
         self._next_status = 0.0
         self._followed: Follow | None = None
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
-        """See `ServerLines.on_teacher`. Set this before the start."""
+        """See `ServerSockets.on_teacher`. Set this before the start."""
 
     # The thread.
 
@@ -94,7 +94,7 @@ class ServerRole(Role):
             self.name, self._shared.sink, self.clock.read, lamport=lambda: self._lamport.value, detailed=self.detailed
         )
         self._store = ServerStore(self._folder)
-        self._lines = ServerLines(self, self._context, self._addresses, self._shared.settings)
+        self._lines = ServerSockets(self, self._context, self._addresses, self._shared.settings)
         self._lines.on_unproven = self._report_unproven
         self._lines.on_teacher = self.on_teacher
         self.address = self._lines.address
@@ -190,7 +190,7 @@ class ServerRole(Role):
 
     # Phases.
 
-    def _first_phase(self, store: ServerStore, lines: ServerLines) -> Phase:
+    def _first_phase(self, store: ServerStore, lines: ServerSockets) -> Phase:
         if self._birth is not None and store.birth() is None:
             store.store_birth(self._birth)
         if store.birth() is not None:
@@ -200,7 +200,7 @@ class ServerRole(Role):
             return Founding(self.name, replica, self._genesis, lines, self._shared.catalogue)
         return Joining(self.name, replica, self._addresses.reference, lines, self._shared.catalogue)
 
-    def _begin_life(self, store: ServerStore, lines: ServerLines) -> Phase:
+    def _begin_life(self, store: ServerStore, lines: ServerSockets) -> Phase:
         stored = store.begin_life()
         is_streamed = bool(self._addresses.stream)
         if is_streamed != (stored.stream is not None) and not store.log.is_blank():
@@ -218,14 +218,14 @@ class ServerRole(Role):
     def _open_stream(self, node: Node) -> StreamLink | None:
         if not self._addresses.stream:
             return None
-        from coreto.roles.stream import StreamLink  # only this needs the NATS client
+        from coreto.roles.nats_stream import StreamLink  # only this needs the NATS client
 
         if self._stream is not None:  # from before a repair
             self._stream.close()
         self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.bookmark)
         return self._stream
 
-    def _begin_repair(self, stored: Stored, store: ServerStore, lines: ServerLines) -> Phase:
+    def _begin_repair(self, stored: Stored, store: ServerStore, lines: ServerSockets) -> Phase:
         """Start repairing the log; halt if no other server has a copy."""
         damages, me = store.log.damages(), stored.identity
         holders = [voter for voter in store.known_voters(stored) if voter.replica != me.replica]
@@ -235,7 +235,7 @@ class ServerRole(Role):
         repair = Repair(me, holders, damages, store.log, stored.commit, stored.promised, environment)
         return Repairing(repair, lines, store, self._recorder)
 
-    def _environment(self, lines: ServerLines) -> Environment:
+    def _environment(self, lines: ServerSockets) -> Environment:
         look_up = not self._addresses.peers
         settings, catalogue = self._shared.settings, self._shared.catalogue
         return Environment(

@@ -7,8 +7,8 @@ import threading
 from collections.abc import Callable
 from typing import NoReturn
 
+from coreto.core.effects import Persist
 from coreto.faults.roles import Cut
-from coreto.machines.effects import Persist
 
 
 class StorageFaults:

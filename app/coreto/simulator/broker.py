@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from coreto.journal.recorder import Recorder
-from coreto.machines.broker.dispatch import Dispatch
-from coreto.machines.clock import ApplicationClock
-from coreto.machines.effects import (
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.broker.dispatch import Dispatch
+from coreto.core.effects import (
     Effect,
     Probe,
     ReplyTo,
@@ -13,11 +12,12 @@ from coreto.machines.effects import (
     Route,
     SendServer,
 )
+from coreto.journal.recorder import Recorder
 from coreto.recording.traffic import BrokerTraffic
 from coreto.simulator.cluster import BROKER, CLUSTER, TIMER_MIN, Cluster, VirtualRole
-from coreto.simulator.world import CLOCK_START
+from coreto.simulator.virtual_time import CLOCK_START
 from coreto.texts import Catalogue
-from coreto.wire.backend import Answers, BackendMessage, Opened, Ready
+from coreto.wire.broker_messages import Answers, BackendMessage, Opened, Ready
 
 
 class Broker(VirtualRole):

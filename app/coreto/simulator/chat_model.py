@@ -1,6 +1,6 @@
 """A second, simple chat: it executes committed commands, so that the checkers know what each reply should say.
 
-It shares no code with `machines.chat`. A channel is an object here, so its members and messages cannot stay behind when
+It shares no code with `core.chat`. A channel is an object here, so its members and messages cannot stay behind when
 it gets another name.
 """
 

@@ -6,12 +6,12 @@ run.
 
 from __future__ import annotations
 
+from coreto.core.server.node import Node
 from coreto.journal.events import Event
-from coreto.machines.server.node import Node
 from coreto.simulator.chat_model import HIDDEN, PRIVATE
 from coreto.simulator.disk import Disk, configs_in
-from coreto.simulator.world import World
-from coreto.wire.backend import Answers, BackendMessage
+from coreto.simulator.virtual_time import World
+from coreto.wire.broker_messages import Answers, BackendMessage
 from coreto.wire.log import Batch, ChannelCommand, Command, Config, Entry, Epoch, chain_at, majority
 from coreto.wire.peer import Append, PeerMessage
 from coreto.wire.publication import SERVERS_TOPIC, Publication, read_publication

@@ -10,15 +10,15 @@ from typing import Any
 
 import msgspec
 
-from coreto.machines.client.entrances import Through
-from coreto.machines.client.inbox import ChannelChange, Fetch, Inbox
-from coreto.machines.client.session import ATTEMPTS_MAX, Session
-from coreto.machines.effects import Route
-from coreto.machines.settings import DEFAULTS
+from coreto.core.client.endpoint_choice import Through
+from coreto.core.client.inbox import ChannelChange, Fetch, Inbox
+from coreto.core.client.session import ATTEMPTS_MAX, Session
+from coreto.core.effects import Route
+from coreto.core.settings import DEFAULTS
+from coreto.simulator.client_connections import Lines
 from coreto.simulator.cluster import Cluster
-from coreto.simulator.lines import Lines
+from coreto.simulator.virtual_time import Alarm
 from coreto.simulator.workload import draw_decision, draw_request
-from coreto.simulator.world import Alarm
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.publication import Publication, read_history_page, read_publication
 from coreto.wire.services import TEACHER

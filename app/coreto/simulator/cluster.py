@@ -17,13 +17,10 @@ from typing import Any, Protocol
 
 import msgspec
 
-from coreto.journal.events import ClockSet, Event, Halted
-from coreto.journal.recorder import Recorder
-from coreto.journal.sink import Sink
-from coreto.machines.clock import ApplicationClock
-from coreto.machines.consensus.context import Environment
-from coreto.machines.consensus.repair import Repair
-from coreto.machines.effects import (
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.consensus.context import Environment
+from coreto.core.consensus.repair import Repair
+from coreto.core.effects import (
     AppendStream,
     AskReference,
     Connect,
@@ -37,17 +34,20 @@ from coreto.machines.effects import (
     SendBroker,
     SendPeer,
 )
-from coreto.machines.lamport import Lamport
-from coreto.machines.ports import DamageError
-from coreto.machines.server.node import Node
+from coreto.core.interfaces import DamageError
+from coreto.core.lamport import Lamport
+from coreto.core.server.node import Node
+from coreto.journal.events import ClockSet, Event, Halted
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink
 from coreto.recording.traffic import ServerTraffic
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.disk import Disk
+from coreto.simulator.fault_profile import Profile
 from coreto.simulator.journal import Journal
-from coreto.simulator.profile import Profile
-from coreto.simulator.world import CLOCK_START, Alarm, World
+from coreto.simulator.virtual_time import CLOCK_START, Alarm, World
 from coreto.texts import N_, Catalogue
-from coreto.wire.backend import AnswerItem, Answers, BackendMessage
+from coreto.wire.broker_messages import AnswerItem, Answers, BackendMessage
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.log import Batch, Config
 from coreto.wire.peer import PeerMessage, write_peer

@@ -8,11 +8,11 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from operator import itemgetter
 
-from coreto.machines.consensus.outbox import Identity
-from coreto.machines.consensus.peer_memory import is_memory
-from coreto.machines.effects import Mend, Persist
-from coreto.machines.ports import Damaged, DamageError, Key, Value
-from coreto.machines.server.node import Stored
+from coreto.core.consensus.outbox import Identity
+from coreto.core.consensus.peer_memory import is_memory
+from coreto.core.effects import Mend, Persist
+from coreto.core.interfaces import Damaged, DamageError, Key, Value
+from coreto.core.server.node import Stored
 from coreto.wire.log import Batch, Config, Epoch, Voter, may_hold_config, slice_batch
 
 

@@ -13,10 +13,10 @@ from functools import partial
 
 import msgspec
 
-from coreto.machines.consensus.replica import Role
-from coreto.machines.server.node import Node
+from coreto.core.consensus.replica import Role
+from coreto.core.server.node import Node
 from coreto.simulator.cluster import BROKER, Asked, BrokerPort, ReferencePort, Server
-from coreto.simulator.seeded import SeededCluster
+from coreto.simulator.random_cluster import SeededCluster
 from coreto.wire.envelope import write_request
 from coreto.wire.log import Config
 

@@ -10,11 +10,11 @@ from collections import Counter
 from collections.abc import Callable
 
 from coreto.faults.links import Partition
+from coreto.journal.event_sentences import SIMULATED
 from coreto.journal.events import FaultChanged, RoleEnded, RoleStarted, Violated
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink
-from coreto.journal.words import SIMULATED
-from coreto.simulator.world import CLOCK_START, World
+from coreto.simulator.virtual_time import CLOCK_START, World
 
 CLUSTER_LANE = "cluster"
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from coreto.machines.clock import ApplicationClock
-from coreto.machines.effects import (
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.effects import (
     ReplyTo,
 )
-from coreto.machines.reference.registry import Registry
+from coreto.core.reference.registry import Registry
 from coreto.simulator.cluster import CLUSTER, REFERENCE, Cluster, Listed, Ranked
-from coreto.simulator.world import CLOCK_START
+from coreto.simulator.virtual_time import CLOCK_START
 from coreto.texts import Catalogue
 from coreto.wire.envelope import read_reply
 

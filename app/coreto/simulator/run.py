@@ -15,21 +15,21 @@ from itertools import chain
 
 import msgspec
 
+from coreto.core.application_clock import PPM
+from coreto.core.clocks.berkeley import ADJUST_MIN, TURN_ERROR
+from coreto.core.consensus.replica import Role
+from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
-from coreto.machines.clock import PPM
-from coreto.machines.clocks.berkeley import ADJUST_MIN, TURN_ERROR
-from coreto.machines.consensus.replica import Role
-from coreto.machines.server.node import Node
 from coreto.simulator.chat_checks import judge_chat, judge_sources
 from coreto.simulator.checkers import ViolationError
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
 from coreto.simulator.cluster import DRIFT_PPM_MAX, Server
+from coreto.simulator.fault_profile import Profile
 from coreto.simulator.faults import WHOLE, Faults, Skews, Variant
-from coreto.simulator.names import Rivals, judge_names
-from coreto.simulator.profile import Profile
-from coreto.simulator.seeded import SeededCluster
+from coreto.simulator.name_rivals import Rivals, judge_names
+from coreto.simulator.random_cluster import SeededCluster
+from coreto.simulator.virtual_time import CLOCK_START, StormError
 from coreto.simulator.workload import CHANGING, CHANNELS, USERS
-from coreto.simulator.world import CLOCK_START, StormError
 from coreto.wire.log import Command
 from coreto.wire.name_codes import NAME_CODE, hash_of
 from coreto.wire.services import TEACHER, WRITES

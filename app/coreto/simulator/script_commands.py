@@ -8,13 +8,13 @@ from typing import get_args
 
 import msgspec
 
+from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
-from coreto.machines.server.node import Node
 from coreto.simulator.cluster import BROKER, REFERENCE, Broken, Ranked, Server
 from coreto.simulator.script_stage import ANY, FLAGS, Selector, Stage, Waiting, new_geneses, new_stage
 from coreto.simulator.script_text import ROLE_NAMES, Line, entry_text, epoch_text, messages_of, role_text, server_text
 from coreto.texts import N_
-from coreto.wire.backend import AnyBackendMessage
+from coreto.wire.broker_messages import AnyBackendMessage
 from coreto.wire.log import POSITION_ZERO, Command, Epoch, Position
 from coreto.wire.peer import AnyPeerMessage, PeerMessage
 

@@ -20,20 +20,20 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from coreto.core.consensus.bootstrap import Genesis
+from coreto.core.consensus.replica import Role
+from coreto.core.effects import Halt, Persist, Publish, Route
+from coreto.core.interfaces import DamageError
+from coreto.core.settings import DEFAULTS, Settings
+from coreto.journal.event_sentences import CALL_REASONS, ROLE_REASONS
 from coreto.journal.events import CallStarted, ClusterRefused, Event, LogDamaged, MembersChanged, RoleChanged
 from coreto.journal.sink import Sink
-from coreto.journal.words import CALL_REASONS, ROLE_REASONS
-from coreto.machines.consensus.birth import Genesis
-from coreto.machines.consensus.replica import Role
-from coreto.machines.effects import Halt, Persist, Publish, Route
-from coreto.machines.ports import DamageError
-from coreto.machines.settings import DEFAULTS, Settings
 from coreto.simulator.broker import Broker
 from coreto.simulator.checkers import Checkers
 from coreto.simulator.clients import Operation, PlainClient, SessionClient, Subscriber
 from coreto.simulator.cluster import BROKER, CLUSTER, REFERENCE, REPLICA_PREFIX, Asked, Cluster, Server, Synced
 from coreto.simulator.disk import Disk
-from coreto.simulator.profile import CALM
+from coreto.simulator.fault_profile import CALM
 from coreto.simulator.reference import Reference
 from coreto.simulator.script_text import (
     Line,
@@ -44,7 +44,7 @@ from coreto.simulator.script_text import (
     publication_text,
     replica_name,
 )  # fmt: skip
-from coreto.simulator.world import World
+from coreto.simulator.virtual_time import World
 from coreto.texts import N_
 from coreto.wire.log import Config, Voter
 from coreto.wire.peer import Hello, HelloAnswer, PeerMessage

@@ -8,11 +8,11 @@ from typing import Any
 
 import msgspec
 
-from coreto.machines.effects import Persist
+from coreto.core.effects import Persist
 from coreto.simulator.clients import Operation
 from coreto.simulator.cluster import REPLICA_PREFIX, Server
 from coreto.texts import N_, _
-from coreto.wire.backend import Answers, Opened, Work
+from coreto.wire.broker_messages import Answers, Opened, Work
 from coreto.wire.log import Batch, BrokerKey, Command, Config, Entry, Epoch, Noop, Position
 from coreto.wire.peer import (
     Ack,

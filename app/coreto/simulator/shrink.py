@@ -16,7 +16,7 @@ from coreto.journal.new_file import Tell, write_new
 from coreto.journal.sink import Sink
 from coreto.simulator.faults import Variant
 from coreto.simulator.run import SeedReport, Simulation, run
-from coreto.texts.written import read_file
+from coreto.texts.user_text import read_file
 
 RUNS_MAX = 80
 """Maximum runs for shrinking."""

@@ -23,7 +23,7 @@ import zlib
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from coreto.machines.ports import Damaged
+from coreto.core.interfaces import Damaged
 from coreto.wire.log import Batch, Epoch, is_intact
 
 Row = tuple[int, int, int, bytes, bytes, int, int, int]

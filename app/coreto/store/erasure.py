@@ -18,9 +18,9 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.machines.chat.chat import Chat
-from coreto.machines.chat.tables import Tables
-from coreto.machines.effects import Persist
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.tables import Tables
+from coreto.core.effects import Persist
 from coreto.store.copies import Progress
 from coreto.store.server import ServerStore, inspected, opened
 from coreto.wire.log import ERASED, Batch, ChannelCommand, Command, Entry

@@ -9,8 +9,8 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator, Sequence
 
-from coreto.machines.effects import Mend
-from coreto.machines.ports import Damaged, DamageError, Value
+from coreto.core.effects import Mend
+from coreto.core.interfaces import Damaged, DamageError, Value
 from coreto.store.damage import (
     START,
     Place,

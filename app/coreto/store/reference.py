@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coreto.machines.effects import Persist
+from coreto.core.effects import Persist
 from coreto.store.database import explain, open_database, transaction
 from coreto.store.migrations import Migration
 from coreto.texts import Sentence

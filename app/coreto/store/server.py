@@ -11,11 +11,11 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.machines.consensus.outbox import Identity
-from coreto.machines.consensus.peer_memory import is_memory
-from coreto.machines.effects import Persist
-from coreto.machines.ports import Damaged, DamageError, Value
-from coreto.machines.server.node import Stored
+from coreto.core.consensus.outbox import Identity
+from coreto.core.consensus.peer_memory import is_memory
+from coreto.core.effects import Persist
+from coreto.core.interfaces import Damaged, DamageError, Value
+from coreto.core.server.node import Stored
 from coreto.store.database import (
     SERVER_REMEDY,
     DiskError,

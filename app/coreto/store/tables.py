@@ -1,4 +1,4 @@
-"""Stores in SQLite the tables that are derived from the log. `machines.chat.tables` describes their columns."""
+"""Stores in SQLite the tables that are derived from the log. `core.chat.tables` describes their columns."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from itertools import groupby
 from operator import attrgetter
 
-from coreto.machines.chat.tables import TABLES
-from coreto.machines.effects import TableWrite
-from coreto.machines.ports import Key, Value
+from coreto.core.chat.tables import TABLES
+from coreto.core.effects import TableWrite
+from coreto.core.interfaces import Key, Value
 
 MARKS = 1 << 22
 """Number of bits that mark the request ids stored in one range of log indexes."""

@@ -3,9 +3,9 @@
 from typing import TYPE_CHECKING
 
 from coreto.texts.catalogue import Catalogue, ExplainedError, _, activate, language, plural, speaking
+from coreto.texts.error_sentences import SENTENCES
 from coreto.texts.languages import LANGUAGES, choose_language
 from coreto.texts.marker import N_
-from coreto.texts.sentences import SENTENCES
 
 if TYPE_CHECKING:
     from coreto.texts.sentence import NO_FIELDS, Sentence

@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from functools import cache
 from pathlib import Path
 
-from coreto.texts.sentences import SENTENCES
+from coreto.texts.error_sentences import SENTENCES
 
 
 class Catalogue:

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from coreto.texts.catalogue import _
-from coreto.texts.sentences import SENTENCES
+from coreto.texts.error_sentences import SENTENCES
 
 NO_FIELDS: dict[str, Any] = {}
 """The fields of a sentence without placeholders."""

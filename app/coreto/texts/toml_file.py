@@ -21,7 +21,7 @@ import msgspec
 from coreto.texts.catalogue import ExplainedError, _
 from coreto.texts.toml_shape import Difference, differences
 from coreto.texts.toml_text import Key, TomlSyntaxError, lines_of_keys, parse, repaired
-from coreto.texts.written import UnreadableError, excerpt, read_file, reason_of
+from coreto.texts.user_text import UnreadableError, excerpt, read_file, reason_of
 
 BYTES_MAX = 100_000
 """Default maximum size of a file."""

@@ -18,7 +18,7 @@ import msgspec
 from coreto.texts.catalogue import _
 from coreto.texts.marker import N_
 from coreto.texts.toml_text import Key
-from coreto.texts.written import excerpt
+from coreto.texts.user_text import excerpt
 
 Difference = tuple[Key, str]
 """A key, and what is wrong with it."""

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from coreto.texts.catalogue import _
-from coreto.texts.written import UnreadableError, as_typed, excerpt
+from coreto.texts.user_text import UnreadableError, as_typed, excerpt
 
 KEY_PARTS_MAX = 16
 """Maximum parts of a dotted key. The memory that `tomllib` needs grows with their square: 3 GB for 30,000 parts."""

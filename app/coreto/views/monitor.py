@@ -11,8 +11,10 @@ from typing import Protocol
 
 import msgspec
 
-from coreto.journal.entries import is_acknowledgement
+from coreto.core.application_clock import PPM
+from coreto.journal.entry_lookup import is_acknowledgement
 from coreto.journal.event import Event, life_of
+from coreto.journal.event_sentences import INVARIANTS, SIMULATED, in_words
 from coreto.journal.events import (
     Applied,
     ClockCorrected,
@@ -29,9 +31,7 @@ from coreto.journal.events import (
     Sent,
     Violated,
 )
-from coreto.journal.traffic import CLIENTS
-from coreto.journal.words import INVARIANTS, SIMULATED, in_words
-from coreto.machines.clock import PPM
+from coreto.journal.traffic_events import CLIENTS
 from coreto.texts import N_
 
 REPORTED_MAX = 10

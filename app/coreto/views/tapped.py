@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.journal.tapped_words import ROLE_NAMES
-from coreto.journal.traffic import Message
-from coreto.journal.words import in_words
+from coreto.journal.event_sentences import in_words
+from coreto.journal.tapped_sentences import ROLE_NAMES
+from coreto.journal.traffic_events import Message
 from coreto.texts import _
 
 _SORTS = {

@@ -11,12 +11,12 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from coreto.faults.in_force import State, fault_of
+from coreto.faults.active import State, fault_of
 from coreto.journal import events as ev
-from coreto.journal.entries import entry_at, requests_answered
+from coreto.journal.entry_lookup import entry_at, requests_answered
 from coreto.journal.event import Event
-from coreto.journal.tapped import is_tapped
-from coreto.journal.traffic import CLIENTS, STREAM
+from coreto.journal.tapped_events import is_tapped
+from coreto.journal.traffic_events import CLIENTS, STREAM
 from coreto.texts import N_, _
 from coreto.views.tapped import changes_of_coordinator
 

@@ -6,13 +6,13 @@ from __future__ import annotations
 from typing import Any
 
 from coreto.wire.codec import Encoding, UndecodableError, as_text, decode, encode
-from coreto.wire.entrances import ENTRANCES
+from coreto.wire.fast_requests import read_typed
 from coreto.wire.name_codes import NAME_CODE, hash_of
 from coreto.wire.names import printable
 from coreto.wire.refusal import RefusalError
+from coreto.wire.server_list import ENTRANCES
 from coreto.wire.services import READERS, Data, Incoming, Level, Refused, Shape, read_id, read_index
-from coreto.wire.stamps import TimestampKind, read_clock, timestamp_kind, write_timestamp
-from coreto.wire.typed import read_typed
+from coreto.wire.timestamps import TimestampKind, read_clock, timestamp_kind, write_timestamp
 
 _LEVELS: dict[object, Level] = {None: "session", "local": "local", "session": "session", "linear": "linear"}
 

@@ -113,7 +113,7 @@ class PlaceCommand(Command, frozen=True, array_like=True, tag=4):
     read: int = 0
     joined: bool | None = None
     uses_ids: bool = False
-    """Whether channels are known by their ids (see `machines.chat.channels`). False before version 8."""
+    """Whether channels are known by their ids (see `core.chat.channels`). False before version 8."""
 
 
 class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
@@ -127,7 +127,7 @@ class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
     """Whether a channel without a creator still has none after the change. In commands of earlier versions, the user
     who changes it becomes its creator."""
     uses_ids: bool = False
-    """Whether channels are known by their ids (see `machines.chat.channels`). False before version 8."""
+    """Whether channels are known by their ids (see `core.chat.channels`). False before version 8."""
     machine: str = ""
     """The address of the computer that sent the command, if known."""
     by_teacher: bool = False

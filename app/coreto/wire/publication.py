@@ -13,7 +13,7 @@ import msgspec
 from coreto.wire.codec import UndecodableError, as_text, decode, encode
 from coreto.wire.names import clean_name
 from coreto.wire.refusal import RefusalError
-from coreto.wire.stamps import as_clock, as_seconds
+from coreto.wire.timestamps import as_clock, as_seconds
 
 SERVERS_TOPIC = "servers"
 """The topic of the messages that announce the coordinator."""

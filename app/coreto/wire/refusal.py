@@ -6,7 +6,8 @@ from __future__ import annotations
 class RefusalError(ValueError):
     """Raised if a request breaks a rule of the protocol.
 
-    `rule` is the key of the error message to show (`texts.sentences`); `fields` are the values for its placeholders.
+    `rule` is the key of the error message to show (`texts.error_sentences`); `fields` are the values for its
+    placeholders.
     """
 
     def __init__(self, rule: str, **fields: object) -> None:

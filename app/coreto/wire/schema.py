@@ -11,7 +11,7 @@ from typing import Any, get_args
 
 import msgspec
 
-from coreto.wire import backend, peer, publication, services
+from coreto.wire import broker_messages, peer, publication, services
 from coreto.wire.limits import REQUEST_ID_CHARACTERS
 from coreto.wire.name_codes import NAME_CODE
 
@@ -47,7 +47,7 @@ ALIASES = {
 def schema() -> Schema:
     """Return one JSON Schema document with all messages and their shared components."""
     requests = get_args(services.AnyRequest)
-    families = {"peers": get_args(peer.AnyPeerMessage), "backend": get_args(backend.AnyBackendMessage)}
+    families = {"peers": get_args(peer.AnyPeerMessage), "backend": get_args(broker_messages.AnyBackendMessage)}
     types = [kind for family in families.values() for kind in family]
     schemas, structs = msgspec.json.schema_components(
         [*types, *requests, publication.Publication], ref_template="#/$defs/{name}"

@@ -25,7 +25,7 @@ from coreto.wire.log import Decision
 from coreto.wire.name_codes import NAME_CODE, TYPED_MAX, code_in
 from coreto.wire.names import clean_channel, clean_name, clean_text, comparable
 from coreto.wire.refusal import RefusalError
-from coreto.wire.stamps import TimestampKind
+from coreto.wire.timestamps import TimestampKind
 
 Level = Literal["local", "session", "linear"]
 Data = dict[Any, Any]
@@ -294,7 +294,7 @@ class Incoming(msgspec.Struct, array_like=True):
     """The address of the computer that sent the request, or `TEACHER`; empty if unknown. The sender cannot choose
     it."""
     wants_entrances: bool = False
-    """Whether the reply must list the servers (`wire.entrances`)."""
+    """Whether the reply must list the servers (`wire.server_list`)."""
     code_hash: str = ""
     """The hash of the request's `name_code`, or an empty string. The code itself is not forwarded."""
 

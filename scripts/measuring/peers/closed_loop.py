@@ -9,7 +9,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
 
-from coreto.lab.bench.load import rate_and_latencies, text_of
+from coreto.benchmark.load import rate_and_latencies, text_of
 
 Send = Callable[[list[bytes]], Awaitable[None]]
 """Sends some messages and returns when the last of them is acknowledged."""

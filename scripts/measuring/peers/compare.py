@@ -24,8 +24,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from coreto.lab.bench.course import MachineWatch, about_machine
-from coreto.lab.bench.load import Job, Sample
+from coreto.benchmark.load import Job, Sample
+from coreto.benchmark.runs import MachineWatch, about_machine
 from scripts.measuring.peers.systems import DIRECT, OURS, SYSTEMS, System
 
 CASES = {"1 × 1": (1, 1), "8 × 1": (8, 1), "1 × 64": (1, 64), "8 × 64": (8, 64)}

@@ -17,9 +17,9 @@ from typing import NamedTuple
 import msgspec
 import zmq
 
+from coreto.benchmark.load import Job, Load, Sample, publications, why_void
+from coreto.benchmark.runs import Wanted, own_cluster, run_elsewhere
 from coreto.client.client import Client
-from coreto.lab.bench.course import Wanted, own_cluster, run_elsewhere
-from coreto.lab.bench.load import Job, Load, Sample, publications, why_void
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.requests import Info
 from coreto.net.sockets import make_context

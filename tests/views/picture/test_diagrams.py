@@ -6,8 +6,8 @@ import pytest
 
 from coreto.journal import events as ev
 from coreto.texts import activate
-from coreto.views.picture.choice import DiagramFilter, NothingToShowError, around, latest, whole
 from coreto.views.picture.draw import draw_text, picture_of
+from coreto.views.picture.event_selection import DiagramFilter, NothingToShowError, around, latest, whole
 from tests.support.journals import real
 
 GOLDEN = Path(__file__).with_name("golden")

@@ -6,9 +6,9 @@ import re
 import pytest
 
 from coreto.journal.file import Header, read_journal
-from coreto.journal.traffic import Received
+from coreto.journal.traffic_events import Received
+from coreto.views.picture.causal_order import make_history, subset
 from coreto.views.picture.draw import write_lines, write_shiviz
-from coreto.views.picture.history import make_history, subset
 from tests.support.journals import real
 
 HEADER = Header(journal="coreto", version=1, program="0.1.0", command="up", started=1.0)

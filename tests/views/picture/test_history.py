@@ -4,8 +4,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coreto.journal.events import Suspected
-from coreto.journal.traffic import Received, Sent
-from coreto.views.picture.history import (
+from coreto.journal.traffic_events import Received, Sent
+from coreto.views.picture.causal_order import (
     counted_by_the_book,
     make_history,
     subset,

@@ -10,11 +10,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coreto.journal.event import Event
-from coreto.journal.traffic import Sent
-from coreto.views.picture.choice import DiagramFilter, choose, whole
+from coreto.journal.traffic_events import Sent
+from coreto.views.picture.coordinates import place
 from coreto.views.picture.draw import draw_svg, draw_text, picture_of
+from coreto.views.picture.event_selection import DiagramFilter, choose, whole
 from coreto.views.picture.layout import lay_out
-from coreto.views.picture.place import place
 from coreto.views.picture.svg import Text, meet, write_svg
 from tests.support.journals import PICTURES, journals, real, received, sent
 
@@ -182,7 +182,7 @@ def test_journal_without_messages_can_be_drawn():
 
 
 def test_stored_pictures_are_up_to_date():
-    from scripts.generating import pictures
+    from scripts.generating.drawings import pictures
 
     for drawn in pictures.PICTURES:
         assert (PICTURES / drawn.name).read_text("utf-8") == pictures.picture(drawn), "run scripts/pictures"

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coreto.journal.events import ClockCorrected, FaultChanged
-from coreto.journal.traffic import Applied, AppliedEntry, Item, Received, Sent
+from coreto.journal.traffic_events import Applied, AppliedEntry, Item, Received, Sent
 from coreto.views.picture.draw import plot_svg, plot_text
 from coreto.views.picture.plot import place_plot, write_sparks
 from coreto.views.picture.series import Axis, axis_for, series_of

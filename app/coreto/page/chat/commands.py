@@ -9,11 +9,11 @@ from typing import Any
 
 from coreto.output.results import Drawing, Facts, Result, Rows
 from coreto.output.tables import cell
-from coreto.page.keys import COMMANDS, Right, allows
-from coreto.prompt.command import Command
+from coreto.page.web.access_keys import COMMANDS, Right, allows
 from coreto.prompt.commands import COMMANDS as ALL
 from coreto.prompt.errors import ChatError
-from coreto.prompt.parse import parse
+from coreto.prompt.interpreter.command_definition import Command
+from coreto.prompt.interpreter.parse import parse
 from coreto.texts import _
 
 IN_BROWSER = COMMANDS["chat"] | {"help", "ignore", "show", "protect"}

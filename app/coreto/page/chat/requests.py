@@ -8,9 +8,9 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from coreto.client.errors import RefusedError
-from coreto.page.chat.lobby import HOME
-from coreto.page.chat.seats import Seat, message_data
-from coreto.page.routes import Language
+from coreto.page.chat.shared_state import HOME
+from coreto.page.chat.tab_connections import Seat, message_data
+from coreto.page.web.routes import Language
 from coreto.texts import _
 from coreto.wire.limits import IGNORED_MAX, REQUEST_ID_CHARACTERS
 from coreto.wire.name_codes import code_in

@@ -1,4 +1,4 @@
-// The teacher's page of decisions. Coreto writes its HTML (page/grading_views.py); this sends the clicks.
+// The teacher's page of decisions. Coreto writes its HTML (page/tools/grading_views.py); this sends the clicks.
 
 import { takeKey } from "./base/link.js";
 

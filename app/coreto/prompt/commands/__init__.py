@@ -1,7 +1,8 @@
 """The commands of the prompt: each is one function, in the file of its group."""
 
-from coreto.prompt.command import BY_NAME, COMMANDS, command_named
-from coreto.prompt.commands import chat, cluster, lab, more, prompt, teach  # noqa: F401 -- importing a file adds its commands
+# Importing a file adds its commands, in the order that /help shows.
+from coreto.prompt.commands import chat, cluster, faults_and_learning, chat_extras, prompt, teacher  # noqa: F401, I001
 from coreto.prompt.commands.chat import PLAIN_TEXT
+from coreto.prompt.interpreter.command_definition import BY_NAME, COMMANDS, command_named
 
 __all__ = ["BY_NAME", "COMMANDS", "PLAIN_TEXT", "command_named"]

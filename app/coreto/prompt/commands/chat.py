@@ -8,12 +8,12 @@ from typing import Any
 
 from coreto.client.errors import ClientError
 from coreto.output.results import Column, Done, Messages, Rows, Sent, Spoken
-from coreto.prompt.after_login import resume_conversations
-from coreto.prompt.command import Command, arguments_of, command
-from coreto.prompt.entering import join
+from coreto.prompt.chat.after_login import resume_conversations
+from coreto.prompt.chat.history import as_spoken, page, spoken_of
+from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.errors import ChatError
-from coreto.prompt.messages import as_spoken, page, spoken_of
-from coreto.prompt.protecting import forget_code, log_in, privacy_of
+from coreto.prompt.interpreter.command_definition import Command, arguments_of, command
+from coreto.prompt.names.protection import forget_code, log_in, privacy_of
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 

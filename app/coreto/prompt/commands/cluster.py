@@ -9,18 +9,20 @@ from pathlib import Path
 
 import msgspec
 
+from coreto.client.cluster_state import SurveyedServer
 from coreto.client.membership import Members, may_fail
-from coreto.client.survey import SurveyedServer
 from coreto.journal.event import Event
+from coreto.journal.event_sentences import LEFT_OUT_REASONS, in_words
 from coreto.journal.events import ClockRound
 from coreto.journal.new_file import is_picture, picture_path
-from coreto.journal.words import LEFT_OUT_REASONS, in_words
 from coreto.launcher.control_client import JournalClient
 from coreto.launcher.requests import EVENTS_TOLD_MAX
-from coreto.net.reach import host_of
-from coreto.output.moments import MomentError, read_moment
+from coreto.net.own_address import host_of
+from coreto.output.dates import MomentError, read_moment
 from coreto.output.results import Column, Done, Drawing, Facts, Rows
-from coreto.prompt.cluster_tables import (
+from coreto.prompt.cluster.diagram_events import events_around, events_of_entry, last_events
+from coreto.prompt.cluster.health import check_health, health_of, health_table
+from coreto.prompt.cluster.tables import (
     STATUS_LABELS,
     clock_table,
     clock_was_set,
@@ -33,17 +35,15 @@ from coreto.prompt.cluster_tables import (
     servers_table,
     status_facts,
 )
-from coreto.prompt.command import BY_NAME, QUOTES, command, placeholder
-from coreto.prompt.drawn import events_around, events_of_entry, last_events
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.files import write_file
-from coreto.prompt.health import check_health, health_of, health_table
+from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command, placeholder
 from coreto.prompt.session import ChatSession
+from coreto.prompt.written_files import write_file
 from coreto.texts import N_, _, plural
-from coreto.views.picture.choice import AROUND, LAST_EVENTS
+from coreto.views.event_descriptions import say
+from coreto.views.picture.event_selection import AROUND, LAST_EVENTS
 from coreto.views.picture.text import write_text
 from coreto.views.why import why_clock, why_coordinator, why_down, why_order
-from coreto.views.wording import say
 from coreto.wire.names import comparable
 
 MEASURE_SECONDS = 1.0
@@ -314,8 +314,8 @@ def _moment(seconds: float) -> str:
 )
 def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | Done:
     # The code that draws is loaded only when it is needed, so that the prompt starts sooner.
-    from coreto.views.picture.choice import EVENTS_MAX, DiagramFilter
     from coreto.views.picture.draw import draw_svg, picture_of
+    from coreto.views.picture.event_selection import EVENTS_MAX, DiagramFilter
 
     what, path = _picture_and_file(what, file)
     control = session.need_journal()

@@ -9,9 +9,18 @@ import msgspec
 from coreto.client.errors import ClientError
 from coreto.launcher.called import typed_program
 from coreto.output.results import Column, Done, Fact, Facts, Leave, Rows
-from coreto.prompt.command import BY_NAME, COMMANDS, GROUPS, MEANINGS, Command, command, command_named, placeholder
 from coreto.prompt.errors import ChatError, UsageError
-from coreto.prompt.near import nearest
+from coreto.prompt.interpreter.command_definition import (
+    BY_NAME,
+    COMMANDS,
+    GROUPS,
+    MEANINGS,
+    Command,
+    command,
+    command_named,
+    placeholder,
+)
+from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 

@@ -10,17 +10,17 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.file import Header
 from coreto.texts import _
-from coreto.views.picture.choice import Chosen, DiagramFilter, choose
-from coreto.views.picture.history import History, vector_clocks
+from coreto.views.event_descriptions import say
+from coreto.views.picture.causal_order import History, vector_clocks
+from coreto.views.picture.coordinates import place
+from coreto.views.picture.event_selection import Chosen, DiagramFilter, choose
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.model import Picture
 from coreto.views.picture.panels import PANELS_USUAL
-from coreto.views.picture.place import place
 from coreto.views.picture.plot import COLUMNS_USUAL, place_plot, write_sparks
 from coreto.views.picture.series import Readings, series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
-from coreto.views.wording import say
 
 EVERYTHING_USUAL = DiagramFilter()
 

@@ -7,11 +7,11 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
-from coreto.faults.in_force import fault_of
+from coreto.faults.active import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.texts import _
-from coreto.views.wording import say
+from coreto.views.event_descriptions import say
 
 TOGETHER_SECONDS = 0.1
 """Network faults that start or end within this many seconds of each other belong to one command."""

@@ -12,15 +12,15 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.journal.tapped import is_tapped
-from coreto.journal.traffic import Message, Received, Sent
+from coreto.journal.tapped_events import is_tapped
+from coreto.journal.traffic_events import Message, Received, Sent
 from coreto.texts import N_, _
-from coreto.views.picture.choice import Chosen, sort_of
+from coreto.views.event_descriptions import cargo_of, label_of, say
+from coreto.views.picture.causal_order import History, without_decreasing_clocks
+from coreto.views.picture.event_selection import Chosen, sort_of
 from coreto.views.picture.faults import faults_of, grouped, words_of
-from coreto.views.picture.history import History, without_decreasing_clocks
 from coreto.views.picture.model import Arrow, Band, Dot, Fate, Notice, Picture, RoleSpan, Row, Standing
 from coreto.views.tapped import hosts_of, legend
-from coreto.views.wording import cargo_of, label_of, say
 
 
 class Placed(msgspec.Struct, frozen=True):

@@ -13,9 +13,9 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event, life_of
-from coreto.journal.stored import state_events, time_span
-from coreto.journal.tapped import is_tapped
-from coreto.journal.traffic import Applied, Received, Sent, Traffic
+from coreto.journal.events_on_disk import state_events, time_span
+from coreto.journal.tapped_events import is_tapped
+from coreto.journal.traffic_events import Applied, Received, Sent, Traffic
 from coreto.texts import N_, _
 from coreto.views.picture.faults import Fault, faults_of
 from coreto.views.picture.panels import PANELS, PANELS_TAPPED, PANELS_USUAL

@@ -5,7 +5,7 @@ import { language } from "../texts/catalogue.js";
 import { lessonTexts } from "../texts/lessons.js";
 
 const AGAIN_MS = 2000;
-const FILE_BYTES_MAX = 100_000; // as page/own_lessons.py
+const FILE_BYTES_MAX = 100_000; // as page/teaching/own_lessons.py
 
 /** @type {import("./types.js").Listing} */
 export const listing = { en: [], pt: [], own: [], problems: [], notes: {}, voted: [], folder: "" };

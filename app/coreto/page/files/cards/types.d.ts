@@ -1,4 +1,4 @@
-// The data of the lessons. Coreto sends it from lab/cards.py and page/classroom.py.
+// The data of the lessons. Coreto sends it from teaching/lesson_file.py and page/teaching/classroom.py.
 
 import type { Fact, Surprise } from "../model/facts.js";
 

@@ -1,4 +1,4 @@
-// The Learn tab: the same path as `coreto learn` (lab/path.py), and then the manual.
+// The Learn tab: the same path as `coreto learn` (teaching/learning_path.py), and then the manual.
 
 import { html } from "../base/view.js";
 import { listing } from "../cards/listing.js";

@@ -1,4 +1,4 @@
-// Chooses the servers for the roles that a card speaks of (lab/casting.py).
+// Chooses the servers for the roles that a card speaks of (teaching/lesson_roles.py).
 
 import { inOrder, isPresent, majorityOf, quorum, servers, votersOf } from "./health.js";
 

@@ -1,4 +1,4 @@
-// The data that Coreto sends (page/frames.py), and the state that the page computes from it.
+// The data that Coreto sends (page/timeline/frames.py), and the state that the page computes from it.
 
 /**
  * @typedef {{ event: string, time: number } & Record<string, any>} JournalEvent An event of the journal; a field with its default value is absent.

@@ -6,7 +6,7 @@ import { rolesOf } from "../model/health.js";
 import { tapTexts } from "../texts/tap.js";
 import { findings, tap } from "./shown.js";
 
-/** Several findings need this much traffic (`REFUSED_SECONDS` in capture/findings/connecting.py). */
+/** Several findings need this much traffic (`REFUSED_SECONDS` in tools/capture/findings/connecting.py). */
 const ENOUGH_SECONDS = 10;
 const NAMES_SHOWN = 5;
 

@@ -1,0 +1,574 @@
+"""Puts a broker under load with one of three workloads: publishing, fan-out or reading history.
+
+Each workload runs in its own process, which receives a `Job` and prints a `Sample`. A result is valid only if every
+acknowledged message is in the log exactly once.
+
+By default the loop is closed: a client sends its next request when one of its requests is answered.
+
+With a `rate` the loop is open: requests are sent on a fixed schedule, and latency is measured from the scheduled time.
+The latency then includes the time that a request waits because an earlier reply was slow (Schroeder, Wierman and
+Harchol-Balter, NSDI 2006).
+
+For fan-out, there is one publisher. It pauses while a full window of its messages is still on the way to the log or to
+a subscriber. All subscribers must receive the same messages in the same order.
+
+Times come from `time.perf_counter`: on Windows before Python 3.13, `time.monotonic` moves in steps of 15.6 ms.
+"""
+
+from __future__ import annotations
+
+import secrets
+import statistics
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import count, cycle
+from types import TracebackType
+from typing import Any, NamedTuple, Self
+
+import msgpack
+import msgspec
+import zmq
+
+from coreto.client.client import Client
+from coreto.net.request_frames import DELIMITER
+from coreto.net.sockets import PUBLICATIONS_QUEUE, Context, Socket, make_context, receive_all, send
+from coreto.texts import _
+from coreto.wire.publication import read_publication
+
+WAIT_MS = 100
+"""Milliseconds between two checks whether to stop."""
+WAIT_LEAST = 0.001
+"""The shortest wait of ZeroMQ, in seconds."""
+SLICE_SECONDS = 0.0001
+"""Seconds between two checks for replies just before a scheduled request."""
+CLOSED_SECONDS = 10.0
+"""Maximum wait for the last replies."""
+STALLED_SECONDS = 30.0
+"""The workload ends after this many seconds without a reply."""
+
+Bodies = Callable[[int], bytes]
+"""Returns the request with the given number, counted from 1."""
+
+
+class Answered(NamedTuple):
+    """A successful request: `moment` is the `perf_counter` time of its reply, `latency` is in seconds."""
+
+    number: int
+    moment: float
+    latency: float
+    id: str
+    at: int
+    """The log index of the message."""
+    epoch: int
+
+
+class _Data(msgspec.Struct):
+    status: str = ""
+    code: str = ""
+    id: str = ""
+    index: int = 0
+    epoch: int = 0
+
+
+class _Reply(msgspec.Struct):
+    data: _Data
+
+
+_reply = msgspec.msgpack.Decoder(_Reply)
+
+
+class Load:
+    """Sends requests, and lists the successful ones in `answered`."""
+
+    def __init__(
+        self,
+        context: Context,
+        address: str,
+        bodies: Bodies,
+        *,
+        clients: int = 1,
+        window: int = 1,
+        total: int = 0,
+        rate: float = 0.0,
+    ) -> None:
+        """`total` is the number of requests, or 0 to run until `stop` is called. `rate` is the total number of
+        requests per second from all clients, or 0 for a closed loop."""
+        self.answered: list[Answered] = []
+        self.refused: dict[str, int] = {}
+        """Number of refused requests, by error code."""
+        self.lost = 0
+        """Number of requests without a reply."""
+        self.unasked = 0
+        """Number of replies without an outstanding request."""
+        self._context = context
+        self._address = address
+        self._bodies = bodies
+        self._clients = clients
+        self._window = window
+        self._most = clients * window
+        self._total = total
+        self._rate = rate
+        self._next_due = 0.0
+        """The time of the next request, if there is a `rate`."""
+        self._over = threading.Event()
+        self._sent: dict[bytes, float] = {}
+        self._numbers: Iterator[int] = count(1)
+
+    def run(self) -> None:
+        """Send the requests, and receive the replies, in the calling thread."""
+        sockets = [self._connected() for _client in range(self._clients)]
+        poller = zmq.Poller()
+        for socket in sockets:
+            poller.register(socket, zmq.POLLIN)
+        try:
+            if self._rate:
+                self._next_due = time.perf_counter()
+            else:
+                for _request in range(self._window):
+                    for socket in sockets:
+                        self._send(socket, time.perf_counter())
+            self._loop(poller, cycle(sockets))
+        finally:
+            for socket in sockets:
+                socket.close()
+            self.lost = len(self._sent)
+
+    def stop(self) -> None:
+        """Stop sending requests; `run` then waits for the outstanding replies."""
+        self._over.set()
+
+    def _connected(self) -> Socket:
+        socket = self._context.socket(zmq.DEALER)
+        socket.linger = 0
+        socket.sndhwm = socket.rcvhwm = 0
+        socket.connect(self._address)
+        return socket
+
+    def _loop(self, poller: zmq.Poller, turns: Iterator[Socket]) -> None:
+        deadline = time.perf_counter() + STALLED_SECONDS
+        while (self._sent or self._has_next) and time.perf_counter() < deadline:
+            for socket, _event in poller.poll(self._wait_ms()):
+                self._drain(socket)
+                deadline = time.perf_counter() + (CLOSED_SECONDS if self._over.is_set() else STALLED_SECONDS)
+            while self._has_next and self._next_due <= time.perf_counter() and len(self._sent) < self._most:
+                self._send(next(turns), self._next_due)
+                self._next_due += 1 / self._rate
+            if self._over.is_set():
+                deadline = min(deadline, time.perf_counter() + CLOSED_SECONDS)
+
+    @property
+    def _has_next(self) -> bool:
+        """Whether another request is on the schedule; always False without a `rate`."""
+        return self._rate > 0 and not self._over.is_set() and (not self._total or self._asked < self._total)
+
+    def _wait_ms(self) -> int:
+        """Return how long to wait for replies, in milliseconds.
+
+        ZeroMQ cannot wait for less than `WAIT_LEAST`. If the next request is due sooner, sleep here and return 0.
+        """
+        if not self._has_next or len(self._sent) >= self._most:
+            return WAIT_MS
+        left = self._next_due - time.perf_counter()
+        if 0 < left < WAIT_LEAST:
+            self._over.wait(min(left, SLICE_SECONDS))
+        return min(WAIT_MS, max(0, int(left * 1000)))
+
+    def _drain(self, socket: Socket) -> None:
+        """Handle the replies that have arrived for one client. Without a `rate`, send a new request for each of
+        them."""
+        for frames in receive_all(socket, self._window):
+            self._judge(frames[0], frames[-1])
+            if not self._rate:
+                self._send(socket, time.perf_counter())
+
+    @property
+    def _asked(self) -> int:
+        return len(self.answered) + len(self._sent)
+
+    def _send(self, socket: Socket, moment: float) -> None:
+        if self._over.is_set() or (self._total and self._asked >= self._total):
+            return
+        number = next(self._numbers)
+        token = number.to_bytes(8, "big")
+        body = self._bodies(number)
+        self._sent[token] = moment
+        send(socket, (token, DELIMITER, body))
+
+    def _judge(self, token: bytes, raw: bytes) -> None:
+        sent = self._sent.pop(token, None)
+        if sent is None:
+            self.unasked += 1
+            return
+        answer = read_answer(int.from_bytes(token, "big"), raw, sent)
+        if isinstance(answer, Answered):
+            self.answered.append(answer)
+        else:
+            self.refused[answer] = self.refused.get(answer, 0) + 1
+
+    def figures(self, began: float, ended: float) -> dict[str, float]:
+        """Return the requests per second and their latencies. Count only requests that were answered between the
+        `perf_counter` times `began` and `ended`."""
+        moments, latencies = [one.moment for one in self.answered], [one.latency for one in self.answered]
+        return rate_and_latencies(moments, latencies, began, ended)
+
+
+def read_answer(number: int, raw: bytes, sent: float) -> Answered | str:
+    """Return the result of a request, or its error code. `sent`: the `perf_counter` time of the request."""
+    now = time.perf_counter()
+    data = _reply.decode(raw).data
+    if data.status in ("OK", "sucesso"):
+        return Answered(number, now, now - sent, data.id, data.index, data.epoch)
+    return data.code
+
+
+def publications(user: str, channel: str, size: int) -> Bodies:
+    """Return a function that creates requests to publish unique messages of `size` bytes."""
+    mark = "x" * size
+    data = {"user": user, "channel": channel, "message": mark, "timestamp": 0.0, "clock": 0}
+    before, _, behind = _packed("publish", data).rpartition(mark.encode())
+    return lambda number: before + text_of(number, size).encode() + behind
+
+
+def text_of(number: int, size: int) -> str:
+    """Return a message of `size` bytes that ends with `number`."""
+    return str(number).rjust(size, "x")[-size:]
+
+
+def repeated(service: str, **data: object) -> Bodies:
+    """Return a function that always returns the same request."""
+    body = _packed(service, {**data, "timestamp": 0.0, "clock": 0})
+    return lambda number: body
+
+
+def _packed(service: str, data: dict[str, object]) -> bytes:
+    packed: bytes = msgpack.packb({"service": service, "data": data})
+    return packed
+
+
+PERCENTILES = {"p50": 0.50, "p95": 0.95, "p99": 0.99, "max": 1.0}
+"""The reported percentiles of latencies."""
+MS = 1000.0
+
+
+def percentile(ordered: Sequence[float], share: float) -> float:
+    """Return the nearest-rank percentile; `share` is between 0 and 1."""
+    place = -(-len(ordered) * share // 1)
+    return ordered[max(0, int(place) - 1)]
+
+
+def latency_percentiles(seconds: Sequence[float]) -> dict[str, float]:
+    """Convert latencies in seconds to percentiles in milliseconds."""
+    ordered = sorted(seconds)
+    return {name: percentile(ordered, share) * MS for name, share in PERCENTILES.items()} if ordered else {}
+
+
+def rate_and_latencies(
+    moments: Sequence[float], latencies: Sequence[float], began: float, ended: float
+) -> dict[str, float]:
+    """Return the rate (1/s) and the latencies (ms) of the requests that were answered between `began` and `ended`."""
+    within = [latency for moment, latency in zip(moments, latencies, strict=True) if began <= moment <= ended]
+    return {"rate": len(within) / (ended - began), **latency_percentiles(within)}
+
+
+def medians(rows: Sequence[dict[str, float]]) -> dict[str, float]:
+    """Return the median of each quantity over all runs that measured it."""
+    names = dict.fromkeys(name for row in rows for name in row)
+    return {name: statistics.median(row[name] for row in rows if name in row) for name in names}
+
+
+CHECKED_PAGE = 500
+"""Rows in one request: the maximum of the protocol."""
+SHOWN = 3
+"""Maximum message ids in an error message."""
+
+
+def why_void(client: Client, channel: str, size: int, answered: Sequence[Answered]) -> str:
+    """Return why a measurement is invalid, or an empty string if it is valid.
+
+    It is valid if every acknowledged message is in the log exactly once. Use a new channel for each measurement.
+    """
+    newest = max((one.at for one in answered), default=0)
+    rows = [(str(row["id"]), str(row["message"])) for row in history_rows(client, channel, newest)]
+    texts = [text_of(one.number, size) for one in answered]
+    return compare([one.id for one in answered], [row[0] for row in rows]) or compare(texts, [row[1] for row in rows])
+
+
+def compare(acknowledged: Sequence[str], stored: Iterable[str]) -> str:
+    """Describe the difference between the acknowledged and the stored messages, or return an empty string if there is
+    none."""
+    counts = Counter(stored)
+    told = Counter(acknowledged)
+    lost = [name for name in told if not counts[name]]
+    twice = [name for name, times in counts.items() if times > 1] + [name for name, n in told.items() if n > 1]
+    if lost:
+        return _("{count} acknowledged messages are not in the log: {ids}", count=len(lost), ids=_shown(lost))
+    if twice:
+        return _("{count} messages are in the log more than once: {ids}", count=len(twice), ids=_shown(twice))
+    return ""
+
+
+def history_rows(client: Client, channel: str, newest: int) -> Iterator[dict[str, Any]]:
+    """Yield the stored messages of a channel in order. They are read from a server that has applied entry `newest`."""
+    after = 0
+    while True:
+        page = client.ask("history", channel=channel, after=after, limit=CHECKED_PAGE, min_index=newest)
+        yield from page["messages"]
+        if not page["messages"]:
+            return
+        after = page["messages"][-1]["seq"]
+
+
+def _shown(names: Sequence[str]) -> str:
+    return ", ".join(names[:SHOWN]) + (" …" if len(names) > SHOWN else "")
+
+
+TUNE_SECONDS = 15.0
+"""Maximum wait until every subscription works."""
+PROBE_MS = 50
+TAKEN_MAX = 256
+"""Maximum messages read from one socket before the next socket gets its turn."""
+FANOUT_SECONDS = 10.0
+"""After this many seconds without a message, publications count as lost."""
+
+
+class FanOut:
+    """A publisher and its subscribers, in one thread."""
+
+    def __init__(self, context: Context, broker: str, proxy: str, channel: str, subscribers: int) -> None:
+        self.answered: list[Answered] = []
+        self.void = ""
+        self._channel = channel
+        self._topic = channel.encode()
+        self._probes = f"{channel}-probe"
+        self._dealer = self._socket(context, zmq.DEALER, broker)
+        self._listeners = [self._socket(context, zmq.SUB, proxy) for _subscriber in range(subscribers)]
+        self._places = dict.fromkeys(self._listeners, 0)
+        """Number of messages received by each subscriber."""
+        self._stream: list[bytes] = []
+        """The messages in order, as the first subscriber received them."""
+        self._heard_by: list[int] = []
+        self._sent: dict[int, float] = {}
+        self._done: list[tuple[float, float]] = []
+        """For each message, when the last subscriber received it, and its latency."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: object, trace: TracebackType | None) -> None:
+        for socket in (self._dealer, *self._listeners):
+            socket.close()
+
+    def tune_in(self, client: Client, user: str) -> None:
+        """Subscribe, and publish messages until every subscriber has received one. Set `void` if a subscriber receives
+        nothing."""
+        client.create_channel(self._probes)
+        for listener in self._listeners:
+            for topic in (self._channel, self._probes):  # subscriptions take effect in this order
+                listener.subscribe(topic)
+        silent = set(self._listeners)
+        deadline = time.perf_counter() + TUNE_SECONDS
+        while silent and time.perf_counter() < deadline:
+            client.publish(user, self._probes, "um, dois, três")
+            silent = {listener for listener in silent if not listener.poll(PROBE_MS)}
+        if silent:
+            self.void = _("{count} subscribers received nothing", count=len(silent))
+
+    def run(self, bodies: Bodies, window: int, warmup: float, seconds: float) -> dict[str, float]:
+        """Publish and receive messages; return the messages per second and their latencies.
+
+        The latency of a message is the time until the last subscriber has received it.
+        """
+        began = time.perf_counter() + warmup
+        ended = began + seconds
+        number, deadline = 0, time.perf_counter() + FANOUT_SECONDS
+        poller = self._poller()
+        while not self.void:
+            now = time.perf_counter()
+            waiting = number - min(len(self.answered), len(self._done))
+            if now > deadline:
+                self.void = _("{count} messages did not reach all subscribers", count=waiting)
+            if now >= ended and not waiting:
+                break
+            for _room in range(window - waiting if now < ended else 0):
+                number += 1
+                self._publish(number, bodies)
+            for socket, _event in poller.poll(WAIT_MS):
+                deadline = now + CLOSED_SECONDS
+                self._take(socket)
+        moments, latencies = [when for when, _late in self._done], [late for _when, late in self._done]
+        told = rate_and_latencies(moments, latencies, began, ended)
+        return {**told, "deliveries": told["rate"] * len(self._listeners)}
+
+    def _publish(self, number: int, bodies: Bodies) -> None:
+        self._sent[number] = time.perf_counter()
+        send(self._dealer, (number.to_bytes(8, "big"), DELIMITER, bodies(number)))
+
+    def _take(self, socket: Socket) -> None:
+        for frames in receive_all(socket, TAKEN_MAX):
+            if self.void:
+                return
+            if socket is self._dealer:
+                self._on_answer(frames)
+            elif frames[0] == self._topic:
+                self._on_heard(socket, frames[1])
+
+    def _on_answer(self, frames: list[bytes]) -> None:
+        number = int.from_bytes(frames[0], "big")
+        answer = read_answer(number, frames[-1], self._sent[number])
+        if isinstance(answer, Answered):
+            self.answered.append(answer)
+        else:
+            self.void = _("the cluster refused requests: {said}", said=answer)
+
+    def _on_heard(self, listener: Socket, raw: bytes) -> None:
+        place = self._places[listener]
+        self._places[listener] = place + 1
+        if place == len(self._stream):
+            self._stream.append(raw)
+            self._heard_by.append(0)
+        elif self._stream[place] != raw:
+            self.void = _("two subscribers received different messages at position {place}", place=place)
+        self._heard_by[place] += 1
+        if self._heard_by[place] == len(self._listeners):
+            now = time.perf_counter()
+            number = int(read_publication(self._topic, raw).message.lstrip("x"))
+            self._done.append((now, now - self._sent[number]))
+
+    def _poller(self) -> zmq.Poller:
+        poller = zmq.Poller()
+        for socket in (self._dealer, *self._listeners):
+            poller.register(socket, zmq.POLLIN)
+        return poller
+
+    def _socket(self, context: Context, kind: int, address: str) -> Socket:
+        socket = context.socket(kind)
+        socket.linger = 0
+        socket.sndhwm = socket.rcvhwm = PUBLICATIONS_QUEUE
+        socket.connect(address)
+        return socket
+
+
+PAGE = 100
+"""Rows of one page of history."""
+FILL_WINDOW = 512
+"""Maximum outstanding requests while a channel is filled."""
+
+
+class Job(msgspec.Struct, frozen=True):
+    """One run of one workload."""
+
+    work: str
+    broker: str
+    proxy: str = ""
+    clients: int = 1
+    window: int = 1
+    rate: float = 0.0
+    """Requests per second at fixed times, or 0 for a closed loop."""
+    size: int = 100
+    subscribers: int = 0
+    messages: int = 0
+    """Number of messages in the channel before it is read."""
+    seconds: float = 3.0
+    warmup: float = 1.0
+    checked: bool = True
+    """Whether to check the result against the history; False for servers without one."""
+
+
+class Sample(msgspec.Struct, frozen=True):
+    """The result of one run. `void` says why the result is invalid, or is an empty string."""
+
+    values: dict[str, float]
+    void: str = ""
+
+
+def run_job(job: Job) -> Sample:
+    """Run a workload in this process and return the result; raise `ClientError` if the cluster cannot be used."""
+    context = make_context()
+    try:
+        return _Run(context, job).measure()
+    finally:
+        context.destroy(linger=0)
+
+
+class _Run:
+    def __init__(self, context: Context, job: Job) -> None:
+        token = secrets.token_hex(6)
+        self._context = context
+        self._job = job
+        self._user, self._channel = f"bench-user-{token}", f"bench-{token}"
+
+    def measure(self) -> Sample:
+        with Client(self._job.broker, context=self._context) as client:
+            if self._job.checked:
+                client.login(self._user)
+                client.create_channel(self._channel)
+            match self._job.work:
+                case "fanout":
+                    return self._fan_out(client)
+                case "history":
+                    return self._read(client)
+                case _:
+                    return self._publish(client)
+
+    def _publish(self, client: Client) -> Sample:
+        job = self._job
+        bodies = publications(self._user, self._channel, job.size)
+        load = Load(
+            self._context, job.broker, bodies, clients=job.clients, window=job.window, total=job.messages, rate=job.rate
+        )
+        values = self._timed(load) if not job.messages else _counted(load)
+        return Sample(values, self._judge(load) or self._why_void(client, load.answered))
+
+    def _read(self, client: Client) -> Sample:
+        job = self._job
+        bodies = publications(self._user, self._channel, job.size)
+        fill = Load(self._context, job.broker, bodies, window=FILL_WINDOW, total=job.messages)
+        fill.run()
+        middle = max(job.messages // 2 - PAGE, 0)
+        pages = repeated("history", channel=self._channel, after=middle, limit=PAGE)
+        load = Load(self._context, job.broker, pages, clients=job.clients, window=job.window)
+        values = self._timed(load)
+        return Sample(values, self._judge(fill) or self._judge(load) or self._why_void(client, fill.answered))
+
+    def _fan_out(self, client: Client) -> Sample:
+        job = self._job
+        bodies = publications(self._user, self._channel, job.size)
+        with FanOut(self._context, job.broker, job.proxy, self._channel, job.subscribers) as fan_out:
+            fan_out.tune_in(client, self._user)
+            values = fan_out.run(bodies, job.window, job.warmup, job.seconds)
+            return Sample(values, fan_out.void or self._why_void(client, fan_out.answered))
+
+    def _why_void(self, client: Client, answered: Sequence[Answered]) -> str:
+        return why_void(client, self._channel, self._job.size, answered) if self._job.checked else ""
+
+    def _timed(self, load: Load) -> dict[str, float]:
+        began = time.perf_counter() + self._job.warmup
+        ended = began + self._job.seconds
+        timer = threading.Timer(ended - time.perf_counter(), load.stop)
+        timer.start()
+        try:
+            load.run()
+        finally:
+            timer.cancel()
+        return load.figures(began, ended)
+
+    def _judge(self, load: Load) -> str:
+        if load.refused:
+            said = ", ".join(f"{count} {code}" for code, count in load.refused.items())
+            return _("the cluster refused requests: {said}", said=said)
+        if load.lost or load.unasked:
+            return _(
+                "{lost} requests got no reply, and {unasked} replies do not belong to any request",
+                lost=load.lost,
+                unasked=load.unasked,
+            )
+        return "" if load.answered else _("no request was answered")
+
+
+def _counted(load: Load) -> dict[str, float]:
+    load.run()
+    if len(load.answered) < 2:
+        return {}
+    return load.figures(load.answered[0].moment, load.answered[-1].moment)

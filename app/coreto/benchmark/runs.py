@@ -1,0 +1,508 @@
+"""Runs every case of a benchmark several times, in random order."""
+
+from __future__ import annotations
+
+import contextlib
+import csv
+import io
+import itertools
+import json
+import os
+import platform
+import random
+import signal
+import sqlite3
+import statistics
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, Literal, get_args
+
+import msgspec
+import zmq
+
+from coreto import __version__
+from coreto.benchmark.load import MS, Job, Load, Sample, medians, publications, why_void
+from coreto.client.client import Client
+from coreto.client.errors import ClientError, TimedOutError
+from coreto.faults.roles import Kill, Restart
+from coreto.launcher.addresses import free_base_port
+from coreto.launcher.base import StartError
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.folder import DataFolder
+from coreto.launcher.spawn import ChildProcess, run_child
+from coreto.net.own_address import LOOPBACK
+from coreto.net.sockets import make_context
+from coreto.texts import _
+from coreto.views.picture.series import axis_for, write_number
+from coreto.views.picture.svg import LARGE, SMALL, Area, Line, Shape, Sheet, Text, write_svg
+
+Work = Literal["publish", "fanout", "history", "failover", "startup", "memory"]
+WORKS: tuple[Work, ...] = get_args(Work)
+OWN_ONLY: frozenset[Work] = frozenset({"failover", "startup", "memory"})
+"""Measurements that need a cluster of their own."""
+JOB_SECONDS = 600.0
+"""Maximum seconds that a workload may take in addition to its measured time."""
+
+Case = dict[str, int]
+"""The parameters of one case: fields of a `Job`."""
+
+
+class Benchmark(msgspec.Struct, frozen=True):
+    """The cases of a benchmark, and the cluster to measure."""
+
+    work: Work
+    wanted: Wanted
+    clients: tuple[int, ...] = (1,)
+    window: tuple[int, ...] = (1,)
+    size: tuple[int, ...] = (100,)
+    subscribers: tuple[int, ...] = (1,)
+    messages: int = 0
+    rate: float = 0.0
+    runs: int = 5
+    seconds: float = 3.0
+    warmup: float = 1.0
+    running: Target | None = None
+    """The running cluster to measure, or None to start one."""
+    language: str = "en"
+    """Language of error messages."""
+
+
+class Run(msgspec.Struct, frozen=True):
+    """One run of one case."""
+
+    values: dict[str, float]
+    machine: MachineState
+    void: str = ""
+
+
+class Figure(msgspec.Struct, frozen=True):
+    """The results of all runs of one case."""
+
+    work: str
+    case: Case
+    runs: tuple[Run, ...]
+
+    @property
+    def good(self) -> list[dict[str, float]]:
+        """The values of the valid runs."""
+        return [run.values for run in self.runs if not run.void]
+
+    @property
+    def medians(self) -> dict[str, float]:
+        return medians(self.good)
+
+    @property
+    def void(self) -> str:
+        """Why one of the runs is invalid, or an empty string if all are valid."""
+        return next((run.void for run in self.runs if run.void), "")
+
+
+def measure(course: Benchmark, progress: Callable[[int, int, str], None]) -> list[Figure]:
+    """Run all cases and return the results of each.
+
+    `progress` is called with the number of finished runs, the total number of runs, and the name of the next case.
+    Raise `ClientError` or `StartError` if the cluster cannot be measured.
+    """
+    cases = list(_cases(course))
+    runs: dict[int, list[Run]] = {place: [] for place in range(len(cases))}
+    order = [place for _run in range(course.runs) for place in random.sample(range(len(cases)), len(cases))]
+    with _target(course) as target:
+        for done, place in enumerate(order):
+            progress(done, len(order), case_name(cases[place]))
+            runs[place].append(_run(course, cases[place], target))
+    progress(len(order), len(order), "")
+    return [Figure(course.work, case, tuple(runs[place])) for place, case in enumerate(cases)]
+
+
+def case_name(case: Case) -> str:
+    """Describe a case in a few words, such as `clients 8, window 64`."""
+    return ", ".join(f"{name} {value}" for name, value in case.items())
+
+
+def run_elsewhere(job: Job, language: str) -> Sample:
+    """Run a workload in a separate process; raise `ClientError` if it fails."""
+    command = ["bench", "load", "--lang", language, "--job", json.dumps(msgspec.to_builtins(job))]
+    limit = JOB_SECONDS + job.seconds + job.warmup
+    done = run_child(command, limit)
+    if done is None:
+        raise TimedOutError(_("A load generator did not exit within {seconds} s.", seconds=int(limit)))
+    if done.status != 0:
+        error = ClientError(done.errors or _("A load generator exited with status {status}.", status=done.status))
+        error.status = done.status
+        raise error
+    return msgspec.json.decode(done.output, type=Sample)
+
+
+def _cases(course: Benchmark) -> Iterator[Case]:
+    match course.work:
+        case "publish":
+            named = {"clients": course.clients, "window": course.window, "size": course.size}
+        case "fanout":
+            named = {"subscribers": course.subscribers, "window": course.window, "size": course.size}
+        case "history":
+            named = {"clients": course.clients, "messages": (course.messages,)}
+        case "memory":
+            named = {"servers": (course.wanted.servers,), "messages": (course.messages,)}
+        case _:
+            named = {"servers": (course.wanted.servers,)}
+    for values in itertools.product(*named.values()):
+        yield dict(zip(named, values, strict=True))
+
+
+@contextlib.contextmanager
+def _target(course: Benchmark) -> Iterator[Target | None]:
+    if course.running is not None:
+        yield course.running
+    elif course.work in ("startup", "memory"):
+        yield None
+    else:
+        with own_cluster(course.wanted) as target:
+            yield target
+
+
+def _run(course: Benchmark, case: Case, target: Target | None) -> Run:
+    folder = target.folder if target is not None else course.wanted.folder or Path()
+    watch = MachineWatch(folder)
+    try:
+        sample = _sample(course, case, target)
+    except TimeoutError as error:
+        sample = Sample({}, str(error))
+    return Run(sample.values, watch.state(), sample.void)
+
+
+def _sample(course: Benchmark, case: Case, target: Target | None) -> Sample:
+    match course.work:
+        case "startup":
+            return measure_startup(course.wanted)
+        case "memory":
+            return measure_memory(course.wanted, course.messages, lambda job: run_elsewhere(job, course.language))
+    assert target is not None
+    if course.work == "failover":
+        return measure_failover(target)
+    job = Job(course.work, target.broker, target.proxy, seconds=course.seconds, warmup=course.warmup, rate=course.rate)
+    return run_elsewhere(msgspec.structs.replace(job, **case), course.language)
+
+
+def rows(figures: Sequence[Figure]) -> list[dict[str, object]]:
+    """Return a spreadsheet row for each run."""
+    return [
+        {"work": figure.work, **figure.case, "run": number, **run.values, **_flat(run.machine), "void": run.void}
+        for figure in figures
+        for number, run in enumerate(figure.runs, 1)
+    ]
+
+
+def _flat(state: MachineState) -> dict[str, object]:
+    return msgspec.structs.asdict(state)
+
+
+READY_SECONDS = 60.0
+"""Maximum wait until the cluster is ready."""
+STOP_SECONDS = 10.0
+"""Maximum wait until the cluster has stopped."""
+
+
+class Wanted(msgspec.Struct, frozen=True):
+    """The cluster to start, and the folder for its files."""
+
+    servers: int = 3
+    processes: bool = False
+    folder: Path | None = None
+    """The folder for the cluster's files, or None for the system's temporary folder."""
+    log: str = ""
+    """The value of `--log`, or an empty string if the servers store the log themselves."""
+
+
+class Target(msgspec.Struct, frozen=True):
+    """The addresses and folders of the measured cluster."""
+
+    broker: str
+    proxy: str
+    folder: Path
+    """A folder on the disk to measure."""
+    control: Path | None = None
+    """The control file, or None for a cluster that the benchmark did not start."""
+    pid: int = 0
+    ready_seconds: float = 0.0
+    """Seconds until the cluster accepted the first login."""
+
+
+@contextlib.contextmanager
+def own_cluster(wanted: Wanted) -> Iterator[Target]:
+    """Run a cluster on free ports; raise `StartError` if it does not start."""
+    with tempfile.TemporaryDirectory(prefix="coreto-bench-", dir=wanted.folder) as name:
+        folder = Path(name)
+        process, began = _begin(wanted, folder), time.perf_counter()
+        try:
+            ready = _wait_ready(process, folder)
+            seconds = time.perf_counter() - began
+            control = DataFolder(folder / "data").control
+            yield Target(ready["broker"], ready["proxy"], folder, control, process.pid, seconds)
+        finally:
+            process.send_signal(signal.SIGTERM)
+            process.close(STOP_SECONDS)
+
+
+def _begin(wanted: Wanted, folder: Path) -> ChildProcess:
+    base = free_base_port(LOOPBACK)
+    flags = ["--data", str(folder / "data"), "--base-port", str(base), "--servers", str(wanted.servers)]
+    flags += ["--processes"] if wanted.processes else []
+    flags += ["--log", wanted.log] if wanted.log else []
+    with (folder / "said").open("wb") as said:
+        return ChildProcess(["up", "--no-repl", "--ready-json", *flags], errors=said, is_apart=False)
+
+
+def _wait_ready(process: ChildProcess, folder: Path) -> dict[str, Any]:
+    line = process.receive(READY_SECONDS)
+    if not line:
+        said = (folder / "said").read_text("utf-8", "replace").strip()
+        raise StartError(
+            _("The cluster for the measurement did not start: {said}", said=said or _("The program gave no reason."))
+        )
+    return dict(json.loads(line))
+
+
+PROBE_BYTES = 4096
+PROBE_COUNT = 30
+"""Number of syncs in one probe."""
+PROBE_NAME = "sync-probe"
+
+_STAT = Path("/proc/stat")
+_STEAL = 7
+"""Position of the steal time in /proc/stat; see proc(5)."""
+_TIMES = 8
+"""Number of CPU times to add up. They already include the times of guests."""
+
+
+class MachineState(msgspec.Struct, frozen=True):
+    """The state of the computer during one run. Values that the system does not report are None."""
+
+    sync_ms: float
+    """Median milliseconds to write 4 KiB and sync it."""
+    load: float | None
+    """Load average of the last minute."""
+    steal: float | None
+    """Share of the CPU time that the hypervisor gave to other virtual machines."""
+    busy: float | None
+    """Share of the CPU time in use."""
+
+
+class MachineWatch:
+    """Monitors the computer until `state` is called."""
+
+    def __init__(self, folder: Path) -> None:
+        self._sync = sync_probe(folder)
+        self._before = _times()
+
+    def state(self) -> MachineState:
+        load = os.getloadavg()[0] if hasattr(os, "getloadavg") else None
+        after = _times()
+        if self._before is None or after is None:
+            return MachineState(self._sync * MS, load, None, None)
+        spent = [then - before for before, then in zip(self._before, after, strict=True)]
+        total = max(sum(spent), 1)
+        idle = spent[3] + spent[4]
+        return MachineState(self._sync * MS, load, spent[_STEAL] / total, (total - idle - spent[_STEAL]) / total)
+
+
+def sync_probe(folder: Path) -> float:
+    """Return the median time in seconds to write 4 KiB to a file in `folder` and sync it."""
+    sync = getattr(os, "fdatasync", os.fsync)
+    path = folder / PROBE_NAME
+    handle = os.open(path, os.O_CREAT | os.O_WRONLY)
+    try:
+        spent = [_timed_sync(handle, sync) for _ in range(PROBE_COUNT)]
+    finally:
+        os.close(handle)
+        path.unlink()
+    return statistics.median(spent)
+
+
+def about_machine() -> dict[str, str | int | None]:
+    return {
+        "cores": os.cpu_count(),
+        "machine": platform.machine(),
+        "system": f"{platform.system()} {platform.release()}",
+        "python": platform.python_version(),
+        "sqlite": sqlite3.sqlite_version,
+        "zeromq": zmq.zmq_version(),
+    }
+
+
+def resident_mib(pid: int) -> float | None:
+    """Return the resident memory of a process in MiB, or None on systems without /proc."""
+    try:
+        lines = Path(f"/proc/{pid}/status").read_text("ascii").splitlines()
+    except OSError:
+        return None
+    return next((int(line.split()[1]) / 1024 for line in lines if line.startswith("VmRSS:")), None)
+
+
+def _timed_sync(handle: int, sync: object) -> float:
+    assert callable(sync)
+    began = time.perf_counter()
+    os.write(handle, bytes(PROBE_BYTES))
+    sync(handle)
+    return time.perf_counter() - began
+
+
+def _times() -> list[int] | None:
+    """Return the CPU times, summed over all cores: user, nice, system, idle, iowait, irq, softirq, steal."""
+    try:
+        return [int(word) for word in _STAT.read_text("ascii").split("\n", 1)[0].split()[1 : 1 + _TIMES]]
+    except (OSError, ValueError):
+        return None
+
+
+USER, CHANNEL = "bench", "bench"
+TEXT_BYTES = 100
+FAILOVER_SECONDS = 30.0
+"""Maximum wait for an acknowledgement after the coordinator is killed."""
+LOOK_AGAIN_SECONDS = 0.02
+
+Loader = Callable[[Job], Sample]
+"""Runs a job in another process and returns its sample."""
+
+
+def measure_startup(wanted: Wanted) -> Sample:
+    """Start a cluster; return the seconds until it was ready, and its memory usage."""
+    with own_cluster(wanted) as target:
+        return Sample({"ready_s": target.ready_seconds, **_memory("mib", target)})
+
+
+def measure_memory(wanted: Wanted, messages: int, load: Loader) -> Sample:
+    """Start a cluster, publish the given number of messages, and return the memory usage before and after."""
+    with own_cluster(wanted) as target:
+        before = _memory("before_mib", target)
+        done = load(Job("publish", target.broker, window=512, messages=messages))
+        return Sample({**before, **_memory("after_mib", target), "rate": done.values.get("rate", 0.0)}, done.void)
+
+
+def measure_failover(target: Target) -> Sample:
+    """Kill the coordinator; return the seconds until a write is acknowledged in a new epoch.
+
+    The killed server is restarted at the end.
+    """
+    assert target.control is not None, "only our own cluster is hurt"
+    control, context = ControlClient(target.control), make_context()
+    channel = f"{CHANNEL}-{time.monotonic_ns()}"
+    try:
+        with Client(target.broker, context=context) as client:
+            client.login(USER)
+            client.create_channel(channel)
+            load = Load(context, target.broker, publications(USER, channel, TEXT_BYTES))
+            with _running(load):
+                name, epoch = _coordinator(client)
+                began = time.perf_counter()
+                control.ask(Kill(name))
+                seconds = _until_newer(load, epoch, began)
+            control.ask(Restart(name))
+            return Sample({"gap_s": seconds}, why_void(client, channel, TEXT_BYTES, load.answered))
+    finally:
+        context.destroy(linger=0)
+
+
+@contextmanager
+def _running(load: Load) -> Iterator[None]:
+    thread = threading.Thread(target=load.run, name="coreto-bench-load", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        load.stop()
+        thread.join()
+
+
+def _coordinator(client: Client) -> tuple[str, int]:
+    deadline = time.perf_counter() + FAILOVER_SECONDS
+    while time.perf_counter() < deadline:
+        status = client.status()
+        if status["coordinator"]:
+            return str(status["coordinator"]), int(status["epoch"])
+        threading.Event().wait(LOOK_AGAIN_SECONDS)
+    raise TimeoutError(_("No coordinator was elected within {seconds} s.", seconds=int(FAILOVER_SECONDS)))
+
+
+def _until_newer(load: Load, epoch: int, began: float) -> float:
+    seen = 0
+    while time.perf_counter() < began + FAILOVER_SECONDS:
+        answered = load.answered[seen:]
+        seen += len(answered)
+        newer = next((one.moment for one in answered if one.epoch > epoch), None)
+        if newer is not None:
+            return newer - began
+        threading.Event().wait(LOOK_AGAIN_SECONDS)
+    raise TimeoutError(
+        _(
+            "No write was acknowledged within {seconds} s after the coordinator was killed.",
+            seconds=int(FAILOVER_SECONDS),
+        )
+    )
+
+
+def _memory(name: str, target: Target) -> dict[str, float]:
+    assert target.control is not None, "only our own cluster has processes that we know"
+    pids = [target.pid, *ControlClient(target.control).info().get("processes", {}).values()]
+    told = [mib for mib in map(resident_mib, pids) if mib is not None]
+    return {name: sum(told)} if told else {}
+
+
+WIDTH, HEIGHT = 760.0, 420.0
+LEFT, RIGHT, TOP, BOTTOM = 90.0, 20.0, 60.0, 40.0
+"""Size of a plot, and of its margins."""
+FIRST = {"ready_s": "s", "gap_s": "s", "after_mib": "MiB", "rate": "1/s"}
+"""The values that a plot can show, in order of preference, with their units."""
+
+
+def as_json(figures: Sequence[Figure]) -> str:
+    told = [{**msgspec.to_builtins(figure), "medians": figure.medians, "void": figure.void} for figure in figures]
+    return json.dumps({"version": __version__, "machine": about_machine(), "figures": told}, ensure_ascii=False)
+
+
+def as_csv(figures: Sequence[Figure]) -> str:
+    """Return the runs as CSV: one header line, then one row for each run."""
+    made = rows(figures)
+    out = io.StringIO()
+    names = dict.fromkeys(name for row in made for name in row)
+    writer = csv.DictWriter(out, list(names), lineterminator="\n")
+    writer.writeheader()
+    writer.writerows(made)
+    return out.getvalue()
+
+
+def as_svg(figures: Sequence[Figure]) -> str:
+    """Return a bar chart of the valid results."""
+    good = [figure for figure in figures if not figure.void]
+    shown = next((name for name in FIRST if any(name in figure.medians for figure in good)), "rate")
+    bars = [
+        (case_name(figure.case), figure.medians[shown], [run[shown] for run in figure.good if shown in run])
+        for figure in good
+        if shown in figure.medians
+    ]
+    title = f"coreto bench {figures[0].work if figures else ''}"
+    return write_svg(Sheet(WIDTH, HEIGHT, title, tuple(_drawn(title, f"{shown} ({FIRST[shown]})", bars))))
+
+
+def _drawn(title: str, unit: str, bars: Sequence[tuple[str, float, Sequence[float]]]) -> Iterator[Shape]:
+    """Draw a bar for each median, with a line from the lowest to the highest result."""
+    axis = axis_for([value for _label, _median, values in bars for value in values], "linear")
+
+    def y(value: float) -> float:
+        return HEIGHT - BOTTOM - axis.share(value) * (HEIGHT - TOP - BOTTOM)
+
+    yield Text(LEFT, 28, title, "ink", size=LARGE, bold=True)
+    yield Text(LEFT, TOP - 14, unit, "faint", "end")
+    for tick in axis.ticks():
+        yield Line(((LEFT, y(tick)), (WIDTH - RIGHT, y(tick))), "break 1" if tick else "ink 1")
+        yield Text(LEFT - 8, y(tick) + 3.5, write_number(tick), "faint", "end", SMALL)
+    step = (WIDTH - LEFT - RIGHT) / max(len(bars), 1)
+    for place, (label, median, values) in enumerate(bars):
+        middle = LEFT + step * (place + 0.5)
+        yield Area((middle - step * 0.3, y(median), middle + step * 0.3, y(0.0)), "curve0", label)
+        yield Line(((middle, y(min(values))), (middle, y(max(values)))), "ink 1")
+        yield Text(middle, HEIGHT - BOTTOM + 18, label, "ink", "middle")
+        yield Text(middle, y(max(values)) - 6, write_number(float(f"{median:.3g}")), "ink", "middle")

@@ -1,0 +1,1 @@
+"""The commands about Coreto itself: help, the manual, the version, and diagnosis."""

@@ -1,0 +1,92 @@
+"""`coreto guide`: shows the pages of docs/ in a terminal."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from pathlib import Path
+
+from coreto.cli.printing import columns, fail, show, show_data
+from coreto.cli.statuses import DONE, FAILED, USAGE
+from coreto.output.control_characters import write_lines
+from coreto.output.json_data import data_of
+from coreto.output.markdown import COLUMNS_MAX, hanging, readable, underlined
+from coreto.output.results import Column, Done, Rows
+from coreto.teaching.former_manual_paths import former_files
+from coreto.teaching.manual import Chapter, chapters, documents, named, questions, with_sources
+from coreto.texts import LANGUAGES, _, choose_language, speaking
+
+ANSWER_LINES = 4
+"""Blank lines for the answer below each question on a sheet."""
+
+
+def run_guide(options: argparse.Namespace) -> int:
+    """List the chapters, print a chapter or the question sheet of its lesson, or save all pages."""
+    pages = documents()
+    if options.save:
+        return _save(pages, options)
+    found = list(chapters(pages, choose_language(options.lang, os.environ)))
+    if options.name is None:
+        rows = tuple((chapter.name, chapter.title) for chapter in found)
+        title = _("Chapters: {count}. Read one with `coreto guide NAME`.", count=len(rows))
+        table = Rows(title, (Column("name", _("name")), Column("title", _("title"))), rows)
+        show(table, data_of(table), as_json=options.json)
+        return DONE
+    chapter = named(options.name, found)
+    if chapter is None:
+        sentence = _("There is no chapter {name}. To list all chapters, run `coreto guide`.", name=options.name)
+        return fail(sentence, USAGE, as_json=options.json)
+    text = pages[chapter.path].decode()
+    if options.sheet and not questions(text):
+        sentence = _("Only lessons have a question sheet, and {name} is not a lesson.", name=chapter.name)
+        return fail(sentence, USAGE, as_json=options.json)
+    if options.json:
+        asked = {"questions": questions(text)} if options.sheet else {"text": text}
+        show_data({"name": chapter.name, "title": chapter.title, **asked})
+        return DONE
+    room = min(columns(sys.stdout) or COLUMNS_MAX, COLUMNS_MAX)
+    write_lines(sys.stdout, _sheet(chapter, text, room) if options.sheet else list(readable(text, room)))
+    return DONE
+
+
+def _save(pages: dict[str, bytes], options: argparse.Namespace) -> int:
+    folder = Path(options.save)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        if any(folder.iterdir()):
+            sentence = _("The folder {folder} is not empty and was left unchanged: choose another.", folder=folder)
+            return fail(sentence, FAILED, as_json=options.json)
+        files = {**with_sources(pages), **_sheets(pages)}
+        for name, content in {**former_files(files), **files}.items():
+            path = folder / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+    except OSError as error:
+        reason = error.strerror or str(error)
+        sentence = _("Coreto cannot write to the folder {folder}: {reason}", folder=folder, reason=reason)
+        return fail(sentence, FAILED, as_json=options.json)
+    first = str(folder / "README.md")
+    show(Done(_("All chapters are in {folder}. Begin with {file}.", folder=folder, file=first)), {"file": first},
+         as_json=options.json)  # fmt: skip
+    return DONE
+
+
+def _sheets(pages: dict[str, bytes]) -> dict[str, bytes]:
+    sheets = {}
+    for language in LANGUAGES:
+        with speaking(language):
+            for chapter in chapters(pages, language):
+                text = pages[chapter.path].decode()
+                if questions(text):
+                    lines = _sheet(chapter, text, COLUMNS_MAX)
+                    sheets[chapter.path.replace(".md", ".txt")] = "\n".join([*lines, ""]).encode()
+    return sheets
+
+
+def _sheet(chapter: Chapter, text: str, room: int) -> list[str]:
+    names = _("Names: {line}  Date: {short_line}", line="_" * (room // 2), short_line="_" * (room // 6))
+    lines = [*underlined(chapter.title), "", names]
+    for number, question in enumerate(questions(text), 1):
+        lines += ["", *hanging(f"{number}. ", question, room), *["", "   " + "_" * (room - 3)] * ANSWER_LINES]
+    return lines

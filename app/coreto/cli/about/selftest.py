@@ -1,0 +1,78 @@
+"""`coreto selftest`: checks whether the program works on this computer."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+
+import msgspec
+import zmq
+
+from coreto import __version__
+from coreto.cli.printing import show_data
+from coreto.cli.statuses import FAILED
+from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines
+from coreto.journal.sink import nowhere
+from coreto.net.own_address import LOOPBACK
+from coreto.net.security import Gatekeeper, make_key
+from coreto.net.sockets import connected_socket, end_context, inner_socket, make_context
+from coreto.output.control_characters import visible, write_lines
+from coreto.teaching.scenarios.reading import read
+from coreto.teaching.scenarios.run import RunOptions, run_scenario
+from coreto.texts import SENTENCES, Catalogue, _, choose_language
+
+SCENARIO = "coordinator-killed"
+KEY_MS = 5000
+"""Maximum wait for a message between two sockets with a key."""
+
+
+def run(options: argparse.Namespace) -> int:
+    """Check that no part of the program is missing, and run a scenario. Return 0 if everything works, 1 if not, 3 if
+    the computer is too slow."""
+    missing = _missing_part()
+    if missing:
+        return _conclude(options, {"passed": False, "version": __version__, "missing": missing}, [missing], FAILED)
+    scenario = read(SCENARIO, PromptRunner())
+    cluster = msgspec.structs.replace(scenario.cluster, processes=options.processes)
+    language = choose_language(options.lang, os.environ)
+    request = RunOptions(SCENARIO, language, PromptRunner(), lambda line: None, nowhere)
+    report = run_scenario(msgspec.structs.replace(scenario, cluster=cluster), request)
+    data = {"passed": report.verdict == "valid", "version": __version__, **report_data(report)}
+    return _conclude(options, data, list(report_lines(report)), STATUSES[report.verdict])
+
+
+def _conclude(options: argparse.Namespace, data: dict[str, object], lines: list[str], status: int) -> int:
+    if options.json:
+        show_data(data)
+        return status
+    works = _("Coreto {version} works on this machine.", version=__version__)
+    fails = _("Coreto {version} does not work on this machine.", version=__version__)
+    write_lines(sys.stdout, [*map(visible, lines), fails if status else works])
+    return status
+
+
+def _missing_part() -> str:
+    """Return an error message if an optional part of the program is missing, else an empty string."""
+    import coreto.prompt.screen.terminal  # only imported at a terminal
+
+    assert coreto.prompt.screen.terminal
+    code = "overloaded"
+    if Catalogue("pt").sentence(code) == SENTENCES[code]:
+        return _("The Portuguese translation is missing: reinstall Coreto.")
+    return "" if _can_use_key() else _("Encryption fails on this machine, so other machines cannot join its clusters.")
+
+
+def _can_use_key() -> bool:
+    context, key = make_context(), make_key()
+    keeper = Gatekeeper(context, key)
+    keeper.start()
+    try:
+        with inner_socket(context, zmq.ROUTER, [f"tcp://{LOOPBACK}:*"], "--bind", key) as inside:
+            address = inside.get_string(zmq.LAST_ENDPOINT)
+            with connected_socket(context, zmq.DEALER, address, patient=True, key=key) as member:
+                member.send(b"")
+                return bool(inside.poll(KEY_MS))
+    finally:
+        keeper.stop()
+        end_context(context)

@@ -1,0 +1,54 @@
+"""`coreto --version`: the release, the commit, and the number of everything that is stored or replicated."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+from coreto import __version__
+from coreto.texts import _
+
+GIT_SECONDS = 5.0
+"""Maximum wait for git."""
+_PACKAGE = Path(__file__).parents[2]
+
+
+def version_lines() -> list[str]:
+    """The first line is for programs, and has only the name and the release."""
+    numbers = ", ".join(f"{name} {number}" for name, number in formats().items())
+    return [
+        f"coreto {__version__}",
+        _("commit: {commit}", commit=commit() or "?"),
+        _("formats: {formats}", formats=numbers),
+    ]
+
+
+def formats() -> dict[str, int]:
+    """Return the newest format of each kind that this program reads. Servers of one cluster need the same `log`.
+
+    The numbers are repeated here because their modules would load most of Coreto. A test compares them.
+    """
+    return {
+        "log": 9,
+        "server.db": 9,
+        "reference.db": 1,
+        "backup": 1,
+        "journal": 3,
+        "scenario": 1,
+        "system.record": 3,
+        "lab.json": 1,
+    }
+
+
+def commit(package: Path = _PACKAGE) -> str:
+    """Return the commit that setup.py has noted in a built package, or that of the checkout; "" if it is unknown."""
+    noted, checkout = package / "commit.txt", package.parents[1]
+    if noted.is_file():
+        return noted.read_text("utf-8").strip()
+    if not (checkout / ".git").exists():  # git would answer for any repository further up
+        return ""
+    asked = ["git", "-C", str(checkout), "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
+    try:
+        return subprocess.run(asked, capture_output=True, text=True, timeout=GIT_SECONDS, check=False).stdout.strip()
+    except (OSError, subprocess.TimeoutExpired):
+        return ""

@@ -1,0 +1,1 @@
+"""The commands that use a cluster as its clients do."""

@@ -1,0 +1,186 @@
+"""`coreto bench`: measures the performance of a cluster."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+
+from coreto.benchmark.load import Job, run_job
+from coreto.benchmark.runs import (
+    OWN_ONLY,
+    Benchmark,
+    Figure,
+    Target,
+    Wanted,
+    about_machine,
+    as_csv,
+    as_json,
+    as_svg,
+    case_name,
+    measure,
+)
+from coreto.cli.commands import LOAD
+from coreto.cli.launch.role_options import there
+from coreto.cli.printing import say
+from coreto.cli.statuses import DONE, FAILED, USAGE, CommandError
+from coreto.cli.windows_console import obeys_escapes
+from coreto.journal.new_file import check_picture, picture_path, write_new
+from coreto.launcher import addresses as ports
+from coreto.net.own_address import LOOPBACK
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.render import render
+from coreto.output.results import Column, Rows
+from coreto.texts import _, choose_language
+
+BAR_CHARACTERS = 24
+
+
+def run_bench(options: argparse.Namespace) -> int:
+    """Run the measurements and print the results. Return 1 if a result is invalid, else 0."""
+    if options.work == LOAD:
+        return _run_load(options)
+    problem = _problem(options)
+    if problem:
+        raise CommandError(problem, USAGE)
+    progress = _Progress()
+    picture = picture_path(options.svg, say) if options.svg else None
+    try:
+        if picture:
+            check_picture(picture)
+        figures = measure(_course(options), progress.show)
+        if picture:
+            write_new(picture, as_svg(figures), say)
+    except OSError as error:
+        raise CommandError(str(error)) from None
+    finally:
+        progress.end()
+    write_lines(sys.stdout, _shown(figures, options))
+    return FAILED if any(figure.void for figure in figures) else DONE
+
+
+def _run_load(options: argparse.Namespace) -> int:
+    try:
+        job = msgspec.json.decode(options.job or "", type=Job)
+    except msgspec.DecodeError as error:
+        raise CommandError(
+            _("This program can only be started by `coreto bench`: {error}.", error=error), USAGE
+        ) from None
+    write_lines(sys.stdout, [msgspec.json.encode(run_job(job)).decode()])
+    return DONE
+
+
+class _Progress:
+    """Shows progress: as a bar on a terminal, otherwise as one line for every 10 %."""
+
+    def __init__(self) -> None:
+        self._on_terminal = obeys_escapes(sys.stderr)
+        self._tenth = 0
+
+    def show(self, done: int, total: int, following: str) -> None:
+        if self._on_terminal:
+            filled = BAR_CHARACTERS * done // total
+            bar = "#" * filled + "." * (BAR_CHARACTERS - filled)
+            sys.stderr.write(f"\r\x1b[K[{bar}] {done}/{total} {visible(following)}")
+            sys.stderr.flush()
+        elif done * 10 // total > self._tenth:
+            self._tenth = done * 10 // total
+            write_lines(sys.stderr, [f"{done}/{total}"])
+
+    def end(self) -> None:
+        if self._on_terminal:
+            sys.stderr.write("\r\x1b[K")
+            sys.stderr.flush()
+
+
+def _problem(options: argparse.Namespace) -> str:
+    if (options.host or options.broker) and options.work in OWN_ONLY:
+        return _(
+            "{work} kills or counts processes, so it has to start its own cluster: leave out --host.",
+            work=options.work,
+        )
+    if options.rate and options.work != "publish":
+        return _("--rate works with publish only, not with {work}.", work=options.work)
+    if options.data and not Path(options.data).is_dir():
+        return _("The folder {folder} does not exist: create it first, or leave out --data.", folder=options.data)
+    return ""
+
+
+def _course(options: argparse.Namespace) -> Benchmark:
+    folder = Path(options.data) if options.data else None
+    return Benchmark(
+        work=options.work,
+        wanted=Wanted(options.servers, options.processes, folder),
+        clients=options.clients,
+        window=options.window,
+        size=options.size,
+        subscribers=options.subscribers,
+        messages=options.messages,
+        rate=options.rate,
+        runs=options.runs,
+        seconds=options.seconds,
+        warmup=options.warmup,
+        running=_running(options),
+        language=choose_language(options.lang or os.environ.get("CORETO_LANG"), os.environ),
+    )
+
+
+def _running(options: argparse.Namespace) -> Target | None:
+    if not (options.host or options.broker):
+        return None
+    options.host = options.host or LOOPBACK
+    broker, proxy = there(options, options.broker, ports.BROKER), there(options, options.proxy_sub, ports.XPUB)
+    return Target(broker, proxy, Path(options.data or "."))
+
+
+def _shown(figures: Sequence[Figure], options: argparse.Namespace) -> list[str]:
+    if options.json:
+        return [as_json(figures)]
+    if options.csv:
+        return as_csv(figures).splitlines()
+    about = about_machine()
+    where = _("{cores} cores, {system}, Python {python}, SQLite {sqlite}, ZeroMQ {zeromq}", **about)
+    void = [
+        _("{case} has no valid result: {reason}", case=case_name(figure.case), reason=figure.void)
+        for figure in figures
+        if figure.void
+    ]
+    return [*render(_table(figures)), visible(where), *map(visible, void)]
+
+
+def _table(figures: Sequence[Figure]) -> Rows:
+    names = list(dict.fromkeys(name for figure in figures for name in figure.medians))
+    first = next(iter(names), "")
+    heads = [*figures[0].case, *names, f"{first} min", f"{first} max", "sync_ms", "load", "steal"]
+    rows = tuple(_row(figure, names, first) for figure in figures)
+    title = _(
+        "Runs for each median: {runs}. Rates are per second, latencies p50 to max in milliseconds.", runs=_runs(figures)
+    )
+    return Rows(title, tuple(Column(head, head) for head in heads), rows)
+
+
+def _runs(figures: Sequence[Figure]) -> int:
+    return len(figures[0].runs)
+
+
+def _row(figure: Figure, names: Sequence[str], first: str) -> tuple[object, ...]:
+    machine = [run.machine for run in figure.runs]
+    sync = max(state.sync_ms for state in machine)
+    loads = [state.load for state in machine if state.load is not None]
+    steals = [state.steal for state in machine if state.steal is not None]
+    around = (f"{sync:.2f}", f"{max(loads):.1f}" if loads else "", f"{max(steals):.1%}" if steals else "")
+    if figure.void:
+        return (*figure.case.values(), *["-"] * (len(names) + 2), *around)
+    spread = [values[first] for values in figure.good if first in values]
+    told = [*(figure.medians.get(name) for name in names), min(spread, default=None), max(spread, default=None)]
+    return (*figure.case.values(), *map(_number, told), *around)
+
+
+def _number(value: float | None) -> str:
+    if value is None:
+        return ""
+    return f"{value:.0f}" if abs(value) >= 100 else f"{value:.3g}"

@@ -1,0 +1,174 @@
+"""`coreto chat` and `coreto bot`: connect a user or bots to a running cluster."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from io import StringIO
+from pathlib import Path
+from typing import TextIO
+
+from coreto.cli.launch.role_options import default_folder, journal_there, there
+from coreto.cli.printing import CountingLine, say
+from coreto.cli.statuses import CommandError
+from coreto.client.bot import Bot
+from coreto.client.chat import NetworkChat
+from coreto.client.client import Client
+from coreto.client.errors import ClientError
+from coreto.launcher import addresses as ports
+from coreto.launcher.control_client import FarJournal
+from coreto.output.control_characters import write_lines
+from coreto.output.json_data import as_json, error_data
+from coreto.prompt.chat.saved_users import FileMemory
+from coreto.store.files import make_folder
+from coreto.texts import _
+from coreto.texts.user_text import UnreadableError, read_file
+
+REFUSED = 1
+SCRIPT_BYTES_MAX = 10_000_000
+"""Maximum size of a file with commands, in bytes."""
+NAME_LETTERS_MAX = 100
+"""Maximum letters of an address in the name of a folder."""
+STOP_SECONDS = 3.0
+"""Maximum wait for the last replies when the bots are stopped."""
+SLICE_SECONDS = 0.5
+"""Longest single wait, in seconds. Some systems do not deliver signals during a wait."""
+
+
+def read_script(file: str | None) -> TextIO | None:
+    """Read the commands in a file. Return None if no file is given; raise `CommandError` if it cannot be read."""
+    try:
+        return StringIO(read_file(Path(file), SCRIPT_BYTES_MAX)) if file else None
+    except (OSError, UnreadableError) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise CommandError(_("The script {file} cannot be read: {error}.", file=file, error=reason)) from None
+
+
+def run_chat(options: argparse.Namespace) -> int:
+    """Open a prompt and return its exit status."""
+    from coreto.prompt.run import run_prompt  # other programs that use this module start faster
+
+    script = read_script(options.script)
+    broker = there(options, options.broker, ports.BROKER)
+    chat = NetworkChat(
+        broker=broker,
+        proxy=there(options, options.proxy_sub, ports.XPUB),
+        reference=there(options, options.reference, ports.REFERENCE),
+        timestamp=options.timestamp,
+        is_reference_guessed=bool(options.broker) != bool(options.reference),
+        directory=options.directory,
+    )
+    folder, journal = _own_folder(), journal_there(options)
+    return run_prompt(
+        chat,
+        stdin=sys.stdin,
+        stdout=sys.stdout,
+        stderr=sys.stderr,
+        user=options.user,
+        channel=options.channel,
+        memory=FileMemory(folder / re.sub(r"\W+", "-", broker)[:NAME_LETTERS_MAX]) if folder else None,
+        script=script,
+        welcome=[_("Chat at {broker}. Type /help for the commands, /quit to leave.", broker=broker)],
+        history_file=folder / "history" if folder else None,
+        no_color=bool(os.environ.get("NO_COLOR")),
+        is_plain=options.plain,
+        as_data=options.json,
+        far_journal=FarJournal(journal, chat.directory) if journal else None,
+        if_empty=_("There is no input, so the chat is closing. Start it in a terminal, or give a file with --script."),
+    )
+
+
+def run_bot(options: argparse.Namespace) -> int:
+    """Run bots until each has sent the requested number of messages, or until they are stopped."""
+    broker = there(options, options.broker, ports.BROKER)
+    talkers = [_Talker(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
+    counting = CountingLine(sys.stderr)
+    for talker in talkers:
+        talker.thread.start()
+    try:
+        _watch(talkers, options.messages, counting)
+    finally:
+        counting.clear()
+        _stop(talkers)
+        sent, failed = _counts(talkers)
+        if options.json:
+            write_lines(sys.stdout, [as_json({"bots": len(talkers), "sent": sent, "failed": failed})])
+        else:
+            say(_("Bots sent {sent} messages; {failed} were refused or lost.", sent=sent, failed=failed))
+    return next((t.status for t in talkers if t.status), REFUSED if failed else 0)
+
+
+def _watch(talkers: Sequence[_Talker], messages: int | None, counting: CountingLine) -> None:
+    alive = list(talkers)
+    while alive:
+        alive[0].thread.join(SLICE_SECONDS)
+        for ended in [talker for talker in alive if not talker.thread.is_alive()]:
+            alive.remove(ended)
+            if ended.error is not None:
+                counting.clear()
+                ended.print_error()
+        if messages is not None:
+            done, total = sum(_counts(talkers)), messages * len(talkers)
+            counting.show(_("{done} of {total} messages", done=done, total=total))
+
+
+def _counts(talkers: Sequence[_Talker]) -> tuple[int, int]:
+    return sum(t.bot.sent for t in talkers), sum(t.bot.failed for t in talkers)
+
+
+class _Talker:
+    def __init__(self, broker: str, name: str, options: argparse.Namespace) -> None:
+        self._client = Client(
+            broker,
+            timestamp=options.timestamp,
+            through="server" if options.direct else "either",
+            reference="" if options.broker else there(options, None, ports.REFERENCE),
+            directory=options.directory,
+        )
+        self.bot = Bot(self._client, name, options.rate, options.messages)
+        self._as_data = options.json
+        self.error: ClientError | None = None
+        """The error that stopped the bot."""
+        self.thread = threading.Thread(target=self._run, name=f"coreto-{name}", daemon=True)
+
+    def _run(self) -> None:
+        try:
+            self.bot.run()
+        except ClientError as error:
+            self.error = error
+        finally:
+            self._client.close()
+
+    @property
+    def status(self) -> int:
+        return self.error.status if self.error is not None else 0
+
+    def print_error(self) -> None:
+        assert self.error is not None
+        if self._as_data:
+            write_lines(sys.stdout, [as_json({"bot": self.bot.name, **error_data(self.error, self.status)})])
+        else:
+            say(_("{name} stopped: {reason}", name=self.bot.name, reason=self.error))
+
+
+def _stop(talkers: Sequence[_Talker]) -> None:
+    """Stop the bots. If a bot is still waiting for a reply after `STOP_SECONDS`, it runs until the process exits."""
+    deadline = time.monotonic() + STOP_SECONDS
+    for talker in talkers:
+        talker.bot.stop()
+    for talker in talkers:
+        talker.thread.join(max(0.0, deadline - time.monotonic()))
+
+
+def _own_folder() -> Path | None:
+    folder = default_folder("chat")
+    try:
+        make_folder(folder)
+    except OSError:
+        return None
+    return folder

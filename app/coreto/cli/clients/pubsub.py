@@ -1,0 +1,106 @@
+"""`coreto pub` and `coreto sub`: publish and subscribe through the proxy, without the servers."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+import time
+
+from coreto.cli.launch.role_options import there
+from coreto.cli.printing import say
+from coreto.client.direct_requests import publish_direct, subscribed_socket
+from coreto.launcher import addresses as ports
+from coreto.net.sockets import end_context, make_context
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.render import render_spoken
+from coreto.output.results import Spoken
+from coreto.output.tables import clock_time
+from coreto.texts import _
+from coreto.wire.codec import UndecodableError, decode
+from coreto.wire.publication import (
+    SERVERS_TOPIC,
+    Announcement,
+    Publication,
+    read_announcement,
+    read_publication,
+    write_publication,
+)
+
+PUBLISHER = "coreto pub"
+"""The author of messages from `pub`. It is not a valid user name."""
+SLICE_MS = 1000
+"""Longest single wait, in milliseconds. Some systems do not deliver signals during a wait."""
+
+
+def run_pub(options: argparse.Namespace) -> int:
+    """Publish one message through the proxy."""
+    address = there(options, options.proxy, ports.XSUB)
+    item = Publication(options.topic, False, PUBLISHER, options.text, 0, 0, "", time.time(), 1)
+    context = make_context()
+    try:
+        heard = publish_direct(context, address, write_publication(item), key=options.join)
+    finally:
+        end_context(context)
+    sentences = [
+        _("Published on the proxy only: no server has stored the message, and readers see it marked as not confirmed."),
+        "" if heard else _("No program is subscribed to {topic} at the moment.", topic=options.topic),
+    ]
+    say(" ".join(filter(None, sentences)))
+    return 0
+
+
+def run_sub(options: argparse.Namespace) -> int:
+    """Print every publication on the topics, until the command is stopped."""
+    address = there(options, options.proxy_sub, ports.XPUB)
+    context = make_context()
+    try:
+        socket = subscribed_socket(context, address, options.topics)
+        topics = ", ".join(topic or _("everything") for topic in options.topics)
+        say(_("Receiving publications from {address}: {topics}. Press Ctrl-C to stop.", address=address, topics=topics))
+        while True:
+            if socket.poll(SLICE_MS):
+                _show(socket.recv_multipart(), options)
+    finally:
+        context.destroy(linger=0)
+
+
+def _show(frames: list[bytes], options: argparse.Namespace) -> None:
+    """Print a message if its topic was requested.
+
+    ZeroMQ also delivers messages with longer topics that begin with a requested one.
+    """
+    topic = frames[0].decode("utf-8", "replace") if len(frames) > 1 else frames[0].decode("utf-8", "replace").split()[0]
+    if topic not in options.topics and "" not in options.topics:
+        return
+    write_lines(sys.stdout, [_json(topic, frames)] if options.json else _text(topic, frames))
+
+
+def _json(topic: str, frames: list[bytes]) -> str:
+    try:
+        body = decode(frames[-1])[0]
+    except UndecodableError:
+        body = frames[-1].decode("utf-8", "replace")
+    return json.dumps({"topic": topic, "body": body}, ensure_ascii=False, default=repr)
+
+
+def _text(topic: str, frames: list[bytes]) -> list[str]:
+    announced = read_announcement(frames)
+    if announced is not None:
+        return [_announcement(announced)]
+    try:
+        item = read_publication(frames[0], frames[-1])
+    except UndecodableError:
+        return [visible(b" ".join(frames).decode("utf-8", "replace"))]
+    return render_spoken(Spoken(topic, item.user, item.message, item.time, direct=item.direct, confirmed=item.seq > 0))
+
+
+def _announcement(item: Announcement) -> str:
+    sentence = _(
+        "{topic}: {name} (rank {rank}) announces itself as coordinator, epoch {epoch}",
+        topic=SERVERS_TOPIC,
+        name=item.coordinator,
+        rank=item.rank or "-",
+        epoch=item.epoch or "-",
+    )
+    return f"{clock_time(item.time)} {visible(sentence)}"

@@ -1,0 +1,49 @@
+"""Prints the events of a cluster that runs without a prompt."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from datetime import datetime
+
+import msgspec
+
+from coreto.cli.printing import say
+from coreto.journal.event import Event
+from coreto.journal.events import (
+    FaultChanged,
+    Halted,
+    MembersChanged,
+    RoleChanged,
+    RoleEnded,
+    RoleStarted,
+    ServerListed,
+    Suspected,
+)
+from coreto.journal.sink import Sink, nowhere
+from coreto.journal.traffic_events import Traffic
+from coreto.output.control_characters import write_lines
+from coreto.views.event_descriptions import say as sentence_for
+
+TOLD = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
+
+
+def event_log(options: argparse.Namespace) -> Sink:
+    """Return the function that prints the events of `coreto up`: as JSON with --events-json, else as sentences.
+
+    If `coreto up` opens a prompt, no sentences are printed.
+    """
+    if options.events_json:
+        return _print_as_json
+    return _say if options.no_repl else nowhere
+
+
+def _say(event: Event) -> None:
+    if isinstance(event, TOLD) or (isinstance(event, RoleChanged) and event.state == "coordinator"):
+        moment = datetime.fromtimestamp(event.time).strftime("%H:%M:%S")
+        say(f"{moment} {sentence_for(event)}.")
+
+
+def _print_as_json(event: Event) -> None:
+    if not isinstance(event, Traffic):
+        write_lines(sys.stdout, [msgspec.json.encode(event).decode()])

@@ -1,0 +1,91 @@
+"""Completes the flags of `coreto up` with what its data folder remembers of a lab."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from contextlib import suppress
+
+from coreto.cli.launch.role_options import cluster_folder
+from coreto.cli.printing import say
+from coreto.cli.statuses import USAGE, CommandError
+from coreto.launcher.arrangement import read_arrangement
+from coreto.launcher.folder import DataFolder
+from coreto.launcher.key_file import KEY_FILE, TEACHER_KEY_FILE, read_key
+from coreto.launcher.taking_over import take_over
+from coreto.net.own_address import LOOPBACK, has_address, room_host
+from coreto.net.security import is_open
+from coreto.net.sockets import end_context, make_context
+from coreto.store.database import StoreError
+from coreto.texts import _
+
+EVERYWHERE = "0.0.0.0"
+
+
+def with_lab(given: argparse.Namespace) -> argparse.Namespace:
+    """Return a copy of the options, in which the folder's memory replaces the defaults.
+
+    The copy also has `is_lab`, `preferred` (see `Addresses`) and `seeds` (see `Plan`).
+    """
+    options = argparse.Namespace(**vars(given), is_lab=False, preferred="", seeds=())
+    folder = DataFolder(cluster_folder(options.data))
+    if options.take_over and options.ephemeral:
+        raise CommandError(_("A first machine needs a data folder: leave out --ephemeral."), USAGE)
+    was_open = not options.ephemeral and os.path.exists(folder.path / KEY_FILE)  # noqa: PTH110 -- never raises
+    if (options.take_over or was_open) and folder.take():
+        try:
+            if options.take_over:
+                _take_over(options, folder)
+            with suppress(StoreError):  # the start reports it
+                _recall(options, folder)
+        finally:
+            folder.release()
+    elif options.take_over:
+        raise CommandError(_("The servers in {folder} are running: stop them first.", folder=folder.path))
+    return options
+
+
+def _recall(options: argparse.Namespace, folder: DataFolder) -> None:
+    """Loopback stays the default, unless the cluster cannot work without other machines."""
+    births = folder.births()
+    if not births:
+        return
+    arrangement = read_arrangement(folder.path, births[0].cluster)
+    has_far_voters = any(is_open(voter.address) for voter in folder.voters_elsewhere(births))
+    options.is_lab = has_far_voters or bool(options.take_over) or (arrangement is not None and arrangement.has_joined)
+    remembered: dict[str, object] = {"servers": len(births)} if options.is_lab or arrangement else {}
+    if options.is_lab:
+        listened = arrangement.listen if arrangement and arrangement.listen else EVERYWHERE
+        remembered["listen"] = listened if has_address(listened) else room_host()
+    if options.is_lab and arrangement is not None:
+        first = arrangement.first
+        remembered |= {"preferred": first.host, "base_port": first.base_port, "client_rate": first.client_rate}
+    vars(options).update({name: value for name, value in remembered.items() if name not in options.chosen})
+
+
+def _take_over(options: argparse.Namespace, folder: DataFolder) -> None:
+    key = options.lab_key or read_key(folder.path)
+    teacher = options.teacher or read_key(folder.path, TEACHER_KEY_FILE)
+    if key is None:
+        message = _(
+            "--take-over needs the codes that /invite teacher showed: add --join CODE --teacher CODE. The join code "
+            "is also in the file cluster.key in the data folder of each server."
+        )
+        raise CommandError(message, USAGE)
+    context = make_context()
+    try:
+        live = take_over(context, folder, options.take_over, options.base_port, key, teacher)
+    finally:
+        end_context(context)
+    options.seeds = tuple(server.address for server in live)
+    names = ", ".join(server.name for server in live)
+    if teacher is not None:
+        say(_("This is the first machine of the lab now. These servers are told to follow it: {names}.", names=names))
+    else:
+        say(
+            _(
+                "Without --teacher, no server follows by itself: restart {names}, one at a time, with --host {host}.",
+                names=names,
+                host=options.listen if options.listen not in (LOOPBACK, EVERYWHERE) else room_host(),
+            )
+        )

@@ -1,0 +1,242 @@
+"""The addresses, data folders and keys of the roles, from the flags (architecture.md §5: loopback by default)."""
+
+from __future__ import annotations
+
+import argparse
+import hashlib
+import json
+from collections.abc import Sequence
+from contextlib import ExitStack
+from pathlib import Path
+
+from coreto.cli.printing import say
+from coreto.cli.statuses import USAGE, CommandError
+from coreto.core.broker.rate_limit import CLIENT_RATE
+from coreto.launcher import addresses as ports
+from coreto.launcher.key_file import own_key, own_secret, read_key
+from coreto.net.own_address import (
+    EVERY_INTERFACE,
+    INTERNET,
+    LOOPBACK,
+    host_of,
+    is_known,
+    is_loopback,
+    own_host,
+    room_host,
+)
+from coreto.net.security import PEER_PORT_STEP, PORT_MAX, ClusterKey, is_network_trusted, is_open, trust_network
+from coreto.store.files import make_folder
+from coreto.texts import _
+
+FOLDER_DIGITS = 16
+"""Digits of the hash in the name of a server's folder."""
+
+
+def there(options: argparse.Namespace, given: str | None, port: int) -> str:
+    """Return the address of another role: the address given with the role's flag, else the role's default port on the
+    host given with --host."""
+    return given or f"tcp://{options.host}:{_base_port(options) + port}"
+
+
+def journal_there(options: argparse.Namespace) -> str:
+    """Return the address of the journal that `coreto up` serves, or an empty string if the cluster does not use the
+    default ports."""
+    return "" if options.reference else there(options, None, ports.JOURNAL)
+
+
+def here(options: argparse.Namespace, given: Sequence[str] | None, *places: int) -> list[str]:
+    """Return the addresses that a role binds to: those given with the role's flag, else the role's default ports on the
+    host given with --listen, or on loopback."""
+    host = options.listen or LOOPBACK
+    return list(given or (f"tcp://{host}:{_base_port(options) + port}" for port in places))
+
+
+def server_port(options: argparse.Namespace, rank: int, host: str, claims: ExitStack | None = None) -> str:
+    """Return the port for a server that binds to `host`, or `*` if the system should choose one.
+
+    `rank` is 0 for a server that joins an existing cluster. With `claims`, its port is reserved.
+    """
+    if rank:
+        return str(_base_port(options) + ports.FIRST_SERVER + rank)
+    usual = [] if is_loopback(host) else [_base_port(options) + offset for offset in ports.JOINED]
+    pairs = [(port, port + PEER_PORT_STEP) for port in usual if port + PEER_PORT_STEP <= PORT_MAX]
+    free = (port for port, inner in pairs if ports.is_free(host, port) and ports.is_free(host, inner))
+    return str(next((port for port in free if claims is None or ports.claim(port, claims)), "*"))
+
+
+def known_host(options: argparse.Namespace, bound: str, towards: str) -> str:
+    """Return the host at which other programs can reach a role that binds to the address `bound`.
+
+    If `bound` means all interfaces, return this computer's address on the route to `towards`.
+    """
+    host = host_of(bound)
+    if options.advertise:
+        return str(options.advertise)
+    return own_host(towards) if host in EVERY_INTERFACE else host
+
+
+def known_as(options: argparse.Namespace, bound: str, towards: str) -> str:
+    """Return the address at which other programs can reach a bound socket."""
+    return f"tcp://{known_host(options, bound, towards)}:{bound.rpartition(':')[2]}"
+
+
+def listening(options: argparse.Namespace, name: str, binds: Sequence[str], towards: str = INTERNET) -> str:
+    """Return a notice with the address at which a role can be reached."""
+    sentence = _("{name} is listening on {addresses}.", name=name, addresses=", ".join(binds))
+    open_ones = [bound for bound in binds if not is_loopback(host_of(bound))]
+    if not open_ones:
+        return sentence
+    host = known_host(options, open_ones[0], towards)
+    return " ".join([sentence, _("Other machines can connect to this one at {host}.", host=host), *_what_is_open(name)])
+
+
+def _what_is_open(name: str) -> list[str]:
+    sentences = {
+        "broker": _("Anybody on the same network can read every channel, and use any name that is not protected."),
+        "proxy": _("Anybody on the same network can read everything that is published."),
+        "reference": _(
+            "Anybody on the same network can see the list of servers and add a server to it; messages are not affected."
+        ),
+    }
+    return [sentences[name]] if name in sentences else []
+
+
+def unreachable(known: str, others: Sequence[str]) -> str:
+    """Return an error message if a server in `others` is on another computer and cannot connect to this server's
+    address `known`, else an empty string."""
+    far = [address for address in others if not is_loopback(host_of(address))]
+    if not far or not is_loopback(host_of(known)):
+        return ""
+    return _(
+        "{far} is on another machine, and cannot reach this server at {known}: choose an address with --listen "
+        "(for example: --listen 0.0.0.0).",
+        far=far[0],
+        known=known,
+    )
+
+
+def unknown_host(options: argparse.Namespace) -> str:
+    """Return an error message if this computer cannot resolve the name given with --host, else an empty string."""
+    if is_known(options.host):
+        return ""
+    return _(
+        "This machine does not know a host called {host}: check the spelling, or write its address "
+        "(for example: 192.168.0.7).",
+        host=options.host,
+    )
+
+
+def _base_port(options: argparse.Namespace) -> int:
+    return int(options.base_port)
+
+
+def client_rate(options: argparse.Namespace, hosts: Sequence[str]) -> float:
+    """Return the maximum requests per second from one client, or 0 for no limit.
+
+    Without the flag, there is a limit only if other computers can connect.
+    """
+    if options.client_rate is not None:
+        return float(options.client_rate)
+    return 0.0 if all(is_loopback(host) for host in hosts) else CLIENT_RATE
+
+
+def cluster_folder(given: str | None = None) -> Path:
+    """Return the data folder of `coreto up`: the given one, else the usual folder for program data on this system."""
+    from platformdirs import user_data_dir
+
+    return Path(given or user_data_dir("coreto", appauthor=False))
+
+
+def server_folder(name: str) -> Path:
+    """Return the default data folder of a server that was started separately."""
+    # The name may contain a slash, so it cannot be used as a folder name.
+    return default_folder(f"server-{hashlib.sha256(name.encode()).hexdigest()[:FOLDER_DIGITS]}")
+
+
+def secret_file() -> Path:
+    """Return the file with the secret that all programs of one user share."""
+    return default_folder("owner.secret")
+
+
+def own_routing_id() -> bytes:
+    """Return a routing id that proves to the broker that this program belongs to the cluster's owner. If the file with
+    the owner's secret cannot be created, return an empty id."""
+    owner = own_secret(secret_file())
+    return owner.new_routing_id() if owner else b""
+
+
+def default_folder(role: str) -> Path:
+    """Return the default data folder of a role that was started separately."""
+    return cluster_folder().with_name("coreto-roles") / role
+
+
+def run_key(options: argparse.Namespace) -> int:
+    """Print a cluster's join code; create it if there is none."""
+    folder = cluster_folder(options.data)
+    try:
+        make_folder(folder)
+        code = own_key(folder).code
+    except OSError as error:
+        message = _("The folder {folder} cannot be created ({error}): choose another with --data.", folder=folder,
+                    error=error.strerror)  # fmt: skip
+        raise CommandError(message) from None
+    print(json.dumps({"join": code, "data": str(folder)}) if options.json else code)
+    if not options.json:
+        flags = ("--host", room_host(), "--join", code, "--name", "NAME")
+        say(_("On the other machine: {command}", command=" ".join(["coreto", "server", *flags])))
+        say(_("Anybody with this code can also disrupt the cluster: share it only with people you trust."))
+    return 0
+
+
+def role_key(options: argparse.Namespace, folder: Path | None = None) -> ClusterKey | None:
+    """Return the key for a role: from --join, from its parent process, or from its folder; raise `KeyFileError` if the
+    key cannot be read. With --no-key there is none, and the process trusts its network from now on."""
+    if getattr(options, "no_key", False):
+        if options.join is not None:
+            raise CommandError(_("--no-key and --join exclude each other: leave out one of them."), USAGE)
+        trust_network()
+        return None
+    if options.join is not None:
+        key: ClusterKey = options.join
+        return key
+    if options.key_folder:
+        return read_key(Path(options.key_folder))
+    return read_key(folder) if folder is not None else None
+
+
+def running_key(folder: Path, broker: str) -> ClusterKey | None:
+    """Return the key that the cluster in a folder requires, or None if only this computer can reach the `broker`. Raise
+    `KeyFileError` if the key cannot be read."""
+    return read_key(folder) if is_open(broker) else None
+
+
+def lacks_key(key: ClusterKey | None, others: Sequence[str]) -> str:
+    """Return an error message if `others` contains an address on another computer, but there is no key; else an empty
+    string."""
+    far = [address for address in others if not is_loopback(host_of(address))]
+    if not far or key is not None or is_network_trusted():
+        return ""
+    return _(
+        "{far} is on another machine and requires the cluster key. Run `coreto key` on that machine, then pass its "
+        "code here with --join CODE.",
+        far=far[0],
+    )
+
+
+def invitation(host: str, base_port: int) -> list[str]:
+    """Return lines that explain to other people how they can join this cluster.
+
+    A whole class may see these lines, so they do not contain the join code.
+    """
+    return [
+        _(
+            "Anybody on the same network can read every channel, and use any name that is not protected, with its "
+            "direct messages; listen on 127.0.0.1 if that is not what you want."
+        ),
+        _("To chat from another machine:"),
+        "    " + ports.joining_command("chat", host, base_port),
+        _(
+            "To run a server on another machine, you need a code: type /invite server here, or run `coreto key` in "
+            "another terminal."
+        ),
+    ]

@@ -1,0 +1,396 @@
+"""Runs one role as a program until it is stopped."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import signal
+import threading
+import time
+from collections.abc import Callable, Sequence
+from datetime import datetime
+from pathlib import Path
+
+from coreto.cli.launch.role_options import secret_file
+from coreto.cli.printing import say
+from coreto.cli.statuses import DONE, FAILED, INTERNAL
+from coreto.cli.viewing.journal_output import journal_to
+from coreto.journal.events import AddressChanged, Event, FilesScarce, VoterMissing
+from coreto.journal.file import fan_out
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink, nowhere
+from coreto.launcher.child import ChildEnded, ChildMarked, ChildReady, Steering
+from coreto.launcher.collector import tune_collector
+from coreto.launcher.first_machine import Following
+from coreto.launcher.key_file import own_secret
+from coreto.launcher.notices import notice
+from coreto.launcher.reporting import KILL, START, Reporting
+from coreto.launcher.server_messages import ServerMessages
+from coreto.launcher.signals import ending
+from coreto.launcher.surroundings import Surroundings
+from coreto.net.open_file_limit import files_max
+from coreto.net.own_address import EVERY_INTERFACE, INTERNET, LOOPBACK, host_of, is_loopback, own_host
+from coreto.net.role_commands import FirstMachine, Moved, read_order, write_order
+from coreto.net.security import PEER_PORT_STEP, ClusterKey, Gatekeeper
+from coreto.net.sockets import AddressError, Context, end_context, make_context, mark_restarted
+from coreto.net.worker import STOP, KilledError, Worker
+from coreto.roles.role import HaltError
+from coreto.roles.server import ServerRole
+from coreto.texts import ExplainedError, _
+
+SLICE_SECONDS = 1.0
+"""Longest single wait, in seconds. Some systems do not deliver signals during a wait."""
+
+Maker = Callable[[Context, Sink], Worker]
+Described = Callable[[Worker], str]
+
+
+def run_role(
+    make: Maker,
+    describe: Described,
+    options: argparse.Namespace,
+    binds: Sequence[str],
+    *,
+    folder: Path | None = None,
+    moves: bool = False,
+    key: ClusterKey | None = None,
+    journal: str = "",
+    following: Following | None = None,
+) -> int:
+    """Run a role until it is stopped, and return the exit status.
+
+    `describe` returns a notice with the role's address. If there is a `key`, the role's internal sockets accept only
+    connections that use it. A server that joined a running `coreto up` sends its events to the address `journal`,
+    and `following` knows where that machine is.
+
+    The program also watches the free space of `folder`. If `moves` is true and this computer's address in `binds`
+    changes, the role binds to the new address.
+    """
+    if options.restarted:
+        mark_restarted()
+    with journal_to(options.journal, options.command, older_forms=options.older_forms) as sink:
+        detailed = options.detailed or options.journal is not None
+        around = Surroundings(options.command, folder, *_address_to_watch(options, binds, moves=moves))
+        made: _Running = _Steered(make, key) if options.steered else _OnScreen(make, describe, around, key)
+        if journal and following and not options.steered:
+            made = _Joined(make, describe, around, key, options.name, journal, following)
+        return made.run(sink, detailed=detailed)
+
+
+def _address_to_watch(options: argparse.Namespace, binds: Sequence[str], *, moves: bool) -> tuple[str, bool]:
+    """Return which address of this computer to watch for changes, and whether the role can bind to a new address.
+
+    If there is nothing to watch, return loopback.
+    """
+    host = next((host_of(bound) for bound in binds if not is_loopback(host_of(bound))), LOOPBACK)
+    if options.advertise or options.steered:
+        return LOOPBACK, False
+    return (own_host(INTERNET), True) if host in EVERY_INTERFACE else (host, moves)
+
+
+class _Running:
+    """Runs a role until it is stopped. The subclasses decide where the role's events go."""
+
+    def __init__(self, make: Maker, key: ClusterKey | None) -> None:
+        self._make = make
+        self._key = key
+        self._over = threading.Event()
+
+    def run(self, journal: Sink, *, detailed: bool) -> int:
+        self._context = make_context()
+        self._detailed = detailed
+        self._gatekeeper = gatekeeper = Gatekeeper(self._context, self._key) if self._key else None
+        if gatekeeper:
+            gatekeeper.start()
+        self._everybody = fan_out(self.sink(), journal)
+        self._role = self._make_role()
+        try:
+            return self.live()
+        finally:
+            ending()
+            self._role.stop()
+            ended = self._role.join()
+            self.end()
+            if gatekeeper:
+                gatekeeper.stop()
+            if ended:
+                end_context(self._context)
+
+    def _make_role(self) -> Worker:
+        role = self._make(self._context, self._everybody)
+        role.detailed = self._detailed
+        role.on_files_scarce = _once(lambda: self._tell_files_scarce(role))
+        role.on_end = lambda ended: self._over.set()
+        return role
+
+    def _tell_files_scarce(self, role: Worker) -> None:
+        event = FilesScarce(role="cluster", name=role.name, most=files_max())
+        Recorder(role.name, self._everybody).note(event)
+
+    def sink(self) -> Sink:
+        return nowhere
+
+    def begun(self, role: Worker) -> None:
+        """Prepare to receive commands for the role."""
+
+    def started(self, role: Worker) -> None:
+        """Report that the role is running."""
+
+    def report_changes(self, role: Worker) -> None:
+        """Report changes on this computer: a new address, a full disk, a wrong clock."""
+
+    def ended(self, sentence: str, error: BaseException) -> None:
+        """Report why the role failed."""
+
+    def end(self) -> None:
+        """Clean up after the role has stopped."""
+
+    def live(self) -> int:
+        role = self._role
+        try:
+            role.begin()
+            self.begun(role)
+            role.wait_ready()
+        except Exception as error:
+            return self._failed(role, error)
+        self.started(role)
+        tune_collector()
+        while not self._over.wait(SLICE_SECONDS):
+            self.report_changes(role)
+        return DONE if role.failure is None else self._failed(role, role.failure)
+
+    def _failed(self, role: Worker, error: BaseException) -> int:
+        explained = isinstance(error, ExplainedError)
+        if isinstance(error, HaltError):
+            sentence = _(
+                "{name} stopped for good: {reason}. Its files were left unchanged.", name=role.name, reason=error
+            )
+        elif explained:
+            sentence = str(error)
+        else:
+            sentence = _(
+                "{name} stopped because of a bug in Coreto ({reason}): start it again, and report this.",
+                name=role.name,
+                reason=repr(error),
+            )
+        self.ended(sentence, error)
+        return FAILED if explained else INTERNAL
+
+
+class _OnScreen(_Running):
+    """A role that the user started directly; it prints its events."""
+
+    def __init__(self, make: Maker, describe: Described, surroundings: Surroundings, key: ClusterKey | None) -> None:
+        super().__init__(make, key)
+        self._describe = describe
+        self._surroundings = surroundings
+        self._life: ServerMessages | None = None
+
+    def sink(self) -> Sink:
+        return _say_notice
+
+    def started(self, role: Worker) -> None:
+        say(self._describe(role))
+        self._recorder = Recorder(role.name, self._everybody)
+        self._life = ServerMessages(role.name, self._ports(role.address)) if isinstance(role, ServerRole) else None
+
+    def _ports(self, address: str) -> list[int]:
+        port = int(address.rpartition(":")[2])
+        return [port, port + PEER_PORT_STEP] if self._key else [port]
+
+    def report_changes(self, role: Worker) -> None:
+        if self._life is not None and isinstance(role, ServerRole):
+            for sentence in self._life.tell(role.status, time.monotonic(), has_faults=not role.faults.is_empty):
+                _say_with_time(sentence)
+        for event in self._surroundings.look(time.monotonic()):
+            self._recorder.note(event)
+            if isinstance(event, AddressChanged) and event.followed and event.host:
+                role.tell(write_order(Moved(event.former, event.host)))
+
+    def ended(self, sentence: str, error: BaseException) -> None:
+        say(sentence)
+
+
+class _Joined(_OnScreen):
+    """A server that joined a running `coreto up`. It sends its events to that process, which can inject faults into the
+    server."""
+
+    def __init__(
+        self,
+        make: Maker,
+        describe: Described,
+        surroundings: Surroundings,
+        key: ClusterKey | None,
+        name: str,
+        journal: str,
+        following: Following,
+    ) -> None:
+        super().__init__(make, describe, surroundings, key)
+        self._name = name
+        self._journal = journal
+        self._following = following
+        self._host = following.host
+        """The first machine that this server reports to."""
+        self._was_ended = False
+        """Whether a command has stopped the server since its latest start."""
+        self._start_again = threading.Event()
+
+    def sink(self) -> Sink:
+        owner = own_secret(secret_file())
+        self._reporting = Reporting(self._context, self._name, self._journal, self._key, owner, self._obey)
+        self._reporting.on_contact = self._say_contact
+        self._reporting.on_alone = self._go_on_alone
+        self._following.on_change = self._follow
+        return fan_out(self._say_notice, self._reporting.record)
+
+    def _say_notice(self, event: Event) -> None:
+        is_useless = isinstance(event, VoterMissing) and self._has_lost_first_machine  # nobody can type its advice
+        if not is_useless:
+            _say_notice(event)
+
+    @property
+    def _has_lost_first_machine(self) -> bool:
+        return self._reporting.is_alone and bool(self._following.teacher)
+
+    def _go_on_alone(self) -> None:
+        if self._was_ended or isinstance(self._role.failure, KilledError):  # nobody is left to type /restart
+            self._start_again.set()
+        if self._has_lost_first_machine:
+            _say_with_time(
+                _(
+                    "The first machine ({first}) does not answer. While a majority of the voters runs, people can "
+                    "chat with `coreto chat --host {host}`. If that machine is lost, the teacher replaces it with "
+                    "`coreto up --take-over {host}`.",
+                    first=self._host,
+                    host=own_host(self._host),
+                )
+            )
+
+    def _follow(self) -> None:
+        following = self._following
+        if self._gatekeeper:
+            self._gatekeeper.teacher = following.teacher
+        if order := following.order():
+            self._role.tell(write_order(order))
+        if following.host != self._host:
+            self._host = following.host
+            self._reporting.tell(self._host.encode())
+            _say_with_time(
+                _("The first machine is at {host} now, and {name} follows it.", host=self._host, name=self._name)
+            )
+
+    def live(self) -> int:
+        self._reporting.start()
+        while True:
+            status = super().live()
+            self._reporting.is_running = False
+            if not self._was_ended and not isinstance(self._role.failure, KilledError):
+                return status
+            self._role.join()
+            _say_with_time(
+                _(
+                    "{name} was stopped from the terminal where `coreto up` is running: type /restart {name} there to "
+                    "start it again.",
+                    name=self._name,
+                )
+            )
+            while not self._start_again.wait(SLICE_SECONDS):
+                pass
+            self._start_again.clear()
+            self._over.clear()
+            self._was_ended = False
+            self._role = self._make_role()
+
+    def started(self, role: Worker) -> None:
+        super().started(role)
+        self._follow()
+        self._reporting.is_running = True
+
+    def end(self) -> None:
+        """Send the events that have not been sent yet."""
+        self._reporting.stop()
+        self._reporting.join()
+
+    def _failed(self, role: Worker, error: BaseException) -> int:
+        return DONE if isinstance(error, KilledError) else super()._failed(role, error)
+
+    def _make_role(self) -> Worker:
+        role = super()._make_role()
+        role.on_mark = self._reporting.marked
+        assert isinstance(role, ServerRole)
+        role.on_teacher = self._following.on_call
+        return role
+
+    def _obey(self, order: bytes) -> None:
+        """Carry out a command. Called in the thread that sends the events."""
+        if order == START:
+            self._start_again.set()
+        elif order in (KILL, STOP):
+            self._was_ended = True
+            self._role.kill() if order == KILL else self._role.stop()
+        elif isinstance(first := read_order(order), FirstMachine):
+            self._following.on_greeting(first)
+        else:
+            self._role.tell(order)
+
+    def _say_contact(self) -> None:
+        say(
+            _(
+                "From the prompt of `coreto up` at {host}, people can see what happens to {name}, and can kill, "
+                "pause or disconnect it. They can do nothing else on this machine.",
+                host=self._host,
+                name=self._name,
+            )
+        )
+
+
+def _once(act: Callable[[], None]) -> Callable[[], None]:
+    left = [act]
+    return lambda: left.pop()() if left else None
+
+
+def _say_notice(event: Event) -> None:
+    if sentence := notice(event):
+        _say_with_time(sentence)
+
+
+def _say_with_time(sentence: str) -> None:
+    say(f"{datetime.now():%H:%M:%S} {sentence}")
+
+
+class _Steered(_Running):
+    """A role that runs as a child process of `coreto up --processes`."""
+
+    def __init__(self, make: Maker, key: ClusterKey | None) -> None:
+        super().__init__(make, key)
+        self._steering = Steering()
+
+    def begun(self, role: Worker) -> None:
+        """Carry out commands from the parent, and stop when the parent closes the pipe."""
+        role.on_perish = _die
+        role.on_mark = lambda number: self._steering.report(ChildMarked(number))
+        self._steering.watch(role.tell, self._over.set)
+
+    def sink(self) -> Sink:
+        return self._steering.report
+
+    def started(self, role: Worker) -> None:
+        self._steering.report(ChildReady())
+
+    def ended(self, sentence: str, error: BaseException) -> None:
+        """Report to the parent why the role stopped; the parent prints the reason. After a crash, print the details
+        here, because the parent does not get them."""
+        if isinstance(error, ExplainedError):
+            self._steering.report(ChildEnded(sentence, isinstance(error, HaltError)))
+        else:
+            say(sentence)
+
+    def _failed(self, role: Worker, error: BaseException) -> int:
+        if isinstance(error, AddressError):
+            error.flag = "--base-port"
+        return super()._failed(role, error)
+
+
+def _die() -> None:
+    """End this process immediately, as if the power had failed."""
+    os.kill(os.getpid(), getattr(signal, "SIGKILL", signal.SIGTERM))

@@ -1,0 +1,169 @@
+"""`coreto exec`, `status`, `watch` and `wait`: control a running cluster."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager
+from datetime import datetime
+from typing import Any
+
+import msgspec
+
+from coreto.cli.launch.role_options import cluster_folder, there
+from coreto.cli.operate.find_cluster import follow_host, teacher_chat
+from coreto.cli.printing import CountingLine, show, show_failure
+from coreto.cli.statuses import DONE, FAILED
+from coreto.cli.windows_console import obeys_escapes
+from coreto.client.chat import NetworkChat
+from coreto.client.coordinator_search import wait_established
+from coreto.client.errors import RefusedError
+from coreto.launcher import addresses as ports
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.folder import DataFolder
+from coreto.net.sockets import end_context, make_context
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.json_data import data_of
+from coreto.output.results import Done, Result
+from coreto.prompt.cluster.health import check_health, health_table
+from coreto.prompt.errors import ChatError, NobodyError
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.session import ChatSession
+from coreto.texts import ExplainedError, _
+from coreto.texts.user_text import bare
+
+CLEAR = "\x1b[H\x1b[2J"
+"""The escape sequences that clear a terminal."""
+
+
+def run_exec(options: argparse.Namespace, begin: Callable[[], None] = lambda: None) -> int:
+    """Execute one prompt command in the running cluster; return its exit status.
+
+    `begin` is called just before the result or an error is printed.
+    """
+    try:
+        with _session(options) as session:
+            result = _execute(session, options)
+    except ExplainedError as error:
+        begin()
+        return show_failure(error, options)
+    begin()
+    show(result, data_of(result), as_json=options.json)
+    return DONE
+
+
+def run_status(options: argparse.Namespace) -> int:
+    """Print whether a cluster works; return 0 if it does, 1 if it has problems, 4 if no server answers."""
+    with _far_session(options) if options.host else _session(options) as session:
+        health = check_health(session)
+    show(health_table(health), msgspec.to_builtins(health), as_json=options.json)
+    return FAILED if health.problems else DONE
+
+
+def run_watch(options: argparse.Namespace) -> int:
+    """Execute a prompt command repeatedly; return the exit status of its last execution."""
+    pause = threading.Event()
+    status, looks = DONE, 0
+    while options.count is None or looks < options.count:
+        if looks:
+            pause.wait(options.interval)
+        looks += 1
+        status = run_exec(options, lambda: None if options.json else _print_heading(options.line))
+    return status
+
+
+def run_wait(options: argparse.Namespace) -> int:
+    """Wait until the cluster is running. With `--coordinator`, also wait until it has a coordinator. Return the exit
+    status."""
+    deadline = time.monotonic() + options.timeout
+    counting = CountingLine(sys.stderr)
+    counting.show(_("Waiting for up to {seconds} s …", seconds=f"{options.timeout:g}"))
+    try:
+        info = _control(options).wait_info(options.timeout)
+        name = _wait_coordinator(info, max(0.0, deadline - time.monotonic())) if options.coordinator else ""
+    finally:
+        counting.clear()
+    if options.coordinator:
+        show(Done(name), {"coordinator": name}, as_json=options.json)
+    else:
+        show(Done(_("The cluster is running.")), info, as_json=options.json)
+    return DONE
+
+
+def _execute(session: ChatSession, options: argparse.Namespace) -> Result:
+    if options.user:
+        execute(session, f'/login "{options.user}"')
+    line = bare(_join(options.line))
+    try:
+        return execute(session, line if line.startswith("/") else f"/{line}")
+    except NobodyError:
+        raise ChatError(_("This command needs a user: name one with --user NAME.")) from None
+    finally:
+        session.progress = ""
+
+
+def _join(words: list[str]) -> str:
+    """Join the arguments into one line, and put quotes around names with spaces. The last argument needs no quotes."""
+    first, *between = words[:-1] or words
+    quoted = [f'"{word}"' if " " in word and '"' not in word else word for word in between]
+    return " ".join([first, *quoted, *words[len(quoted) + 1 :]])
+
+
+@contextmanager
+def _session(options: argparse.Namespace) -> Iterator[ChatSession]:
+    control = _control(options)
+    info = control.info()
+    _require_ports([info["broker"]])
+    chat = teacher_chat(DataFolder(cluster_folder(options.data)), info)
+    counting = CountingLine(sys.stderr)
+    with closing(chat):
+        session = ChatSession(chat)
+        session.on_progress = lambda doing: counting.show(doing) if doing else counting.clear()
+        session.attach(control)
+        yield session
+
+
+@contextmanager
+def _far_session(options: argparse.Namespace) -> Iterator[ChatSession]:
+    """Yield a session in a cluster whose roles were started separately, or on another computer."""
+    follow_host(options)
+    broker, proxy, reference = (there(options, None, port) for port in (ports.BROKER, ports.XPUB, ports.REFERENCE))
+    with closing(NetworkChat(broker=broker, proxy=proxy, reference=reference, directory=options.directory)) as chat:
+        yield ChatSession(chat)
+
+
+def _control(options: argparse.Namespace) -> ControlClient:
+    return ControlClient(DataFolder(cluster_folder(options.data)).control)
+
+
+def _wait_coordinator(info: dict[str, Any], seconds: float) -> str:
+    context = make_context()
+    try:
+        return wait_established(context, _addresses(info), seconds)
+    finally:
+        end_context(context)
+
+
+def _addresses(info: dict[str, Any]) -> dict[str, str]:
+    addresses = {str(server["name"]): str(server["address"]) for server in info["servers"]}
+    _require_ports(addresses.values())
+    return addresses
+
+
+def _require_ports(addresses: Iterable[str]) -> None:
+    if any(address.startswith("inproc:") for address in addresses):
+        raise RefusedError(
+            _(
+                "This cluster was started with --transport inproc: only the prompt that started the cluster can "
+                "reach it."
+            )
+        )
+
+
+def _print_heading(line: list[str]) -> None:
+    moment = datetime.now().strftime("%H:%M:%S")
+    clear = CLEAR if obeys_escapes(sys.stdout) else ""
+    write_lines(sys.stdout, [f"{moment}  {visible(' '.join(line))}"], before=clear)

@@ -1,0 +1,56 @@
+"""`coreto members`, `promote` and `remove`: list and change the voters and learners through the coordinator."""
+
+from __future__ import annotations
+
+import argparse
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from coreto.cli.launch.role_options import own_routing_id, there
+from coreto.cli.operate.find_cluster import live_servers
+from coreto.cli.printing import show
+from coreto.cli.statuses import DONE
+from coreto.client.client import Client
+from coreto.client.membership import Members, Membership
+from coreto.launcher import addresses as ports
+from coreto.net.sockets import Context, end_context, make_context
+from coreto.output.results import Result
+from coreto.prompt.cluster.tables import member_rows, members_table, promoted, removed
+
+
+def run_members(options: argparse.Namespace) -> int:
+    context = make_context()
+    membership = Membership(
+        context, partial(live_servers, context, options), broker=partial(_ask_broker, context, options)
+    )
+    try:
+        result, data = _do(membership, options)
+    finally:
+        end_context(context)
+    show(result, data, as_json=options.json)
+    return DONE
+
+
+def _do(membership: Membership, options: argparse.Namespace) -> tuple[Result, dict[str, Any]]:
+    if options.command == "members":
+        told = membership.members()
+        return members_table(told), {**_as_data(told), "members": member_rows(told)}
+    if options.command == "promote":
+        name, told = membership.promote(options.server)
+        return promoted(name, told), {"promoted": name, **_as_data(told)}
+    name, told = membership.remove(options.server)
+    return removed(name, told), {"removed": name, **_as_data(told)}
+
+
+def _ask_broker(context: Context, options: argparse.Namespace, service: str, **data: str) -> dict[str, Any]:
+    broker, reference = there(options, None, ports.BROKER), there(options, options.reference, ports.REFERENCE)
+    with Client(
+        broker, context=context, name=own_routing_id, reference=reference, directory=options.directory
+    ) as client:
+        return client.ask(service, **data)
+
+
+def _as_data(told: Members) -> dict[str, Any]:
+    return {key: value for key, value in msgspec.structs.asdict(told).items() if key != "listed"}

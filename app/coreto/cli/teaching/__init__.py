@@ -1,0 +1,1 @@
+"""The commands for lessons, scenarios, protocol scripts and the simulator."""

@@ -1,0 +1,148 @@
+"""`coreto learn`: lists the path of learning, runs one of its steps, or reads a teacher's own lesson."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+
+from coreto.cli.launch.role_options import cluster_folder
+from coreto.cli.parser import parse
+from coreto.cli.printing import show_data
+from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.client.errors import ClientError
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.folder import DataFolder
+from coreto.output.control_characters import visible, write_lines
+from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, obstacles
+from coreto.page.teaching.own_lessons import LessonError, read_own
+from coreto.prompt.interpreter.name_suggestions import nearest
+from coreto.teaching.learning_path import KINDS, Step, steps
+from coreto.teaching.lesson_file import LENSES, LETTERS, Plan
+from coreto.teaching.lesson_roles import VOTERS_MIN
+from coreto.teaching.manual import chapters, documents, named
+from coreto.texts import _, choose_language
+from coreto.texts.user_text import excerpt, with_home
+
+COMMANDS = {"tour": (), "lesson": ("guide",), "scenario": ("scenario", "run"), "script": ("play",)}
+"""The words between `coreto` and the name of a step."""
+NUMBERED = (
+    "tour", "ten-minutes", "first-chat", "failover", "clocks", "partition", "own-client", "blank-disk",
+    "clocks-and-a-liar", "coordinator-killed", "duplicate-requests", "first-election", "highest-returns",
+    "lamport-and-wall-clock", "lossy-network", "no-majority", "paused-coordinator", "prefix-topics", "reference-lost",
+    "slow-joiner", "split-brain", "killed-before-the-reply", "highest-rank-with-an-old-log", "figure-8", "same-counter",
+    "isolated-coordinator", "late-short-append", "promise-before-sync", "erased-folder", "two-coordinators",
+    "rolled-back-write", "bully", "vector-clocks",
+)  # fmt: skip
+"""A release numbered the steps, so a step keeps its number wherever it stands on the path. New names go last."""
+MANUAL = "ten-minutes"
+"""A page of the manual that has a number too."""
+
+
+def run_learn(options: argparse.Namespace) -> int:
+    language = choose_language(options.lang, os.environ)
+    path = steps(language)
+    manual = named(MANUAL, chapters(documents(), language))
+    assert manual is not None
+    numbered = {step.name: step for step in path} | {MANUAL: Step("lesson", manual.name, manual.title, path[0].part)}
+    if options.step is None and options.json:
+        order = {step.name: place for place, step in enumerate(path, 1)}
+        show_data(
+            {"steps": [_data(number, numbered[name], order.get(name)) for number, name in enumerate(NUMBERED, 1)]}
+        )
+        return DONE
+    if options.step is None:
+        write_lines(sys.stdout, list(map(visible, _listed(path))))
+        return DONE
+    for number, name in enumerate(NUMBERED, 1):
+        if options.step.lower() in (str(number), name, numbered[name].name):
+            chosen = parse([*_command(numbered[name]), "--lang", language, *(["--json"] * options.json)])
+            return int(chosen.run(chosen))
+    return _read_file(options)
+
+
+def _command(step: Step) -> tuple[str, ...]:
+    return (*COMMANDS[step.kind], step.name)
+
+
+def _data(number: int, step: Step, order: int | None) -> dict[str, object]:
+    """`order` is the place of the step on the path."""
+    kind = step.kind if order else "page"
+    return {"number": number, **step._asdict(), "command": _command(step), "kind": kind, "order": order}
+
+
+def _listed(path: list[Step]) -> Iterator[str]:
+    kinds = {kind: _(word) for kind, word in KINDS.items()}
+    room, longest, part = max(map(len, kinds.values())), max(len(step.name) for step in path), ""
+    for step in path:
+        if step.part != part:
+            yield (part := step.part)
+        title = "" if step.kind == "lesson" else step.title
+        yield f"  {kinds[step.kind]:{room}}  {step.name:{longest}}  {title}".rstrip()
+    yield ""
+    yield _("A lesson is 50 minutes of cards, on the page under Learn; here you read its plan.")
+    yield _("A scenario runs on a real cluster. A script plays the protocol message by message.")
+    yield _("To begin, run `coreto learn tour`.")
+
+
+def _read_file(options: argparse.Namespace) -> int:
+    wanted = options.step
+    file = Path(with_home(wanted))
+    if not (os.path.lexists(file) or file.suffix or len(file.parts) > 1):
+        if near := nearest(wanted, list(NUMBERED)):
+            raise CommandError(_("There is no step {name}. Did you mean {near}?", name=wanted, near=near), USAGE)
+        raise CommandError(_("There is no step {name}. To see all steps, run `coreto learn`.", name=wanted), USAGE)
+    try:
+        plan = read_own(file)
+    except LessonError as error:
+        raise CommandError(str(error), USAGE) from None
+    _check_against_cluster(plan, cluster_folder(options.data))
+    if options.json:
+        show_data({**msgspec.to_builtins(plan.lesson), "notes": plan.notes})
+    else:
+        write_lines(sys.stdout, list(map(visible, _understood(plan))))
+        write_lines(
+            sys.stdout, ["", _("The lesson has no mistakes. To give it, add the file on the page, under Learn.")]
+        )
+    return DONE
+
+
+def _check_against_cluster(plan: Plan, folder: Path) -> None:
+    """Raise `CommandError` if the running cluster, or else the usual one, would refuse a line."""
+    try:
+        control = ControlClient(DataFolder(folder).control)
+        control.info()  # fails soon if a cluster has only left its file behind
+        programs = [role.name for role in control.in_force().roles]
+        remark = ""
+    except ClientError:
+        programs = list(USUAL_PROGRAMS)
+        remark = _("No cluster runs in {folder}, so the lesson was checked against the usual one.", folder=folder)
+    if found := obstacles(plan, programs, VOTERS_MIN):
+        raise CommandError(f"{plan.lesson.name}, {found[0].rstrip('.')}. {remark}".strip(), USAGE)
+
+
+def _understood(plan: Plan) -> Iterator[str]:
+    lesson = plan.lesson
+    yield from filter(None, (lesson.title, lesson.goal))
+    for number, card in enumerate(lesson.cards, 1):
+        yield from ("", f"{number}. {card.sentence}")
+        for place, choice in enumerate(card.choices):
+            yield f"   {'✓' if place == card.answer else ' '} {LETTERS[place]}: {choice}"
+        yield from (f"   {line}" for line in (*card.shown.splitlines(), *card.moves, card.script) if line)
+        yield from (f"   > {line}" for line in card.action)
+        for fact in card.facts:
+            letter = "" if fact.choice is None else f"{LETTERS[fact.choice]}: "
+            yield f"   ? {letter}{fact.kind} {fact.value}".rstrip()
+        yield f"   [{LENSES[card.lens][0]}] {card.result}"
+    for number, (question, answer) in enumerate(lesson.sheet, 1):
+        yield from ("", f"{number}) {question}", f"   {answer}")
+    for term in lesson.terms:
+        yield from ("", f"{term.name}: {term.meaning} {term.code}".rstrip())
+    if plan.notes:
+        yield from ("", _("Notes for you, which the class does not see:"))
+    for line, note in plan.notes:
+        yield "   " + _("line {line}: {reason}", line=line, reason=excerpt(" ".join(note.split())))

@@ -1,0 +1,300 @@
+"""`coreto scenario`: lists the scenarios, runs one and prints the verdict, or checks a scenario file for errors."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+import tempfile
+import textwrap
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from coreto.cli.printing import say, show, show_data
+from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE, CommandError
+from coreto.cli.viewing.journal_output import journal_to
+from coreto.client.chat import NetworkChat
+from coreto.client.errors import ClientError, RefusedError
+from coreto.faults.fault import Request
+from coreto.faults.links import Inject
+from coreto.journal.events import Explained
+from coreto.journal.file import JournalError, read_journal
+from coreto.journal.new_file import check_picture, picture_path, write_new
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink
+from coreto.launcher.child import Steering
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.signals import request_stop
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.json_data import data_of
+from coreto.output.results import Column, Rows
+from coreto.prompt.commands.faults_and_learning import request_of
+from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.interpreter.parse import parse
+from coreto.prompt.session import ChatSession
+from coreto.teaching.scenarios.evidence import Finding, Judged, ScenarioReport
+from coreto.teaching.scenarios.model import Scenario
+from coreto.teaching.scenarios.reading import ScenarioError, names, read
+from coreto.teaching.scenarios.rules import MEANINGS, NOWHERE
+from coreto.teaching.scenarios.run import RunOptions, draw, run_scenario
+from coreto.texts import N_, _, choose_language
+from coreto.views.picture.event_selection import NothingToShowError
+
+COLUMNS = 78
+"""Maximum columns of an explanation."""
+STATUSES = {"valid": DONE, "invalid": FAILED, "unknown": UNKNOWN}
+VERDICTS = {
+    "valid": N_("valid: everything happened as the scenario expects"),
+    "invalid": N_("invalid"),
+    "unknown": N_("unknown: no verdict was possible"),
+}
+
+
+def run_list(options: argparse.Namespace) -> int:
+    """Print the scenarios that come with the program."""
+    language = choose_language(options.lang, os.environ)
+    rows = tuple((name, read(name, PromptRunner()).title.in_language(language)) for name in names())
+    table = Rows(
+        _("Scenarios: {count}", count=len(rows)), (Column("name", _("name")), Column("title", _("what happens"))), rows
+    )
+    show(table, data_of(table), as_json=options.json)
+    return DONE
+
+
+def run_check(options: argparse.Namespace) -> int:
+    """Print the errors in a scenario file; return 1 if there are any, else 0."""
+    problems = _problems(options.scenario)
+    if options.json:
+        told = [msgspec.to_builtins(problem) for problem in problems]
+        show_data({"file": options.scenario, "correct": not problems, "problems": told})
+    else:
+        lines = [problem.in_file(options.scenario) for problem in problems]
+        correct = _("{file} has no errors.", file=options.scenario)
+        write_lines(sys.stdout, [visible(line) for line in lines or [correct]])
+    return FAILED if problems else DONE
+
+
+def run_run(options: argparse.Namespace) -> int:
+    """Run a scenario and print its verdict; return 0 for valid, 1 for invalid, 3 for unknown."""
+    try:
+        scenario = read(options.scenario, PromptRunner())
+    except ScenarioError as error:
+        return _refuse(error, as_json=options.json)
+    if options.steered:
+        return run_for_page(lambda recorder, sink: _run(scenario, options, sink))
+    file = _picture_file(options)
+    with tempfile.TemporaryDirectory(prefix="coreto-picture-") as folder:
+        journal = options.journal or (str(Path(folder) / "journal.jsonl") if file else None)
+        with journal_to(journal, "scenario", older_forms=options.older_forms) as sink:
+            report = _run(scenario, options, sink)
+        if file is not None and journal is not None:
+            _draw(file, journal, scenario, report, choose_language(options.lang, os.environ))
+    if options.json:
+        show_data(report_data(report))
+    else:
+        write_lines(sys.stdout, [visible(line) for line in report_lines(report)])
+    return STATUSES[report.verdict]
+
+
+def run_for_page(run: Callable[[Recorder, Sink], ScenarioReport]) -> int:
+    """Run a scenario or the tour by calling `run`. Send its events and its verdict to the parent process, which shows
+    them on the web page."""
+    steering = Steering()
+    steering.watch(lambda order: None, request_stop)
+    recorder = Recorder("cluster", steering.report)
+    report = run(recorder, steering.report)
+    lines = tuple(report_lines(report))
+    recorder.note(
+        Explained(role="cluster", title=_(VERDICTS[report.verdict]), lines=lines[:-1], verdict=report.verdict)
+    )
+    return STATUSES[report.verdict]
+
+
+def report_lines(report: ScenarioReport) -> Iterator[str]:
+    """Yield the lines of a report: each rule with its violations, then the verdict."""
+    for row in report.rules:
+        yield from _rule_lines(row)
+    yield from report.why_unknown
+    figures = report.figures
+    yield _(
+        "{acknowledged} messages acknowledged, {refused} refused, {in_doubt} with an unknown outcome.",
+        acknowledged=figures.acknowledged,
+        refused=figures.refused,
+        in_doubt=figures.in_doubt,
+    )
+    yield _(
+        "Coordinators elected: {elections}; longest time without an acknowledgement: {silence} s.",
+        elections=figures.elections,
+        silence=f"{figures.longest_silence:.2f}",
+    )
+    verdict = _(VERDICTS[report.verdict])
+    if report.verdict == "invalid" and (finding := _first(report.rules)) is not None:
+        verdict = f"{verdict}: {_sign(finding)}"
+    yield _(
+        "{scenario} after {seconds} s: {verdict}",
+        scenario=report.scenario,
+        seconds=f"{report.seconds:.1f}",
+        verdict=verdict,
+    )
+    if report.verdict != report.expected:
+        yield _("The scenario expected the verdict {verdict}.", verdict=report.expected)
+
+
+def report_data(report: ScenarioReport) -> dict[str, Any]:
+    rules = [{**msgspec.to_builtins(row), "passed": row.passed} for row in report.rules]
+    return {**msgspec.to_builtins(report), "rules": rules}
+
+
+def _run(scenario: Scenario, options: argparse.Namespace, sink: Sink) -> ScenarioReport:
+    language = choose_language(options.lang, os.environ)
+    if options.processes:
+        scenario = msgspec.structs.replace(scenario, cluster=msgspec.structs.replace(scenario.cluster, processes=True))
+    is_silent = options.json or options.steered
+    tell: Callable[[str], None] = _tell_nobody if is_silent else _tell
+    if not is_silent:
+        explanation = textwrap.wrap(scenario.explanation.in_language(language), COLUMNS)
+        write_lines(sys.stderr, [scenario.title.in_language(language), "", *explanation, ""])
+    return run_scenario(scenario, RunOptions(options.scenario, language, PromptRunner(), tell, sink, options.log))
+
+
+def _problems(file: str) -> list[Any]:
+    try:
+        read(file, PromptRunner())
+    except ScenarioError as error:
+        return list(error.problems)
+    return []
+
+
+def _refuse(error: ScenarioError, *, as_json: bool) -> int:
+    if as_json:
+        show_data({"error": str(error), "status": USAGE})
+        return USAGE
+    for line in str(error).splitlines():
+        say(line)
+    return USAGE
+
+
+def _rule_lines(row: Judged) -> Iterator[str]:
+    meaning = _(MEANINGS[row.rule])
+    if row.wanted == "break" and row.count:
+        yield _("ok   {rule:<10} broken, as expected: {meaning}", rule=row.rule, meaning=meaning)
+    elif row.passed:
+        yield f"ok   {row.rule:<10} {meaning}"
+    elif row.wanted == "break":
+        yield _("FAIL {rule:<10} expected to be broken, but it held: {meaning}", rule=row.rule, meaning=meaning)
+    else:
+        yield f"FAIL {row.rule:<10} {meaning}"
+    shown: Iterable[Finding] = row.findings[:1] if row.passed else row.findings
+    for finding in shown:
+        yield f"     {_sign(finding)}"
+    if not row.passed and row.count > len(row.findings):
+        yield _("     … and {count} more", count=row.count - len(row.findings))
+
+
+def _sign(finding: Finding) -> str:
+    return finding.what if finding.message == NOWHERE else f"{finding.message}: {finding.what}"
+
+
+def _first(rules: Iterable[Judged]) -> Finding | None:
+    return next((row.findings[0] for row in rules if not row.passed and row.findings), None)
+
+
+def _tell(line: str) -> None:
+    say(f"… {line}")
+
+
+def _tell_nobody(line: str) -> None:
+    """Print nothing: with --json, everything is printed at the end."""
+
+
+def _picture_file(options: argparse.Namespace) -> Path | None:
+    if options.svg is None:
+        return None
+    file = picture_path(options.svg, say)
+    if options.journal is not None and file.resolve() == Path(options.journal).resolve():
+        raise CommandError(
+            _("The picture and the journal cannot be the same file: choose another file for the picture with --svg.")
+        )
+    with _writing(file):
+        check_picture(file)
+    return file
+
+
+def _draw(file: Path, journal: str, scenario: Scenario, report: ScenarioReport, language: str) -> None:
+    try:
+        _header, events = read_journal(Path(journal))
+        document = draw(scenario.picture, events, report.names, scenario.title.in_language(language))
+    except (NothingToShowError, JournalError) as error:
+        say(_("The picture was not drawn: {reason}", reason=error))
+        return
+    with _writing(file):
+        write_new(file, document, say)
+    say(_("Saved in {file}.", file=file))
+
+
+@contextmanager
+def _writing(file: Path) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        reason = error.strerror or error
+        message = _("The picture cannot be written to {file} ({reason}): choose another file with --svg.", file=file,
+                    reason=reason)  # fmt: skip
+        raise CommandError(message) from None
+
+
+OUTSIDERS = frozenset({"clients"})
+"""Names that link faults may use although they are not roles."""
+ALLOWED = frozenset({"lab", "cluster"})
+"""Groups of commands that a scenario may use."""
+
+
+class PromptRunner:
+    """Checks prompt commands without a cluster, and executes them in a running one."""
+
+    def check(self, line: str, roles: Sequence[str]) -> str:
+        try:
+            parsed = parse(line)
+            if parsed.command.group not in ALLOWED:
+                return _(
+                    "A scenario cannot use /{name}: type /help lab for the commands that it can use.",
+                    name=parsed.command.name,
+                )
+            request = request_of(parsed.command.name, parsed.arguments)
+        except (ChatError, ClientError) as error:
+            return str(error)
+        unknown = sorted(_roles_in(request) - {*roles, *OUTSIDERS})
+        if unknown:
+            return _(
+                "There is no {name} in this cluster: choose from {names}.", name=unknown[0], names=", ".join(roles)
+            )
+        return ""
+
+    @contextmanager
+    def open(self, control: ControlClient, info: Mapping[str, Any]) -> Iterator[Callable[[str], str]]:
+        """Yield a function that executes a prompt command in a running cluster. The function returns the command's
+        output, or raises a `ClientError`."""
+        chat = NetworkChat(broker=info["broker"], proxy=info["proxy"], reference=info["reference"])
+        with closing(chat):
+            session = ChatSession(chat)
+            session.attach(control)
+            yield lambda line: _typed(session, line)
+
+
+def _roles_in(request: Request | None) -> set[str]:
+    if isinstance(request, Inject):
+        return {end for fault in request.faults for end in (fault.source, fault.target)}
+    name = getattr(request, "name", "")
+    return {name} if name else set()
+
+
+def _typed(session: ChatSession, line: str) -> str:
+    try:
+        return str(execute(session, line))
+    except ChatError as error:
+        raise RefusedError(str(error)) from None

@@ -1,0 +1,56 @@
+"""`coreto tour`: demonstrates the program in two to three minutes, then reports whether the cluster kept its
+guarantees."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from pathlib import Path
+
+from coreto.cli.printing import say, show_data
+from coreto.cli.statuses import CommandError
+from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines, run_for_page
+from coreto.cli.viewing.journal_output import header
+from coreto.journal.sink import Sink, nowhere
+from coreto.output.control_characters import visible, write_lines
+from coreto.teaching.scenarios.evidence import ScenarioReport
+from coreto.teaching.tour.chapters import JournalNarrator, Narrator, Request, give_tour
+from coreto.texts import _, choose_language
+
+FOLDER = "coreto-tour"
+
+
+def run_tour(options: argparse.Namespace) -> int:
+    """Run the tour and print the verdict; return 0 for valid, 1 for invalid, 3 for unknown."""
+    folder = Path(options.out or FOLDER)
+    if options.steered:
+        return run_for_page(lambda recorder, sink: _give(options, folder, JournalNarrator(recorder), sink))
+    narrator = Narrator(_discard if options.json else _write, fast=options.fast or options.json)
+    try:
+        report = _give(options, folder, narrator)
+    except BrokenPipeError:
+        raise
+    except OSError as error:
+        message = _("The folder {folder} cannot be used ({reason}): choose another with --out.", folder=folder,
+                    reason=error.strerror or error)  # fmt: skip
+        raise CommandError(message) from None
+    if options.json:
+        show_data(report_data(report))
+    else:
+        write_lines(sys.stdout, ["", *map(visible, report_lines(report))])
+    return STATUSES[report.verdict]
+
+
+def _give(options: argparse.Namespace, folder: Path, narrator: Narrator, sink: Sink = nowhere) -> ScenarioReport:
+    folder.mkdir(parents=True, exist_ok=True)
+    language = choose_language(options.lang, os.environ)
+    return give_tour(Request(language, PromptRunner(), folder, header("tour"), say, sink), narrator)
+
+
+def _write(line: str) -> None:
+    write_lines(sys.stdout, [visible(line)])
+
+
+def _discard(line: str) -> None:
+    """Print nothing: with --json, only the verdict is printed."""

@@ -1,0 +1,231 @@
+"""`coreto check system` and `coreto check folder`: a group's whole system, and a whole class."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+import tempfile
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from coreto.cli.printing import fail, say
+from coreto.cli.statuses import USAGE
+from coreto.cli.tools.check_program import shared_job, write_reports
+from coreto.cli.viewing.journal_output import header
+from coreto.journal.event import Event
+from coreto.journal.file import JournalFile
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.json_data import as_json
+from coreto.texts import _
+from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
+from coreto.tools.capture.files import CORRECTIONS_FILE, read_corrections
+from coreto.tools.check.classes.archives import ArchiveError, archive_ending
+from coreto.tools.check.classes.class_check import PAGE, ClassCheck, Plan, prepare_results, read_class
+from coreto.tools.check.classes.decisions import FILE as DECISIONS
+from coreto.tools.check.classes.decisions import DecisionsError, read_decisions
+from coreto.tools.check.classes.group import Group, class_status
+from coreto.tools.check.classes.hand_ins import open_project
+from coreto.tools.check.classes.members import read_members
+from coreto.tools.check.editions import Edition, EditionError, read_edition
+from coreto.tools.check.programs.submission import SubmissionError
+from coreto.tools.check.reports import tables
+from coreto.tools.check.reports.drawing import with_pictures
+from coreto.tools.check.reports.formats import FormatError, read_weights, report_data, write_file
+from coreto.tools.check.reports.gradebook import INDEX, Gradebook, Outputs
+from coreto.tools.check.reports.pages import REPLAY, group_page
+from coreto.tools.check.reports.text_report import report_lines
+from coreto.tools.check.system.engine_run import Setup, record_system
+from coreto.tools.check.system.record import FILE as RECORD
+from coreto.tools.check.system.record import Record, encode_record, read_record
+from coreto.tools.check.system.report import SystemReport, judge
+from coreto.tools.compose.folders import RESULTS_MARKER
+
+SYSTEM_EDITION = "2026"
+"""The default for whole systems: the edition that the course has now."""
+CONTAINER_MIB_MIN = 1024
+"""A container may hold a compiler or a Java machine, and so needs more than a single program."""
+_PROBLEMS = (ArchiveError, DecisionsError, EditionError, FormatError, SubmissionError, TomlError)
+
+
+def run_system(options: argparse.Namespace) -> int:
+    """Check one system, or judge a saved check again. Return 0 if it passes, 1 if not, 3 if a rule got no verdict."""
+    path = Path(options.folder).resolve()
+    try:
+        weights = read_weights(options.weights)
+        _refuse_unwritable(options)
+        group, out = _judged_again(path, options) if (path / RECORD).is_file() else _checked(path, options)
+        assert group.system is not None
+        report, page = group.system, group_page(group, weights if options.weights else None)
+        write_file(out / PAGE, page)
+        write_reports(report, lambda: page, options)
+    except _PROBLEMS as error:
+        return fail(str(error), USAGE, as_json=options.json)
+    if options.json:
+        write_lines(sys.stdout, [as_json({**report_data(report), "notes": group.notes, "out": str(out)})])
+    else:
+        where = [_("The page: {file}", file=out / PAGE)]
+        where += [_("The replay: coreto open {file}", file=out / REPLAY)] if not report.trouble else []
+        write_lines(sys.stdout, map(visible, [*report_lines(report), *group.notes, *where]))
+    return class_status([group])
+
+
+def run_folder(options: argparse.Namespace) -> int:
+    """Check all groups in a folder, or take their saved results. Return 1 if a rule is broken, else 3 if anything got
+    no verdict."""
+    folder = Path(options.folder).resolve()
+    is_saved = (folder / RESULTS_MARKER).is_file()
+    try:
+        outputs = Outputs(
+            folder=Path(options.folder) if is_saved else _out(folder, options),
+            weights=read_weights(options.weights),
+            excel=options.excel,
+            older=options.older_forms,
+            files={kind: Path(path) for kind in ("csv", "html", "junit") if (path := getattr(options, kind))},
+        )
+        _refuse_unwritable(options)
+        book = Gradebook(read_class(folder) if is_saved else _checked_class(folder, outputs, options), outputs)
+        if is_saved:
+            _progress(options)(_("These are saved results. To check again, give the hand-ins."))
+        book.write(say)
+    except _PROBLEMS as error:
+        return fail(str(error), USAGE, as_json=options.json)
+    if not options.json:
+        where = _("The table, with a page for each group: {file}", file=outputs.folder / INDEX)
+        lines = [*tables.folder_lines(book.groups, outputs.weights), *book.unused(), where]
+        write_lines(sys.stdout, map(visible, [*lines, *([] if options.decide else _open_questions(book))]))
+    if options.decide:
+        _let_decide(book, options)
+    if options.json:
+        data = tables.folder_data(book.groups, outputs.weights) | {"out": str(outputs.folder)}
+        write_lines(sys.stdout, [as_json(data)])
+    return class_status(book.groups)
+
+
+def _checked_class(folder: Path, outputs: Outputs, options: argparse.Namespace) -> list[Group]:
+    read_decisions(outputs.folder / DECISIONS)  # an error in the file must not cost a whole check
+    plan = Plan(
+        job=shared_job(options), setup=_setup(options), part=options.part, members=read_members(options.members)
+    )
+    check = ClassCheck(plan, outputs.folder, _keep, _progress(options), again=options.again)
+    try:
+        return check.run(folder, options.jobs)
+    except KeyboardInterrupt:
+        Gradebook(list(check.finished.values()), outputs).write_pages()
+        say(_("Interrupted. The same command goes on with the groups that are not finished."))
+        raise
+
+
+def _open_questions(book: Gradebook) -> list[str]:
+    count = sum(len(grade.open) for group in book.groups if (grade := group.grade(book.outputs.weights)))
+    return [_("Open questions: {count}. To decide them, repeat the command with --decide.", count=count)] * bool(count)
+
+
+def _let_decide(book: Gradebook, options: argparse.Namespace) -> None:
+    """Serve the teacher's page until the command is stopped."""
+    from coreto.page.tools.grading import serve_grading
+    from coreto.page.web.open_browser import open_browser
+
+    def on_ready(address: str) -> None:
+        say(_("Decide in your browser: {address}", address=address))
+        say(_("Each decision is saved at once in {file}. Press Ctrl-C to stop.", file=book.path))
+        if not options.no_browser:
+            open_browser(address)
+
+    sys.stdout.flush()
+    with suppress(KeyboardInterrupt):
+        serve_grading(book, on_ready, say)
+
+
+def _checked(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
+    setup, out = _setup(options), _out(path, options)
+    setup = msgspec.structs.replace(setup, edition=setup.edition.with_members(_members(path.name, options)))
+    if not (path.is_dir() or (path.is_file() and archive_ending(path))):
+        raise SubmissionError(_("{folder} is neither a folder nor an archive.", folder=options.folder))
+    with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
+        project = open_project(path, Path(scratch), options.part)
+        if not options.file and project.compose is None:
+            raise SubmissionError(
+                _("There is no compose file (compose.yaml or docker-compose.yml) in {folder}.", folder=path)
+            )
+        prepare_results(out)
+        setup = msgspec.structs.replace(setup, file=options.file or str(project.compose))
+        record = record_system(project.root, setup, _progress(options), threading.Event())
+    record.name = path.name
+    return Group(path.name, notes=() if options.file else tuple(project.notes), system=_keep(record, out)), out
+
+
+def _judged_again(path: Path, options: argparse.Namespace) -> tuple[Group, Path]:
+    record = read_record(path / RECORD)
+    edition = _edition(options) if options.edition else record.edition.up_to(options.part)
+    edition = edition.with_members(_members(record.name, options))
+    out = Path(options.out) if options.out else path
+    if out != path:
+        prepare_results(out)
+    corrections = read_corrections(path)
+    report = _keep(record, out, edition, corrections)
+    if (path / CORRECTIONS_FILE).is_file():
+        file = read_toml_file(path / CORRECTIONS_FILE)
+        what = _("the reading has no such row, or the row cannot have this meaning")
+        file.refuse((("tap", *key.split("/", 1)), what) for key in report.unmatched if key in corrections.by_row())
+    return Group(record.name or path.name, system=report), out
+
+
+def _keep(
+    record: Record, folder: Path, edition: Edition | None = None, group: Corrections = NO_CORRECTIONS
+) -> SystemReport:
+    """Judge a record, draw its verdicts, and save it with its replay."""
+    try:
+        (folder / RECORD).write_bytes(encode_record(record))
+        (folder / REPLAY).unlink(missing_ok=True)
+        if not record.entries:
+            return judge(record, edition)
+        began = min((entry.time for entry in record.entries if entry.what == "started"), default=0.0)
+        file = JournalFile(folder / REPLAY, msgspec.structs.replace(header("check"), started=began), say)
+    except OSError as error:
+        raise FormatError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
+    events: list[Event] = []
+    try:
+        report = judge(record, edition, events.append, group=group)
+    finally:
+        for event in events:
+            file.record(event)
+        file.close()
+    return with_pictures(report, events, began)
+
+
+def _members(name: str, options: argparse.Namespace) -> int | None:
+    return read_members(options.members).of(name[: len(name) - len(archive_ending(Path(name)))])
+
+
+def _edition(options: argparse.Namespace) -> Edition:
+    return read_edition(options.edition or SYSTEM_EDITION, options.part)
+
+
+def _setup(options: argparse.Namespace) -> Setup:
+    return Setup(
+        edition=_edition(options),
+        profiles=tuple(options.profile),
+        memory_mib=max(options.memory, CONTAINER_MIB_MIN),
+        build_seconds=options.build_seconds,
+    )
+
+
+def _out(path: Path, options: argparse.Namespace) -> Path:
+    name = path.name[: len(path.name) - len(archive_ending(path))]
+    return Path(options.out or f"{name}-check")
+
+
+def _progress(options: argparse.Namespace) -> Callable[[str], None]:
+    return (lambda _line: None) if options.json else (lambda line: say(f"… {line}"))
+
+
+def _refuse_unwritable(options: argparse.Namespace) -> None:
+    """Find a mistyped path now, and not after an hour."""
+    for name in ("csv", "html", "junit", "gradescope"):
+        if (path := getattr(options, name, None)) and not Path(path).parent.is_dir():
+            raise FormatError(_("{file} cannot be written: its folder does not exist.", file=path))

@@ -1,0 +1,198 @@
+"""`coreto check`: tests programs that somebody else wrote, and explains the rules."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import shlex
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import msgspec
+
+from coreto.cli.printing import fail, say
+from coreto.cli.statuses import DONE, FAILED, UNKNOWN, USAGE
+from coreto.cli.viewing.journal_output import header
+from coreto.journal.file import JournalFile
+from coreto.launcher.dialects import join_dialects
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.json_data import as_json
+from coreto.texts import _, choose_language
+from coreto.tools.check.classes.group import Report
+from coreto.tools.check.editions import BUILT_IN, Edition, EditionError, read_edition
+from coreto.tools.check.programs.limits import Limits
+from coreto.tools.check.programs.report import ALL_RULES, DEFAULT_EDITION, CheckReport, Job, Recipe, exit_status
+from coreto.tools.check.programs.runner import run_enclosed, run_prepared
+from coreto.tools.check.programs.submission import SubmissionError, read_submission
+from coreto.tools.check.reports.drawing import events_of
+from coreto.tools.check.reports.formats import FormatError, gradescope, junit, read_weights, report_data, write_file
+from coreto.tools.check.reports.listing import describe, list_lines, rule_lines
+from coreto.tools.check.reports.pages import report_page
+from coreto.tools.check.reports.text_report import report_lines
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.wire.dialect import PLAIN, DialectError
+
+
+def run_one(options: argparse.Namespace) -> int:
+    """Check one program. Return 0 if it passes, 1 if not, and 3 if a rule got no verdict."""
+    if options.prepared:
+        run_prepared(Path(options.prepared))
+        return DONE
+    try:
+        job = _job(options)
+        read_weights(options.weights)  # an error in the file must not cost a whole check
+        report = _checked(job, options)
+        journal = _keep_journal(report)
+        write_reports(report, lambda: report_page(report), options)
+    except (SubmissionError, FormatError) as error:
+        return fail(str(error), USAGE, as_json=options.json)
+    if options.json:
+        write_lines(sys.stdout, [as_json(report_data(report))])
+    else:
+        write_lines(sys.stdout, [visible(line) for line in report_lines(report, journal)])
+    return exit_status([report])
+
+
+def run_pairs(options: argparse.Namespace) -> int:
+    """Try every client with every server. Return 1 if a pair does not work together, else 3 if one has no verdict."""
+    from coreto.tools.check.classes.pairs import check_pairs, pair_lines
+
+    try:
+        pairs = check_pairs(Path(options.folder).resolve(), shared_job(options), _progress(options))
+    except SubmissionError as error:
+        return fail(str(error), USAGE, as_json=options.json)
+    data = {
+        key: {client: {server: getattr(pair, field) for server, pair in row.items()} for client, row in pairs.items()}
+        for key, field in (("pairs", "problem"), ("results", "result"))
+    }
+    write_lines(sys.stdout, [as_json(data)] if options.json else map(visible, pair_lines(pairs)))
+    results = {pair.result for row in pairs.values() for pair in row.values()}
+    return FAILED if "wrong" in results else UNKNOWN if "no verdict" in results else DONE
+
+
+def shared_job(options: argparse.Namespace) -> Job:
+    """Return a job with the settings that all programs share. Raise `SubmissionError` if one of them is invalid."""
+    try:
+        dialect = join_dialects(getattr(options, "dialect", None) or (), None) or PLAIN
+    except DialectError as error:
+        raise SubmissionError(str(error)) from None
+    return Job(
+        kind="client",
+        program=Recipe(()),
+        seed=options.seed,
+        language=choose_language(options.lang, os.environ),
+        limits=Limits(memory_mib=options.memory, seconds=Limits().seconds * max(1, getattr(options, "patience", 1))),
+        edition=_edition(options),
+        dialect=dialect,
+        patience=getattr(options, "patience", 1.0),
+    )
+
+
+def _edition(options: argparse.Namespace) -> Edition:
+    try:
+        return read_edition(getattr(options, "edition", None) or DEFAULT_EDITION, getattr(options, "part", None))
+    except EditionError as error:
+        raise SubmissionError(str(error)) from None
+
+
+def _progress(options: argparse.Namespace) -> Callable[[str], None]:
+    return (lambda _line: None) if options.json else (lambda line: say(f"… {line}"))
+
+
+def run_list(options: argparse.Namespace) -> int:
+    """Print all rules, or explain one of them."""
+    number = (options.rule or "").upper()
+    try:
+        if number and number not in EVERY_RULE:
+            raise SubmissionError(_("There is no rule {rule}: see `coreto check list`.", rule=options.rule))
+        edition = _edition(options)
+        of_systems = [edition] if options.edition else [read_edition(name, options.part) for name in BUILT_IN]
+    except (SubmissionError, EditionError) as error:
+        return fail(str(error), USAGE, as_json=options.json)
+    rules = describe(edition, of_systems, number)
+    if options.json:
+        write_lines(sys.stdout, [as_json({"rules": msgspec.to_builtins(rules)})])
+    else:
+        write_lines(sys.stdout, rule_lines(rules[0]) if number else list_lines(rules))
+    return DONE
+
+
+def write_reports(report: Report, page: Callable[[], str], options: argparse.Namespace) -> None:
+    """Write the files that the options ask for; raise `FormatError` if one of them cannot be written."""
+    makers: dict[str, Callable[[], str]] = {
+        "junit": lambda: junit([("", report)]),
+        "gradescope": lambda: gradescope(report, read_weights(options.weights)),
+        "html": page,
+    }
+    for name, make in makers.items():
+        if path := getattr(options, name):
+            write_file(Path(path), make(), say)
+
+
+def _job(options: argparse.Namespace) -> Job:
+    """Return the check to run. The command that starts the program under test comes from the command line or from
+    `check.toml`."""
+    for rule in options.only:
+        if rule.upper() not in ALL_RULES:
+            raise SubmissionError(_("There is no rule {rule}: see `coreto check list`.", rule=rule))
+    folder = Path.cwd()
+    submission = read_submission(folder)
+    part = submission.part(options.action) if submission else None
+    recipe = part.recipe(folder) if part else Recipe((), str(folder))
+    if options.words:
+        recipe = msgspec.structs.replace(recipe, run=tuple(options.words))
+    if not recipe.run and not getattr(options, "by_hand", False):
+        example = _("Give the command that starts your program, for example: coreto check {kind} -- python program.py",
+                    kind=options.action)  # fmt: skip
+        raise SubmissionError(example)
+    only = tuple(rule.upper() for rule in options.only)
+    copies = getattr(options, "copies", 1)
+    return msgspec.structs.replace(shared_job(options), kind=options.action, program=recipe, copies=copies, only=only)
+
+
+def _checked(job: Job, options: argparse.Namespace) -> CheckReport:
+    command = " ".join(["coreto check", job.kind, *map(_quoted, _settings(options))])
+    if getattr(options, "by_hand", False):
+        from coreto.cli.tools.check_by_hand import check_by_hand
+
+        return msgspec.structs.replace(check_by_hand(job), command=f"{command} --by-hand")
+    if options.words:
+        command += " -- " + " ".join(map(_quoted, options.words))
+    return msgspec.structs.replace(run_enclosed(job), command=command)
+
+
+def _settings(options: argparse.Namespace) -> Iterator[str]:
+    """Yield the options without which a second check could have another result."""
+    for flag, usual in (
+        ("edition", None),
+        ("part", None),
+        ("copies", 3),
+        ("patience", 1),
+        ("memory", Limits().memory_mib),
+    ):
+        if (value := getattr(options, flag, usual)) != usual:
+            yield from (f"--{flag}", str(value))
+    for dialect in getattr(options, "dialect", None) or ():
+        yield from ("--dialect", dialect)
+
+
+def _quoted(word: str) -> str:
+    """Quote a word for a shell, but leave placeholders readable."""
+    return word if word.startswith("{") and word.endswith("}") else shlex.quote(word)
+
+
+def _keep_journal(report: CheckReport) -> str:
+    """Save the journal of a failed check. Return the name of the file, or an empty string if nothing was saved."""
+    events = events_of(report)
+    if not events or all(verdict.result == "ok" for verdict in report.verdicts):
+        return ""
+    path = Path(f"check-{report.seed}.jsonl")
+    try:
+        file = JournalFile(path, header("check"), say)
+    except OSError:
+        return ""
+    for event in events:
+        file.record(event)
+    file.close()
+    return str(path)

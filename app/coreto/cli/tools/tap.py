@@ -1,0 +1,81 @@
+"""`coreto tap`: says who is who in a capture of any ZeroMQ system, and what stands out."""
+
+from __future__ import annotations
+
+import argparse
+import gc
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+
+from coreto.cli.printing import CountingLine, say
+from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.tools.tap_summary import print_summary
+from coreto.cli.viewing.journal_output import header
+from coreto.journal.event import Event
+from coreto.journal.file import Header
+from coreto.journal.sink import Sink
+from coreto.texts import _
+from coreto.texts.user_text import reason_of
+from coreto.tools.capture.files import read_capture, read_corrections, read_protos
+from coreto.tools.capture.recent_events import Latest
+from coreto.tools.capture.tap import Tap
+
+EVENTS_MAX, EVENTS_BYTES_MAX = 200_000, 64 << 20
+"""How much of a capture a picture or a page gets; each message is two events."""
+GARBAGE_OBJECTS = 50_000
+"""Messages make few cycles, so looking for them as often as usual only costs time."""
+COMPOSE_ENDINGS = (".yml", ".yaml")
+
+
+def run_tap(options: argparse.Namespace) -> int:
+    if Path(options.place).is_dir() or Path(options.place).suffix in COMPOSE_ENDINGS:
+        if options.more:
+            raise CommandError(_("Give one project, or the files of one capture."), USAGE)
+        from coreto.cli.tools import tap_project
+
+        return tap_project.run(options)
+    print_summary(
+        read_captures([Path(place) for place in (options.place, *options.more)], options).summary(), options.json
+    )
+    return DONE
+
+
+def read_captures(paths: Sequence[Path], options: argparse.Namespace, sink: Sink | None = None) -> Tap:
+    """Read captures with the `.proto` files and the `check.toml` of `--project`, or else with those beside them."""
+    beside = paths[0].parent
+    project = Path(options.project) if getattr(options, "project", None) else None
+    if project and not project.is_dir():
+        raise CommandError(_("{folder} is not a folder.", folder=project), USAGE)
+    places = [Path(place) for place in getattr(options, "proto", None) or ()]
+    protos = read_protos(places or ([project] if project else sorted(beside.glob("*.proto"))))
+    corrections = read_corrections(project or beside)
+    line, thresholds = CountingLine(sys.stderr), gc.get_threshold()
+    gc.set_threshold(GARBAGE_OBJECTS)
+    try:
+        return read_capture(
+            paths, sink, protos=protos, corrections=corrections,
+            progress=lambda count: line.show(_("Messages read: {count}", count=count)),
+        )  # fmt: skip
+    finally:
+        gc.set_threshold(*thresholds)
+        line.clear()
+
+
+def journal_of(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
+    """Return the journal of captures, and say what of them could not be read."""
+    latest = Latest(EVENTS_MAX, EVENTS_BYTES_MAX)
+    summary = read_captures(paths, options, latest.record).summary()
+    for problem in summary.problems:
+        say(problem)
+    if not summary.hosts:
+        raise CommandError(_("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets))
+    try:
+        events, shown = latest.take(), latest.messages
+    except OSError as error:
+        raise CommandError(_("A temporary file cannot be written: {reason}", reason=reason_of(error))) from None
+    if shown < summary.messages:
+        say(_("Only the last {shown} of the {count} messages are shown.", shown=shown, count=summary.messages))
+    return msgspec.structs.replace(header("tap"), started=summary.began), events

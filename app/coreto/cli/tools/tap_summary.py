@@ -1,0 +1,147 @@
+"""Prints what the tap found in a capture or in a running project."""
+
+from __future__ import annotations
+
+import sys
+from collections import Counter
+from collections.abc import Iterator
+
+import msgspec
+
+from coreto.cli.printing import columns, show_data
+from coreto.journal.event_sentences import in_words, write_span
+from coreto.journal.tapped_sentences import GUESSES, ROLE_NAMES
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.render import render
+from coreto.output.results import Column, Rows
+from coreto.texts import _
+from coreto.tools.capture.coverage_sentences import describe_examined, describe_no_finding
+from coreto.tools.capture.formats.payloads import FORMATS
+from coreto.tools.capture.summary import HostSummary, Summary
+
+ANNOUNCEMENTS_SHOWN, HOSTS_OF_A_ROLE, FINDINGS_OF_A_KIND = 10, 12, 4
+FORMAT_NAMES = {name: one.title for name, one in FORMATS.items()}
+INFERRED = "≈"
+
+
+def print_summary(summary: Summary, as_json: bool) -> None:
+    if as_json:
+        show_data(msgspec.to_builtins(summary))
+    else:
+        write_lines(sys.stdout, map(visible, _lines(summary)))
+
+
+def _lines(summary: Summary) -> Iterator[str]:
+    if not summary.messages:
+        yield describe_no_finding(summary)
+    else:
+        yield _("Messages: {count}, in {time}.", count=summary.messages, time=write_span(summary.seconds))
+    if summary.hosts:
+        shown = _busiest(summary.hosts)
+        yield from render(_hosts(shown), columns(sys.stdout))
+        if len(shown) < len(summary.hosts):
+            yield _("Further hosts, which --json lists: {count}.", count=len(summary.hosts) - len(shown))
+    if summary.messages:
+        yield ""
+        yield from _guesses(summary)
+        yield from _announcements(summary)
+    if summary.messages or summary.findings:
+        yield ""
+        yield from _findings(summary)
+    if summary.hosts or summary.problems:
+        yield ""
+        yield from _coverage(summary)
+    if summary.messages:
+        yield ""
+        yield _("{sign} is inferred from the traffic. The table [tap] in check.toml corrects it.", sign=INFERRED)
+
+
+def _busiest(hosts: list[HostSummary]) -> list[HostSummary]:
+    by_traffic = sorted(hosts, key=lambda host: -host.sent - host.received)
+    return [host for role in ROLE_NAMES for host in [one for one in by_traffic if one.role == role][:HOSTS_OF_A_ROLE]]
+
+
+def _hosts(hosts: list[HostSummary]) -> Rows:
+    labels = {
+        "name": _("host"), "address": _("address"), "role": _("role"), "sockets": _("sockets"), "sent": _("sent"),
+        "received": _("received"),
+    }  # fmt: skip
+    order = list(ROLE_NAMES)
+    rows = tuple(
+        (
+            host.name, host.address, _marked(in_words(ROLE_NAMES, host.role), host.corrected or host.role == "unknown"),
+            ", ".join(host.sockets), host.sent, host.received,
+        )
+        for host in sorted(hosts, key=lambda host: (order.index(host.role), host.name))
+    )  # fmt: skip
+    return Rows("", tuple(Column(*column) for column in labels.items()), rows)
+
+
+def _marked(text: str, is_certain: bool) -> str:
+    return text if is_certain else f"{INFERRED} {text}"
+
+
+def _guesses(summary: Summary) -> Iterator[str]:
+    names = {**FORMAT_NAMES, "text": _("text"), "bytes": _("bytes in an unknown format")}
+    yield _("Format: {formats}", formats=", ".join(names[name] for name in summary.formats) or _("unknown"))
+    field = _marked(summary.lamport, summary.lamport_reason == "corrected") if summary.lamport else _("unknown")
+    if others := [name for name in summary.lamport_fields if name != summary.lamport]:
+        field = _("{field}, in some messages {others}", field=field, others=", ".join(others))
+    yield _("Lamport field: {field} ({why})", field=field, why=in_words(GUESSES, summary.lamport_reason))
+    if summary.coordinator is None:
+        yield _("Coordinator: unknown (no announcement was seen)")
+    else:
+        yield _("Coordinator: {name} (by the latest announcement)", name=_marked(summary.coordinator, False))
+
+
+def _announcements(summary: Summary) -> Iterator[str]:
+    """List those that say something new."""
+    ones = summary.announcements
+    news = [
+        one
+        for before, one in zip([None, *ones], ones, strict=False)
+        if before is None or (before.sender, before.coordinator) != (one.sender, one.coordinator)
+    ]
+    for one in news[-ANNOUNCEMENTS_SHOWN:]:
+        if one.sender == one.coordinator:
+            words = _("{who} announces itself", who=one.sender)
+        else:
+            words = _("{who} names {coordinator}", who=one.sender, coordinator=one.coordinator)
+        yield f"  {_moment(one.time, summary)}  {words}"
+
+
+def _findings(summary: Summary) -> Iterator[str]:
+    if summary.findings:
+        yield _("Findings: {count}. Begin with the first, since it may cause the others.", count=len(summary.findings))
+    else:
+        yield describe_no_finding(summary)
+    shown: Counter[str] = Counter()
+    for finding in summary.findings:
+        shown[finding.code] += 1
+        if shown[finding.code] > FINDINGS_OF_A_KIND and finding.code != "exited":
+            alike = [one for one in summary.findings if one.code == finding.code]
+            if finding is alike[-1]:
+                names = dict.fromkeys(one.names[0] for one in alike[FINDINGS_OF_A_KIND:])
+                words = _(
+                    "… and {count} more of this kind, which --json lists: {names}",
+                    count=len(alike) - FINDINGS_OF_A_KIND,
+                    names=", ".join(list(names)[:HOSTS_OF_A_ROLE]),
+                )
+                yield f"{'':12}{words}"
+            continue
+        yield f"  {_moment(finding.time, summary)}  {_marked(finding.text, not finding.inferred)}"
+        yield from (f"      │ {line}" for line in finding.lines)
+        if finding.cure and shown[finding.code] == 1:
+            yield f"{'':12}→ {finding.cure}"
+
+
+def _coverage(summary: Summary) -> Iterator[str]:
+    yield from describe_examined(summary)
+    if summary.unexamined or summary.problems:
+        yield _("Not examined, or not certain:")
+    yield from (f"  {sentence}" for sentence in (*summary.unexamined, *summary.problems))
+
+
+def _moment(time: float, summary: Summary) -> str:
+    """Return the time as `--from` and `--to` take it."""
+    return f"+{max(time - summary.began, 0.0):.1f}s".rjust(8)

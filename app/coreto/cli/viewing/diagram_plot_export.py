@@ -1,0 +1,209 @@
+"""`coreto diagram`, `plot` and `export`: convert a journal into a picture, or into the format of another program."""
+
+from __future__ import annotations
+
+import argparse
+import math
+import sys
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+import msgspec
+
+from coreto.cli.printing import columns, say, show
+from coreto.cli.statuses import DONE, USAGE, CommandError
+from coreto.cli.tools.tap import journal_of
+from coreto.journal.event import Event
+from coreto.journal.events_on_disk import between
+from coreto.journal.file import Header, JournalError, open_journal
+from coreto.journal.merge import merge
+from coreto.journal.new_file import picture_path, write_new, write_new_parts
+from coreto.journal.tapped_events import is_tapped
+from coreto.journal.traffic_events import Sent
+from coreto.output.control_characters import write_lines
+from coreto.output.dates import MomentError, read_moment
+from coreto.output.results import Drawing
+from coreto.page.hosting.journal_page import page_parts, say_what_is_missing
+from coreto.texts import _
+from coreto.texts.quantities import UnreadableError, read_jump
+from coreto.texts.user_text import open_as_utf8
+from coreto.tools.capture.files import is_capture
+from coreto.views.picture.coordinates import place
+from coreto.views.picture.draw import plot_svg, write_shiviz
+from coreto.views.picture.draw import write_lines as write_journal
+from coreto.views.picture.event_selection import (
+    EVENTS_MAX,
+    SORTS,
+    DiagramFilter,
+    NothingToShowError,
+    Window,
+    around,
+    choose,
+    latest,
+    usual,
+    whole,
+)
+from coreto.views.picture.layout import lay_out
+from coreto.views.picture.model import Picture
+from coreto.views.picture.panels import PANELS, PANELS_USUAL
+from coreto.views.picture.plot import COLUMNS_USUAL, write_sparks
+from coreto.views.picture.series import series_of
+from coreto.views.picture.svg import write_svg
+from coreto.views.picture.text import write_text
+
+
+def run_pictures(options: argparse.Namespace) -> int:
+    try:
+        header, events = _read_all([Path(file) for file in options.files], options)
+        made = {"diagram": _diagram, "plot": _plot}.get(options.command)
+        return made(events, options) if made else _export(header, events, options)
+    except (MomentError, UnreadableError) as error:
+        raise CommandError(str(error), USAGE) from None
+    except OSError as error:
+        reason = error.strerror or error
+        message = _("The file {file} cannot be written ({error}): choose another name.", file=error.filename,
+                    error=reason)  # fmt: skip
+        raise CommandError(message) from None
+
+
+def _read_all(paths: Sequence[Path], options: argparse.Namespace) -> tuple[Header, Sequence[Event]]:
+    captures = [path for path in paths if is_capture(path)]
+    read = [_read(path) for path in paths if path not in captures]
+    headers, journals = zip(*read, *([journal_of(captures, options)] if captures else []), strict=True)
+    return headers[0], merge(journals)
+
+
+def _read(path: Path) -> tuple[Header, Sequence[Event]]:
+    try:
+        header, events = open_journal(path)
+    except JournalError as error:
+        if not error.events:
+            raise
+        say(_("{reason} All events before that line are shown.", reason=error))
+        with open_as_utf8(path) as file:
+            header, events = msgspec.json.decode(file.readline(), type=Header), error.events
+    if not events:
+        raise CommandError(_("The journal {file} has no events yet.", file=path), USAGE)
+    return header, events
+
+
+def _diagram(events: Sequence[Event], options: argparse.Namespace) -> int:
+    chosen = choose(events, _filters(events, options, usual(events)))
+    picture = lay_out(chosen, options.title or _("What happened, message by message"))
+    if options.svg:
+        return _write(write_svg(place(picture)), picture_path(options.svg, say))
+    title = f"{picture.title} ({picture.subtitle})"
+    show(Drawing(title, tuple(write_text(picture)), picture.footer), _data(picture), as_json=options.json)
+    return DONE
+
+
+def _data(picture: Picture) -> dict[str, object]:
+    return dict(msgspec.to_builtins(picture))
+
+
+def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
+    only = options.only or PANELS_USUAL
+    _known(only, PANELS)
+    inside = _window(events, options, whole(events))
+    shown = between(events, inside.since, inside.until)
+    shown = shown[-inside.last :] if inside.last else shown
+    if options.svg:
+        return _write(plot_svg(shown, only, options.title or ""), picture_path(options.svg, say))
+    series = series_of(shown, only)
+    if options.json:
+        write_lines(sys.stdout, [msgspec.json.encode(series).decode()])
+    elif series.panels:
+        write_lines(sys.stdout, write_sparks(series, columns(sys.stdout) or COLUMNS_USUAL))
+    elif is_tapped(events):
+        raise NothingToShowError(_("The capture has no messages about this."))
+    else:
+        raise NothingToShowError(_("The journal has no events about this. Was the cluster started with --journal?"))
+    return DONE
+
+
+def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
+    if options.format == "page":
+        inside = _window(events, options, whole(events))
+        shown = between(events, -math.inf, inside.until)
+        say_what_is_missing(shown, say)
+        return _write_parts(page_parts(shown, Path(options.files[0]).stem), Path(options.output or "-"))
+    filters = _filters(events, options, whole(events), most=len(events))
+    if not filters.kinds and not filters.entry and not filters.channel:
+        filters = msgspec.structs.replace(filters, kinds=(*SORTS,))
+    history = choose(events, filters).history
+    text = write_shiviz(history) if options.format == "shiviz" else write_journal(history, header)
+    return _put(text, options)
+
+
+def _put(text: str, options: argparse.Namespace) -> int:
+    return _write(text, Path(options.output or "-"))
+
+
+def _filters(
+    events: Sequence[Event], options: argparse.Namespace, else_shown: Window, most: int = EVENTS_MAX
+) -> DiagramFilter:
+    lanes, kinds = options.lanes or (), options.kinds or ()
+    if lanes:
+        _known(
+            lanes, sorted({event.lane for event in events} | {getattr(event, "peer", "") for event in events} - {""})
+        )
+    if kinds:
+        ours = [kind for sort in SORTS.values() for kind in sort]
+        theirs = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
+        _known(kinds, [*SORTS, *(theirs or ours)])
+    about_entries = bool(options.entry or options.channel)
+    return DiagramFilter(
+        window=_window(events, options, whole(events) if about_entries else else_shown),
+        lanes=lanes,
+        kinds=kinds,
+        entry=options.entry or 0,
+        channel=options.channel or "",
+        most=getattr(options, "most", None) or most,
+        by_the_book=getattr(options, "by_the_book", False),
+    )
+
+
+def _known(words: Sequence[str], there: Sequence[str]) -> None:
+    for word in words:
+        if word not in there:
+            message = _("There is no {word} here: choose from {names}.", word=word, names=", ".join(there))
+            raise CommandError(message, USAGE)
+
+
+def _window(events: Sequence[Event], options: argparse.Namespace, else_shown: Window) -> Window:
+    everything = whole(events)
+    if options.around:
+        window = around(events, options.around)
+    elif options.last:
+        window = latest(events, options.last)
+    else:
+        window = everything if options.since or options.until else else_shown
+    since = _moment(options.since, everything.since) if options.since else window.since
+    until = _moment(options.until, everything.since) if options.until else window.until
+    if since > until:
+        message = _("Nothing happened between {begin} and {end}.", begin=options.since, end=options.until)
+        raise CommandError(message, USAGE)
+    return msgspec.structs.replace(window, since=since, until=until)
+
+
+def _moment(text: str, begun: float) -> float:
+    return begun + read_jump(text) if text.startswith("+") else read_moment(text)
+
+
+def _write_parts(parts: Iterable[str], path: Path) -> int:
+    if str(path) == "-":
+        for part in parts:
+            write_lines(sys.stdout, part.splitlines())
+    else:
+        write_new_parts(path, parts, say, private=False)
+        say(_("Saved in {file}.", file=path))
+    return DONE
+
+
+def _write(text: str, path: Path) -> int:
+    if str(path) == "-":
+        write_lines(sys.stdout, text.splitlines())
+    else:
+        write_new(path, text, say)
+        say(_("Saved in {file}.", file=path))
+    return DONE

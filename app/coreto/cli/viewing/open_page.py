@@ -1,0 +1,100 @@
+"""`coreto open`: serve the page. A browser is waiting, so each way of serving imports only what it needs."""
+
+from __future__ import annotations
+
+import argparse
+import gc
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coreto.cli.statuses import DONE
+from coreto.texts import _
+
+if TYPE_CHECKING:
+    from coreto.journal.event import Event
+
+HEAD_START_SECONDS = 1.0
+"""Maximum wait for a browser before the rest of a large journal is read, which slows the web server down."""
+
+
+def run_open(options: argparse.Namespace) -> int:
+    """Serve a journal as a web page until the command is stopped.
+
+    To serve its own page, a running cluster starts `coreto open FOLDER --steered`, where FOLDER is its data folder.
+    """
+    return _serve_cluster(Path(options.file)) if options.steered else _serve_journal(Path(options.file), options)
+
+
+def _serve_cluster(folder: Path) -> int:
+    gc.disable()  # imports leave no garbage, and looking for it takes a tenth of their time
+    # This process never speaks TLS. With `ssl`, importing aiohttp reads all of the system's certificates twice.
+    sys.modules.setdefault("ssl", None)  # type: ignore[arg-type]
+    import aiohttp.web  # noqa: F401
+
+    from coreto.page.hosting.server_process import serve_live
+
+    gc.freeze()
+    gc.enable()
+    serve_live(folder, sys.stdout.buffer, sys.stdin.buffer)
+    with suppress(OSError):  # if the cluster was killed, Python would report the broken pipe when it exits
+        sys.stdout.close()
+    return DONE
+
+
+def _serve_journal(path: Path, options: argparse.Namespace) -> int:
+    """Of a large journal the page first shows the beginning, and then the whole."""
+    from coreto.cli.printing import fail, say
+    from coreto.journal.file import JournalError, read_beginning
+    from coreto.net.own_address import LOOPBACK
+    from coreto.page.hosting.journal_page import replace_recording, say_what_is_missing, serve_recording
+    from coreto.page.web.open_browser import open_browser
+
+    beginning = read_beginning(path)
+    try:
+        events = beginning or _read(path, options)
+    except JournalError as error:
+        return fail(str(error))
+    gc.freeze()  # what exists now stays to the end
+    title = _("Still reading… This is the beginning of {name}", name=path.stem) if beginning else path.stem
+    server, address = serve_recording(events, LOOPBACK, 0, title)
+    try:
+        say(_("See it in your browser: {address}", address=address))
+        say(_("Press Ctrl-C to stop."))
+        if not options.no_browser:
+            open_browser(address)
+        if beginning:
+            until = time.monotonic() + HEAD_START_SECONDS
+            while not server.streams and time.monotonic() < until:
+                time.sleep(0.02)
+            events = _read(path, options)
+            gc.freeze()
+            replace_recording(server, events, path.stem)
+        say_what_is_missing(events, say)
+        while True:  # in slices, so that every system delivers signals
+            time.sleep(1.0)
+    except JournalError as error:  # the file has changed meanwhile
+        return fail(str(error))
+    except KeyboardInterrupt:
+        return DONE
+    finally:
+        server.stop()
+
+
+def _read(path: Path, options: argparse.Namespace) -> Sequence[Event]:
+    """Raise `JournalError` only if nothing can be shown."""
+    from coreto.cli.printing import say
+    from coreto.cli.tools.tap import journal_of
+    from coreto.journal.file import JournalError, open_journal
+    from coreto.tools.capture.files import is_capture
+
+    try:
+        return (journal_of([path], options) if is_capture(path) else open_journal(path))[1]
+    except JournalError as error:
+        if not error.events:
+            raise
+        say(_("{reason} All events before that line are shown.", reason=error))
+        return error.events

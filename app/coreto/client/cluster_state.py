@@ -1,0 +1,76 @@
+"""Reads the state of the cluster, from one server or from all of them."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from coreto.client.client import Client
+from coreto.client.direct_requests import Answer
+from coreto.client.reference_list import Listed, ServerAnswer, ask_each
+from coreto.net.sockets import Context
+
+SHOWN = "timestamp"
+"""The key of the sender's clock in every reply."""
+SURVEY_MS = 3000
+"""Maximum wait for the status of one server, in milliseconds."""
+ASKED_MAX = 3
+"""Maximum servers to ask until one of them is in contact with the coordinator."""
+
+
+class Look(msgspec.Struct, frozen=True):
+    """The state of the cluster as one server reports it."""
+
+    status: dict[str, Any]
+    servers: list[dict[str, Any]] | None
+    """The reference's list of live servers, or None if the reference does not answer."""
+    offset: float | None
+    """Seconds by which the server's clock is ahead of this computer's clock, or None if the reply contains no time."""
+    hearing: dict[str, bool] = {}
+    """For each voter that replied: whether it is in contact with the coordinator. For the coordinator itself, this is
+    true."""
+    entrance: str = ""
+    """The server at which the client entered because the broker failed, or an empty string."""
+    has_proxy: bool = True
+
+
+class SurveyedServer(msgspec.Struct, frozen=True):
+    """The state of one server, or the reason why it did not reply."""
+
+    name: str
+    rank: int
+    status: dict[str, Any] = {}
+    offset: float | None = None
+    round_trip: float | None = None
+    """Seconds from the request to the reply."""
+    answered: float = 0.0
+    """Time of the reply, in seconds of `time.perf_counter`."""
+    error: str = ""
+
+
+def best_status(client: Client) -> Answer:
+    """Return the status of one server, preferably one that is in contact with the coordinator."""
+    best: Answer | None = None
+    for _attempt in range(ASKED_MAX):
+        asked = time.perf_counter()
+        answer = Answer(client.status(), asked, time.perf_counter())
+        best = best or answer
+        if answer.data.get("quorum") is not False:
+            return answer
+    assert best is not None
+    return best
+
+
+def survey(context: Context, servers: Sequence[Listed]) -> list[SurveyedServer]:
+    """Return the state of each of the given servers."""
+    return [_report(told) for told in ask_each(context, servers, "status", patience_ms=SURVEY_MS)]
+
+
+def _report(told: ServerAnswer) -> SurveyedServer:
+    name, rank, answer = told.server.name, told.server.rank, told.answer
+    if answer is None:
+        return SurveyedServer(name, rank, error=str(told.error))
+    return SurveyedServer(name, rank, answer.data, answer.ahead(SHOWN), answer.round_trip, answer.came)

@@ -1,0 +1,241 @@
+"""The connections of one client: to the broker, or to a server while the broker is down."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from math import inf
+from typing import Any, NamedTuple
+
+import zmq
+
+from coreto.client.directory import Directory
+from coreto.core.client.endpoint_choice import EndpointChoice, Entrance, Through
+from coreto.core.lamport import Lamport
+from coreto.core.settings import Settings
+from coreto.net.own_address import host_of, is_here, is_loopback
+from coreto.net.request_frames import DELIMITER
+from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
+from coreto.wire.codec import UndecodableError
+from coreto.wire.envelope import read_reply, write_request
+from coreto.wire.server_list import ENTRANCES, ServerList
+from coreto.wire.timestamps import TimestampKind, as_clock
+
+DRAIN_MAX = 256
+"""Maximum messages read from one socket at a time."""
+REOPEN_SECONDS = 0.05
+"""Pause before a broken connection to the broker is opened again."""
+_GREETING = b"hello"
+"""The token of a greeting."""
+_EVENT_BYTES = 2
+_CONNECTED, _HANDSHAKE = int(zmq.EVENT_CONNECTED), int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+_DISCONNECTED = int(zmq.EVENT_DISCONNECTED)
+
+
+class Way(NamedTuple):
+    """How a client reaches its cluster (see `Client`)."""
+
+    broker: str
+    reference: str
+    through: Through
+    timestamp: TimestampKind
+    directory: Directory
+    name: Callable[[], bytes] = bytes
+
+    def may_ping(self, address: str) -> bool:
+        """Whether a connection should have heartbeats: it crosses a cable, and the other end is known to be Coreto.
+        Some ZeroMQ libraries of other people's brokers do not answer them."""
+        return self.directory.latest is not None and address.startswith("tcp:") and not is_loopback(host_of(address))
+
+
+class Reply(NamedTuple):
+    """The reply to the request with this token. `is_direct`: whether it came without the broker."""
+
+    token: bytes
+    data: dict[str, Any]
+    is_direct: bool
+
+
+class Line:
+    """A socket with one connection, and the monitor that reports on it."""
+
+    def __init__(
+        self, context: Context, kind: int, address: str, events: int, name: bytes = b"", *, pings: bool = False
+    ) -> None:
+        """Raise `AddressError` if the address cannot be used."""
+        self.address = address
+        self.pings = pings
+        self.socket = connected_socket(context, kind, address, patient=True, watch=events, name=name, pings=pings)
+        self.monitor = self.socket.get_monitor_socket()
+        # Nobody reads the monitor of an idle client. A forwarded port whose cluster is down accepts and closes every
+        # connection, and once the monitor's queue were full, ZeroMQ's only I/O thread would wait for ever.
+        self.monitor.rcvhwm = 0
+
+    def events(self) -> list[int]:
+        return [int.from_bytes(frames[0][:_EVENT_BYTES], "little") for frames in receive_all(self.monitor, DRAIN_MAX)]
+
+    def close(self) -> None:
+        self.socket.disable_monitor()
+        self.socket.close()
+        self.monitor.close()
+
+
+class Lines:
+    """Sends requests to the current entrance. In each iteration, call `replies`, then `steer`, then `send`."""
+
+    def __init__(self, context: Context, way: Way, settings: Settings, lamport: Lamport) -> None:
+        self._context = context
+        self._way = way
+        self._lamport = lamport
+        self.entrances = EndpointChoice(settings, way.through, way.reference, self._may_enter)
+        self._shared = self.entrances.known
+        self._lines: dict[Entrance, Line] = {}
+        self._connections = 0
+        self._used: Line | None = None
+        self._reopen_at = inf
+        self._followed: ServerList | None = None
+        """The list of servers that the connection to the broker was last compared with."""
+        self.was_connected = False
+        """Whether any entrance was reached since `open`."""
+        self.on_opened: Callable[[Line], None] = lambda line: None
+        self.on_closing: Callable[[Line], None] = lambda line: None
+
+    @property
+    def sockets(self) -> list[Socket]:
+        """The sockets to wait on."""
+        return [socket for line in self._lines.values() for socket in (line.socket, line.monitor)]
+
+    @property
+    def can_send(self) -> bool:
+        return self._used is not None
+
+    def open(self, now: float) -> None:
+        """Connect to the broker, unless that has been done; raise `AddressError` if its address cannot be used."""
+        if "broker" not in self._lines and self._reopen_at == inf:
+            self.entrances.on_opening(now)
+            self.was_connected = False
+            self._open_broker()
+
+    def close(self) -> None:
+        """Close all connections, and drop the requests that have not left yet."""
+        for entrance in list(self._lines):
+            self._close(entrance)
+        self._used, self._reopen_at = None, inf
+
+    def replies(self, now: float) -> Iterator[Reply]:
+        """Yield the replies that have arrived, and take note of connections that were made or broken."""
+        for entrance, line in list(self._lines.items()):
+            events = line.events()  # first, so that no reply is closed together with its connection
+            for event in events if entrance == "broker" else ():
+                self.was_connected = True
+                self.entrances.on_handshake() if event == _HANDSHAKE else self.entrances.on_connected()
+            for frames in receive_all(line.socket, DRAIN_MAX):
+                yield from self._read(entrance, frames, now)
+            if _DISCONNECTED in events:
+                self._lose(entrance, now, is_back=events[-1] == _HANDSHAKE)
+            elif line.address.startswith("inproc:") and not line.socket.poll(0, zmq.POLLOUT):
+                self._lose(entrance, now, is_back=False)  # inside one process there are no events
+
+    def steer(self, now: float, *, is_idle: bool) -> bool:
+        """Follow the choice of the entrance. Return whether it has changed; then open requests must be sent again."""
+        entrances, directory = self.entrances, self._way.directory
+        if entrances.known is not self._shared:
+            directory.latest = entrances.known
+        self._shared = entrances.known = directory.latest or entrances.known
+        if entrances.known is not self._followed and (is_idle or not entrances.has_broker):
+            self._follow_broker(now)
+        if now >= self._reopen_at:
+            self._open_broker(is_again=True)
+        entrances.tick(now, is_idle=is_idle)
+        if entrances.connections != self._connections:
+            self._connections = entrances.connections
+            self._close("server")
+            if self._may_enter(entrances.address):
+                with suppress(AddressError):  # like a server that does not answer
+                    self._open("server", entrances.address)
+        for entrance, service in entrances.greetings():
+            if entrance in self._lines:
+                self._send(self._lines[entrance], _GREETING, service, {ENTRANCES: True})
+        before, self._used = self._used, self._lines.get(entrances.current) if entrances.current else None
+        self.was_connected |= self.can_send
+        return self._used is not before
+
+    def send(self, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
+        """Send a request, if `can_send` is true."""
+        if self._used is not None:
+            self._send(self._used, token, service, data | self.entrances.on_request(now))
+
+    def deadline(self) -> float:
+        return min(self.entrances.deadline(), self._reopen_at)
+
+    def _follow_broker(self, now: float) -> None:
+        """Connect to the broker anew if the servers say that it has moved, or if heartbeats have become possible."""
+        way, entrances = self._way, self.entrances
+        self._followed = entrances.known
+        roles = entrances.known.roles
+        if "broker" in roles and entrances.address and not entrances.has_broker:
+            stays_here = is_here(host_of(way.broker)) and is_here(host_of(roles["broker"]))
+            way.directory.moved = {} if stays_here else roles
+        line, address = self._lines.get("broker"), self._broker_address()
+        if line and (line.address, line.pings) != (address, way.may_ping(address)):
+            self._lose("broker", now, is_back=True)
+
+    def _broker_address(self) -> str:
+        address = self._way.directory.address_of("broker", self._way.broker)
+        return address if self._may_enter(address) else self._way.broker
+
+    def _may_enter(self, address: str) -> bool:
+        """Whether to connect to an address from a list of servers. The proof in a routing id counts only on this
+        computer, so a client that has one shows it to no other than the broker's."""
+        way, transport, host = self._way, address.partition(":")[0], host_of(address)
+        if transport != way.broker.partition(":")[0]:
+            return False
+        is_proof_hidden = way.name is bytes or address == way.reference
+        return is_proof_hidden or transport != "tcp" or host == host_of(way.broker) or is_here(host)
+
+    def _send(self, line: Line, token: bytes, service: str, data: dict[str, Any]) -> None:
+        raw = write_request(service, data, self._lamport.send(), time.time(), self._way.timestamp)
+        send(line.socket, (token, DELIMITER, raw))
+
+    def _read(self, entrance: Entrance, frames: list[bytes], now: float) -> Iterator[Reply]:
+        try:
+            _service, data = read_reply(frames[-1])
+        except UndecodableError:
+            return
+        self._lamport.receive(as_clock(data.get("clock")))
+        if frames[0] == _GREETING:
+            self.entrances.on_greeting(entrance, data, now)
+        else:
+            self.entrances.on_reply(entrance, data, now)
+            yield Reply(frames[0], data, entrance == "server")
+
+    def _lose(self, entrance: Entrance, now: float, *, is_back: bool) -> None:
+        # A socket that connects again by itself would deliver its old requests, however late. And the broker ignores a
+        # routing id that it still knows from the lost connection.
+        self._close(entrance)
+        self.entrances.on_lost(entrance, now, is_back=is_back)
+        if entrance == "broker":
+            self._reopen_at = now if is_back else now + REOPEN_SECONDS
+
+    def _open_broker(self, *, is_again: bool = False) -> None:
+        self._reopen_at = inf
+        try:
+            self._open("broker", self._broker_address())
+        except AddressError:  # a server may have named an address that is none
+            self._open("broker", self._way.broker)
+        if self._way.broker.startswith("inproc:"):  # only a reply shows that such a broker is back
+            self.entrances.on_connected() if is_again else self.entrances.on_handshake()
+
+    def _open(self, entrance: Entrance, address: str) -> None:
+        events = _DISCONNECTED | (_CONNECTED | _HANDSHAKE if entrance == "broker" else 0)
+        name = b"" if address == self._way.reference else self._way.name()
+        self._lines[entrance] = Line(
+            self._context, zmq.DEALER, address, events, name, pings=self._way.may_ping(address)
+        )
+        self.on_opened(self._lines[entrance])
+
+    def _close(self, entrance: Entrance) -> None:
+        if line := self._lines.pop(entrance, None):
+            self.on_closing(line)
+            line.close()

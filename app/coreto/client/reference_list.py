@@ -1,0 +1,102 @@
+"""The servers on the reference's list, and requests sent directly to them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import msgspec
+
+from coreto.client.direct_requests import Answer, ask_direct
+from coreto.client.errors import ClientError, RefusedError
+from coreto.net.sockets import Context
+from coreto.texts import _
+from coreto.wire.services import read_address
+from coreto.wire.timestamps import TimestampKind
+
+AT_ONCE_MAX = 16
+"""Maximum servers that are asked at the same time."""
+
+
+class Listed(msgspec.Struct, frozen=True):
+    """A server on the reference's list."""
+
+    name: str
+    rank: int
+    address: str
+    coordinator: bool
+
+
+class ServerAnswer(msgspec.Struct, frozen=True):
+    """The reply of one server, or the reason why there is none."""
+
+    server: Listed
+    answer: Answer | None
+    error: ClientError | None = None
+
+    def get(self, key: str) -> Any:  # noqa: ANN401 -- whatever the answer holds
+        """Return a value from the reply, or None if it is missing."""
+        return None if self.answer is None else self.answer.data.get(key)
+
+
+def read_list(rows: object) -> list[Listed]:
+    """Parse the list that a reference sent; return the servers in order of rank."""
+    servers = [_listed(row) for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
+    return sorted(servers, key=lambda server: (server.rank, server.name))
+
+
+def ask_list(context: Context, reference: str, timestamp: TimestampKind = "float") -> list[Listed]:
+    """Return the list of live servers from the reference at this address; raise `ClientError` if the reference does not
+    answer."""
+    return read_list(ask_direct(context, reference, "list", timestamp=timestamp).data.get("list"))
+
+
+def find(servers: Iterable[Listed], wanted: str) -> Listed:
+    """Look up a server by name or rank; raise `RefusedError` if the list contains no such server."""
+    known = list(servers)
+    for server in known:
+        if wanted in (server.name, str(server.rank)):
+            return server
+    names = ", ".join(f"{server.name} ({server.rank})" for server in known)
+    raise RefusedError(
+        _(
+            "No live server has the name or rank {name}. Live servers: {names}.",
+            name=wanted,
+            names=names or _("none"),
+        ),
+        "refused",
+    )
+
+
+def ask_each(
+    context: Context,
+    servers: Sequence[Listed],
+    service: str,
+    timestamp: TimestampKind = "float",
+    patience_ms: int = 0,
+    data: dict[str, Any] | None = None,
+) -> list[ServerAnswer]:
+    """Send a request to several servers at the same time; return a reply or an error for each."""
+
+    def ask_one(server: Listed) -> ServerAnswer:
+        try:
+            answer = ask_direct(
+                context, server.address, service, timestamp=timestamp, patience_ms=patience_ms, **(data or {})
+            )
+            return ServerAnswer(server, answer)
+        except ClientError as error:
+            return ServerAnswer(server, None, error)
+
+    with ThreadPoolExecutor(AT_ONCE_MAX, "coreto-ask") as pool:
+        return list(pool.map(ask_one, servers))
+
+
+def _listed(row: dict[str, Any]) -> Listed:
+    rank = row.get("rank")
+    return Listed(
+        str(row.get("name", "")),
+        rank if isinstance(rank, int) else 0,
+        read_address(row),
+        row.get("coordinator") is True,
+    )

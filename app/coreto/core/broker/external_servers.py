@@ -1,0 +1,146 @@
+"""The broker for external servers: REP servers by other authors, each with its own state (replication.md §7).
+
+Theory of operation. If the broker has both external servers and Coreto's own, every second client is served by the
+external ones. A client stays with one kind of server, because the other kind does not have its messages. Requests that
+every server of the course has decide which kind it is. Coreto's own clients are always served by Coreto's servers,
+and so is a client that sends the code of a name.
+
+Each request is sent once, to the next external server in turn. There are no retries, because these servers would
+execute a request twice. If no reply arrives within the time limit, the client gets `unknown`, or `no_coordinator` if
+the request was never sent. In both replies the field `final` is true, so that Coreto's own client does not retry.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import Any
+
+import msgspec
+
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.chat.replies import error_data
+from coreto.core.deadlines import Deadlines
+from coreto.core.effects import Effect, ReplyTo, Route
+from coreto.core.lamport import Lamport
+from coreto.core.settings import Settings
+from coreto.texts import Catalogue
+from coreto.wire.envelope import read, write
+from coreto.wire.services import READS, WRITES, Incoming
+
+OPEN_MAX = 4096
+"""Maximum unanswered requests."""
+CLIENTS_MAX = 4096
+"""Maximum client connections that are remembered."""
+SHARED = frozenset({"login", "users", "channel", "channels", "publish", "message"})
+"""The services that every server written for the course has."""
+DATA = READS | WRITES
+"""The services whose answers depend on what was stored. Each kind of server has only its own messages."""
+REQ_FRAMES = 2
+"""Frames in the route to a REQ socket. Routes to Coreto's own clients are longer."""
+
+
+class SendForeign(Effect, frozen=True):
+    """Send a request to the next external server; call `on_sent` if that succeeds."""
+
+    number: int
+    raw: bytes
+
+
+class Waiting(msgspec.Struct):
+    """A client's request that has not been answered yet."""
+
+    route: Route
+    raw: bytes
+    incoming: Incoming
+    sent: bool = False
+
+
+class ForeignDispatch:
+    """The broker's table of requests to external servers."""
+
+    def __init__(
+        self, clock: ApplicationClock, settings: Settings, catalogue: Catalogue, *, is_alone: bool = True
+    ) -> None:
+        """`is_alone`: whether the broker has only external servers."""
+        self._is_alone = is_alone
+        self._clients: OrderedDict[bytes, bool] = OrderedDict()
+        """For each connection, whether external servers serve it."""
+        self._clients_seen = 0
+        self._clock = clock
+        self._settings = settings
+        self._catalogue = catalogue
+        self._lamport = Lamport()
+        self._waiting: dict[int, Waiting] = {}
+        self._unsent: list[int] = []
+        self._deadlines: Deadlines[int] = Deadlines(self._waiting.__contains__)
+        self._count = 0
+        self._effects: list[Effect] = []
+
+    def takes(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
+        """Return whether a request should go to an external server. `is_reachable`: whether an external server is
+        connected."""
+        if self._is_alone:
+            return True
+        is_theirs = self._clients.get(route[0])
+        if is_theirs is not None:
+            self._clients.move_to_end(route[0])
+        if is_theirs is False:
+            return False
+        incoming = read(raw)
+        if not is_reachable or len(route) > REQ_FRAMES or incoming.code_hash:
+            is_theirs = False
+        elif incoming.refusal or incoming.service not in (SHARED if is_theirs is None else DATA):
+            return False
+        elif is_theirs is None:
+            self._clients_seen += 1
+            is_theirs = self._clients_seen % 2 == 1
+        self._clients[route[0]] = is_theirs
+        if len(self._clients) > CLIENTS_MAX:
+            self._clients.popitem(last=False)
+        return is_theirs
+
+    def on_request(self, route: Route, raw: bytes, now: float) -> None:
+        incoming = read(raw)
+        self._lamport.receive_external(incoming.clock)
+        if len(self._waiting) >= OPEN_MAX:
+            self._answer(route, incoming, "overloaded", now)
+            return
+        self._count += 1
+        self._waiting[self._count] = Waiting(route, raw, incoming)
+        self._unsent.append(self._count)
+        self._deadlines.add(now + self._settings.broker_budget, self._count)
+
+    def on_sent(self, number: int) -> None:
+        """Record that a request was sent to an external server."""
+        self._waiting[number].sent = True
+
+    def on_answer(self, number: int, *frames: bytes) -> None:
+        """Pass an external server's reply on to the client."""
+        waiting = self._waiting.pop(number, None)
+        if waiting is not None:
+            self._effects.append(ReplyTo((*waiting.route, *frames[:-1]), frames[-1]))
+
+    def tick(self, now: float) -> None:
+        """Give up on requests that have timed out, and try to send the unsent ones."""
+        for number in self._deadlines.due(now):
+            waiting = self._waiting.pop(number, None)
+            if waiting is not None:
+                self._answer(waiting.route, waiting.incoming, "unknown" if waiting.sent else "no_coordinator", now)
+        self._unsent = [n for n in self._unsent if n in self._waiting and not self._waiting[n].sent]
+        self._effects.extend(SendForeign(number, self._waiting[number].raw) for number in self._unsent)
+
+    def deadline(self) -> float:
+        return self._deadlines.next()
+
+    def flush(self) -> list[Effect]:
+        effects, self._effects = self._effects, []
+        return effects
+
+    def _answer(self, route: Route, incoming: Incoming, code: str, now: float) -> None:
+        # These servers do not recognise a retry, so the error message must not advise one.
+        rule = "unknown_once" if code == "unknown" else code
+        self._reply(route, incoming, {**error_data(code, rule, self._catalogue), "final": True}, now)
+
+    def _reply(self, route: Route, incoming: Incoming, data: dict[str, Any], now: float) -> None:
+        stamps = self._lamport.send(), self._clock.read(now)
+        self._effects.append(ReplyTo(route, write(incoming.shape, incoming.service, data, *stamps)))

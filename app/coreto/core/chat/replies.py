@@ -1,0 +1,80 @@
+"""Creates the `data` of replies in the form of the course protocol (protocol.md §2)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from coreto.core.chat.chat import Outcome
+from coreto.core.chat.protected_names import Owners
+from coreto.texts import Catalogue
+from coreto.wire.log import Command, Entry, MarkedCommand
+from coreto.wire.names import printable
+from coreto.wire.refusal import RefusalError
+from coreto.wire.services import Refused
+
+_ROW_BYTES = 120
+"""Approximate bytes of a message in a reply, without its text."""
+_NAMED_BY_USER = frozenset({"sender_unknown", "name_is_channel"})
+
+
+def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> dict[str, Any]:
+    """Return the reply to a command that was stored in the log."""
+    if outcome.code == "ok" and command.kind in ("publish", "message"):
+        name = message_id(command, outcome.position)
+        stored = {"status": "OK", "message": "", "index": outcome.position, "seq": outcome.seq, "id": name}
+        return stored | _marks(command) if isinstance(command, MarkedCommand) else stored
+    data: dict[str, Any] = {"index": outcome.position}
+    if command.kind in ("channel", "change_channel"):
+        data["channel"] = command.target
+    if outcome.code != "ok":
+        name = command.user if outcome.rule in _NAMED_BY_USER else command.target.removeprefix("@")
+        if command.kind == "change_channel" and outcome.rule in ("channel_exists", "name_is_user"):
+            name = command.text
+        return {**error_data(outcome.code, outcome.rule, catalogue, name=name), **data}
+    if command.kind in ("login", "protect"):
+        data |= {"user": command.user, "seq": outcome.seq}
+    return {"status": "sucesso", "description": "", **data}
+
+
+def message_id(command: Command, index: int) -> str:
+    """Return the id of a stored message: the one that the client chose, or else the log index."""
+    return command.id or str(index)
+
+
+def message_row(seq: int, index: int, entry: Entry) -> dict[str, Any]:
+    """Return a stored message as a row of the reply to `history` or `search`."""
+    command = entry.body
+    assert isinstance(command, Command), index
+    names = {"src": command.user, "dst": command.target} if command.kind == "message" else {"user": command.user}
+    row = {"seq": seq, "index": index, "id": message_id(command, index), **names}
+    if isinstance(command, MarkedCommand):
+        row |= _marks(command)
+    return row | {"message": command.text, "timestamp": entry.time, "clock": entry.lamport}
+
+
+def _marks(command: MarkedCommand) -> dict[str, Any]:
+    marks = {"by_teacher": command.by_teacher, "private": command.is_private}
+    return {mark: True for mark, is_set in marks.items() if is_set}
+
+
+def is_readable(row: dict[str, Any], user: str, owners: Owners) -> bool:
+    """Whether the sender or receiver `user` may see the text of a `message_row`."""
+    return "private" not in row or owners.owned_at(user, row["index"])
+
+
+def message_bytes(row: dict[str, Any]) -> int:
+    """Return the approximate size of a `message_row` in a reply."""
+    return len(row["message"].encode()) + _ROW_BYTES
+
+
+def refusal_data(refusal: Refused | RefusalError, catalogue: Catalogue) -> dict[str, Any]:
+    """Return the reply to a request that breaks a rule of the protocol."""
+    return error_data("bad_request", refusal.rule, catalogue, **refusal.fields)
+
+
+def error_data(code: str, rule: str, catalogue: Catalogue, **fields: object) -> dict[str, Any]:
+    """Return an error reply. Clients can use `rule` and `fields` to show the error in another language."""
+    shown = {key: printable(value) for key, value in fields.items()}
+    sentence = catalogue.sentence(rule, **shown)
+    data = {"status": "erro", "description": sentence, "message": sentence, "code": code, "rule": rule}
+    return data | ({"fields": shown} if shown else {})

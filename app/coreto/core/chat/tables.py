@@ -1,0 +1,165 @@
+"""The tables derived from the log: rows on disk, and newer changes in memory (replication.md §10).
+
+Changes stay in memory until there are many, and are then written to disk in one transaction. A read looks first at the
+new changes, then at those that are being written, then at the disk. All changes up to the log index `checkpoint` are on
+disk. After a restart, the later entries of the log are applied again.
+"""
+
+from __future__ import annotations
+
+from itertools import chain, islice
+from typing import Any
+
+from coreto.core.effects import TableWrite
+from coreto.core.interfaces import Key, TableView, Value
+
+TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
+    "topics": (("kind", "name"), ("seq", "created", "time")),
+    "messages": (("topic", "seq"), ("position",)),
+    "conversations": (("one", "other", "position"), ("seq",)),
+    "places": (("user", "place"), ("read", "joined", "changed")),
+    "channels": (("name",), ("creator", "about", "key")),
+    "channel_ids": (("created",), ("name", "renamed", "author", "position")),
+    "machines": (("user",), ("address",)),
+    "owners": (("user",), ("code_hash", "since", "machine", "is_teacher")),
+    "former_owners": (("user",), ("code_hash", "since")),
+    "search": (("first",), ("last", "words", "heads", "checksum")),
+    "postings": (("first", "page"), ("entries", "checksum")),
+    "moderation": (("what", "name"), ("value",)),
+    "starts": (("start",), ("floor", "used")),
+    "outcomes": (("start", "n"), ("code", "rule", "position", "seq")),
+    "requests": (("age", "id", "digest"), ("code", "rule", "position", "seq", "start", "n")),
+    "sessions": (("session",), ("floor", "used")),
+    "session_outcomes": (("session", "n"), ("digest", "code", "rule", "position", "seq")),
+    "ids": (("owner", "id"), ("digest", "code", "rule", "position", "seq")),
+    "id_order": (("position",), ("owner", "id")),
+}
+"""The columns of the key and of the value of each table. The last four tables are only for commands of version 1.
+
+- `places`: `read`, `joined` and `changed` are log indexes. `joined` is 0 if the user has not joined.
+- `channels`: `about` is the topic, and `key` is the name under which `messages` has the messages. If the channel was
+  deleted or renamed, `key` is empty, and `about` is the new name, if there is one.
+- `channel_ids`: see `channels.Identity`. `search`, `postings`: see `word_index.StoredSegment`.
+- `machines`: the computer from which each user wrote last.
+- `owners`: see `owners.Owner`. `former_owners`: the last owner of each name that was freed.
+"""
+
+RESIDENT = ("moderation", "owners", "starts", "outcomes", "sessions")
+"""Small tables that are kept in memory as a whole."""
+REMEMBERED = ("topics", "channels", "machines")
+"""The tables with a cache."""
+REMEMBERED_MAX = 8_192
+"""Maximum rows in the cache of one table."""
+
+_Changes = dict[str, dict[Key, Value | None]]
+"""The latest change of each row, by table and key. None deletes the row."""
+_UNREAD: Value = ("unread",)
+
+
+class Tables:
+    """Reads and changes the rows of all tables."""
+
+    def __init__(self, view: TableView, checkpoint: int, digest: int) -> None:
+        """`digest`: the state hash at `checkpoint`."""
+        self._view = view
+        self.checkpoint = checkpoint
+        self.digest = digest
+        self.changes: list[tuple[str, Key, Value | None]] = []
+        """The changes of the entry that is being applied, in order."""
+        self._layers = [_no_changes()]
+        """All changes that may not be on disk yet: those of each disk write under way, then the new ones."""
+        self._in_flight: list[int] = []
+        self._kept: dict[str, dict[Key, Value | None]] = {name: {} for name in REMEMBERED}
+        """Rows in memory: all rows of a resident table, some rows of a remembered one."""
+        self._kept |= {name: dict(self._view.scan(name, (), (), (), _ALL, False)) for name in RESIDENT}
+        self._stored = {name: set(self._kept[name]) for name in RESIDENT}
+        """The keys of resident tables that are on disk or being written there."""
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether `take_writes` would return anything."""
+        return any(self._layers[-1].values())
+
+    def get(self, table: str, key: Key) -> Value | None:
+        kept = self._kept.get(table)
+        if kept is None:
+            return self._find(table, key)
+        value = kept.get(key, _UNREAD)
+        if value is not _UNREAD:
+            return value
+        if table in RESIDENT:
+            return None
+        if len(kept) >= REMEMBERED_MAX:
+            kept.clear()
+        value = kept[key] = self._find(table, key)
+        return value
+
+    def resident(self, table: str) -> dict[Key, Any]:
+        """Return all rows of a table that is always kept in memory (see `RESIDENT`)."""
+        return self._kept[table]
+
+    def put(self, table: str, key: Key, value: Value | None) -> None:
+        """Store a new value for a row; None deletes the row."""
+        self.changes.append((table, key, value))
+        self._layers[-1][table][key] = value
+        if table in self._kept:
+            self._kept[table][key] = value
+            if value is None and table in RESIDENT:
+                del self._kept[table][key]
+
+    def put_local(self, table: str, key: Key, value: Value) -> None:
+        """Store a row that is not part of the state hash, because each server derives it at a time of its own."""
+        self._layers[-1][table][key] = value
+
+    def scan(
+        self, table: str, prefix: Key, *, after: Key = (), before: Key = (), limit: int, reverse: bool = False
+    ) -> list[tuple[Key, Value]]:
+        """Return up to `limit` rows whose keys begin with `prefix`, sorted by key.
+
+        If `reverse` is true, the greatest key comes first. `after` and `before` are exclusive bounds; an empty key
+        means no bound.
+        """
+        width = len(prefix)
+        changed = {
+            key: value
+            for key, value in chain.from_iterable(changes[table].items() for changes in self._layers)
+            if key[:width] == prefix and (not after or key > after) and (not before or key < before)
+        }
+        rows = self._view.scan(table, prefix, after, before, limit + len(changed), reverse)
+        merged = {key: value for key, value in rows if key not in changed}
+        merged.update({key: value for key, value in changed.items() if value is not None})
+        return list(islice(sorted(merged.items(), reverse=reverse), limit))
+
+    def take_writes(self, number: int, applied: int, digest: int) -> tuple[TableWrite, ...]:
+        """Return the new changes for disk write `number`.
+
+        `applied`: the last log index that these changes include; it becomes the new `checkpoint`.
+        """
+        self.checkpoint, self.digest = applied, digest
+        taken = self._layers[-1]
+        self._layers.append(_no_changes())
+        self._in_flight.append(number)
+        for table, stored in self._stored.items():
+            # A row that was added and deleted since the last call needs no write.
+            rows = taken[table] = {k: value for k, value in taken[table].items() if value is not None or k in stored}
+            stored.update(rows)
+            stored.difference_update([key for key, value in rows.items() if value is None])
+        return tuple([TableWrite(name, key, value) for name, rows in taken.items() for key, value in rows.items()])
+
+    def persisted(self, number: int) -> None:
+        """Remove the changes of all disk writes up to `number` from memory, because they are on disk now."""
+        while self._in_flight and self._in_flight[0] <= number:
+            del self._in_flight[0], self._layers[0]
+
+    def _find(self, table: str, key: Key) -> Value | None:
+        for changes in reversed(self._layers):
+            if key in changes[table]:
+                return changes[table][key]
+        return self._view.get(table, key)
+
+
+def _no_changes() -> _Changes:
+    return {name: {} for name in TABLES}
+
+
+_ALL = 1 << 40

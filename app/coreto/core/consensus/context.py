@@ -1,0 +1,43 @@
+"""The objects and values that the components of one server share."""
+
+from __future__ import annotations
+
+import msgspec
+
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.outbox import Identity, Outbox
+from coreto.core.consensus.timeouts import Timeouts
+from coreto.core.interfaces import Random
+from coreto.core.lamport import Lamport
+from coreto.core.settings import Settings
+from coreto.texts import Catalogue
+
+
+class Environment(msgspec.Struct, frozen=True, eq=False):
+    """The values that the driver gives a server at each start."""
+
+    clock: ApplicationClock
+    lamport: Lamport
+    random: Random
+    settings: Settings
+    catalogue: Catalogue
+    address: str = ""
+    """The address at which other programs reach the server."""
+    look_up: bool = False
+    """Whether to ask the reference for the addresses of peers."""
+    is_streamed: bool = False
+    """Whether the log is in a stream (`consensus/stream`)."""
+
+
+class Context(msgspec.Struct, frozen=True, eq=False):
+    """The objects that all components of one server share."""
+
+    identity: Identity
+    settings: Settings
+    catalogue: Catalogue
+    log: MachineLog
+    lamport: Lamport
+    clock: ApplicationClock
+    outbox: Outbox
+    timeouts: Timeouts = msgspec.field(default_factory=Timeouts)

@@ -1,0 +1,421 @@
+"""The members of the cluster: voters and learners (replication.md §9).
+
+Theory of operation. A *learner* asks the coordinator for the log (JOIN), copies it like a follower, and serves reads.
+It does not count towards a majority. Only the coordinator knows the learners. The voters are in the log.
+
+Voters change one at a time. Each membership change is a log entry with the whole new set of voters. Each server uses
+the new set as soon as the entry is in its log. Any majority of the old set shares a server with any majority of the new
+set, so they cannot decide differently. Before the next change, the previous one must be committed, and so must an entry
+of the coordinator's own epoch (Ongaro's thesis §4.1, with the correction of 2015).
+
+The coordinator changes the voters automatically in three cases:
+
+- A voter returned with a blank disk, and so with a new replica id: add the new replica once it has caught up, then
+  remove the old one.
+- There are fewer voters than at genesis: add a learner that has caught up and never was a voter.
+- A voter has not answered for `REPLACE_AFTER`: add such a learner, then remove the dead voter.
+
+All other changes are made by hand. With `votes_by_hand`, the coordinator adds only voters that returned with a blank
+disk, at their old address. Otherwise a student's server could replace one that the teacher has stopped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.election import Election
+from coreto.core.consensus.handover import LAG_MAX
+from coreto.core.consensus.replica import Replica, Role
+from coreto.core.consensus.tenure import Tenure
+from coreto.core.effects import Connect
+from coreto.journal.events import MembersChanged, VoterMissing
+from coreto.wire.log import APPLY_VERSION, Config, Voter
+from coreto.wire.peer import Join, JoinElsewhere, JoinRefused, Leave
+from coreto.wire.refusal import RefusalError
+
+LEARNERS_MAX = 64
+"""Maximum learners of a coordinator."""
+VOTERS_AUTOMATIC = 5
+"""The coordinator adds voters automatically up to this number."""
+GUIDES_MAX = 16
+"""Maximum servers that a learner asks for the address of the coordinator."""
+LEARNER_TIMEOUT = 5.0
+"""The coordinator removes a learner that has sent nothing for this many seconds."""
+JOIN_AGAIN = 1.0
+"""Seconds between two JOINs from one learner."""
+LOOK_AGAIN = 0.05
+"""Seconds between two checks whether the voters should change."""
+JOIN_SOON = 0.2
+"""Seconds between two JOINs while we do not hear from a coordinator."""
+NAME_GRACE = 5.0
+"""For this many seconds after its first JOIN, a server may have the same name as the one that it replaces."""
+VOTERS_LEFT_MIN = 3
+"""The coordinator keeps at least this many voters when it removes a dead one."""
+MISSING_AFTER = 60.0
+"""Seconds without a reply after which a voter is reported as missing."""
+REPLACE_AFTER = 600.0
+"""Seconds without a reply after which a voter is replaced."""
+
+
+class Learner(msgspec.Struct):
+    """A server that copies the log and does not count towards a majority."""
+
+    name: str
+    address: str
+    heard_at: float
+
+
+class Membership:
+    """On a learner, joins the cluster. On the coordinator, changes the set of voters."""
+
+    def __init__(
+        self, context: Context, replica: Replica, election: Election, address: str, addresses: dict[str, str]
+    ) -> None:
+        self._identity = context.identity
+        self._log = context.log
+        self._replica = replica
+        self._election = election
+        self._outbox = context.outbox
+        self._settings = context.settings
+        self._addresses = addresses
+        self._join = Join(name=context.identity.name, address=address, is_streamed=replica.is_streamed)
+        self._next_join = float("-inf")
+        self._next_look = float("-inf")
+        self._learners: dict[str, Learner] = {}
+        self._listed: list[tuple[str, str, str]] = []
+        """Replica id, name and address of the live servers, from the reference's list."""
+        self._missing: set[str] = set()
+        self._asked: dict[str, float] = {}
+        """The time of each new server's first JOIN."""
+        self.refused_by = ""
+        """Why the coordinator refuses our JOIN, as a key of `texts.error_sentences`. Empty if it does not."""
+
+    # State.
+
+    @property
+    def learners(self) -> dict[str, Learner]:
+        """The learners of this coordinator, by replica id."""
+        return self._learners
+
+    def learner_names(self) -> list[str]:
+        """Return the sorted names of the learners, without those that have become voters."""
+        voters = self._log.voters
+        return sorted(learner.name for replica, learner in self._learners.items() if replica not in voters)
+
+    def deadline(self) -> float:
+        return self._next_join if self._is_outside else float("inf")
+
+    def tick(self, now: float) -> None:
+        """Send JOIN if it is due. On the coordinator, update the members."""
+        if self._is_outside and now >= self._next_join:
+            self._ask_to_join(now)
+        tenure = self._replica.tenure
+        if tenure is None:
+            self._learners.clear()
+            self._asked.clear()
+            self._missing.clear()
+        elif now >= self._next_look:
+            self._next_look = now + LOOK_AGAIN
+            self._check_members(tenure, now)
+
+    def _check_members(self, tenure: Tenure, now: float) -> None:
+        for replica in self._unresponsive_learners(now):
+            del self._learners[replica], self._asked[replica]
+        self._forget_refused(now)
+        self._report_missing(tenure, now)
+        voters = {voter.replica for voter in self._log.config.voters}
+        tenure.learners = tuple(replica for replica in self._learners if replica not in voters)
+        config = self._due_change(now) if self._may_change else None
+        if config is not None:
+            self._propose(config, now)
+
+    # As a learner.
+
+    def on_list(self, rows: list[dict[str, Any]]) -> None:
+        """Store the live servers from the reference's list."""
+        told = [(row.get("replica"), row.get("name"), row.get("address")) for row in rows if isinstance(row, dict)]
+        self._listed = [
+            (replica, name, address)
+            for replica, name, address in told
+            if isinstance(replica, str) and isinstance(name, str) and isinstance(address, str)
+            if replica not in ("", self._identity.replica) and address
+        ][:GUIDES_MAX]
+
+    def on_refused(self, message: JoinRefused) -> None:
+        if message.sender == self._replica.coordinator or not self._replica.coordinator:
+            self.refused_by = message.rule
+
+    def on_elsewhere(self, message: JoinElsewhere, now: float) -> None:
+        """Send JOIN to the coordinator whose address a follower sent us."""
+        heard = self._replica.coordinator if self._replica.is_live(now) else message.replica
+        if self._is_outside and message.replica == heard:
+            self._connect(message.replica, message.name, message.address)
+            self._outbox.send(message.replica, self._join)
+
+    def change_address(self, address: str) -> None:
+        """Send JOIN with our new address."""
+        self._join = msgspec.structs.replace(self._join, address=address)
+        self._next_join = float("-inf")
+
+    def leave(self) -> None:
+        """Send LEAVE to the coordinator if we are a learner."""
+        if not self._replica.is_voter and self._replica.coordinator:
+            self._outbox.send(self._replica.coordinator, Leave())
+
+    @property
+    def _is_outside(self) -> bool:
+        """Whether we must send JOIN, because we are not a voter or may have been removed while we were down."""
+        counted = self._identity.replica in self._log.voters
+        return not counted or not self._knows_coordinator or self._election.denied or self._election.cut_off
+
+    @property
+    def _knows_coordinator(self) -> bool:
+        coordinator = self._replica.coordinator
+        return coordinator in self._log.voters or coordinator in ("", self._identity.replica)
+
+    def _ask_to_join(self, now: float) -> None:
+        """Send JOIN to the coordinator. If we do not hear from a coordinator, send JOIN to every server that we
+        know."""
+        coordinator = self._replica.coordinator
+        hears = self._replica.is_live(now) and coordinator
+        self._next_join = now + (JOIN_AGAIN if hears else JOIN_SOON)
+        others = [] if hears and self._knows_coordinator else [v.replica for v in self._log.config.voters]
+        for peer in dict.fromkeys([*others, *([coordinator] if hears else [])]):
+            if peer != self._identity.replica:
+                self._outbox.send(peer, self._join)
+        # All voters that we know may have been replaced.
+        for replica, name, address in () if hears else self._listed:
+            if replica not in self._log.voters:
+                self._connect(replica, name, address)
+                self._outbox.send(replica, self._join)
+
+    # As the coordinator.
+
+    def on_join(self, message: Join, now: float) -> None:
+        """Accept a learner. A follower answers with the coordinator's address instead."""
+        if self._replica.tenure is None:
+            self._send_elsewhere(message, now)
+            return
+        if self._replica.tenure.is_voter(message.sender):
+            return
+        known = self._learners.get(message.sender)
+        if known is None and len(self._asked) >= LEARNERS_MAX:
+            return
+        # Connect even if nothing seems to have changed: a late HELLO may have led us to an old address of the learner.
+        self._connect(message.sender, message.name, message.address)
+        if message.apply != APPLY_VERSION:
+            self._outbox.send(message.sender, JoinRefused(rule="other_version"))
+            return
+        if message.is_streamed != self._replica.is_streamed:
+            rule = "log_in_stream" if self._replica.is_streamed else "log_on_disk"
+            self._outbox.send(message.sender, JoinRefused(rule=rule))
+            return
+        since = self._asked.setdefault(message.sender, now)
+        if self._is_taken(message, since):
+            self._learners.pop(message.sender, None)
+            self._outbox.send(message.sender, JoinRefused(rule="name_taken"))
+        else:
+            self._learners[message.sender] = Learner(message.name, message.address, now)
+            self._next_look = now
+
+    def on_leave(self, message: Leave) -> None:
+        """Remove a learner that has sent LEAVE."""
+        self._learners.pop(message.sender, None)
+        self._asked.pop(message.sender, None)
+
+    def _connect(self, replica: str, name: str, address: str) -> None:
+        """Connect to a peer whose address arrived in a message."""
+        # If this address is old, `contact` finds a different one in the reference's list.
+        if address and replica in self._addresses:
+            self._addresses[replica] = address
+        self._outbox.emit(Connect(replica, name, address))
+
+    def _send_elsewhere(self, message: Join, now: float) -> None:
+        coordinator, is_live = self._replica.coordinator, self._replica.is_live(now)
+        if not is_live and message.sender not in self._log.voters:
+            # The sender may have become a voter while we were down, and need our answers to win an election.
+            self._connect(message.sender, message.name, message.address)
+        for voter in self._log.config.voters if is_live else ():
+            if voter.replica == coordinator:
+                address = self._addresses.get(coordinator) or voter.address
+                self._connect(message.sender, message.name, message.address)
+                self._outbox.send(message.sender, JoinElsewhere(replica=coordinator, name=voter.name, address=address))
+
+    def promote(self, name: str, now: float) -> int:
+        """Propose to make the learner `name` a voter, and return the log index of the change.
+
+        Return 0 if the server is a voter already. Raise `RefusalError` if the change is impossible now.
+        """
+        if _names(self._log.config, name):
+            return self._uncommitted(name)
+        replica = self._live_learner(name, now)
+        if not replica:
+            raise RefusalError("learner_unknown", name=name)
+        if not self._has_caught_up(replica):
+            raise RefusalError("learner_behind", name=name, count=self._behind(replica))
+        self._check_may_change()
+        return self._propose(self._with(replica), now)
+
+    def remove(self, name: str, now: float) -> int:
+        """Propose to remove the voter `name`, and return the log index of the change.
+
+        Return 0 if the server is not a voter. Raise `RefusalError` if the change is impossible now.
+        """
+        found = [voter for voter in self._log.config.voters if voter.name == name]
+        if not found:
+            return self._uncommitted(name)
+        config = self._without(found[0].replica)
+        live = self._answering(now) | {self._identity.replica}
+        left = [voter for voter in config.voters if voter.replica in live]
+        if 2 * len(left) <= len(config.voters):
+            raise RefusalError("promote_first" if self.learner_names() else "too_few_left", name=name)
+        self._check_may_change()
+        return self._propose(config, now)
+
+    # Changes.
+
+    @property
+    def _may_change(self) -> bool:
+        """Whether the latest membership change and the first entry of our epoch are committed (M2)."""
+        return self._replica.role is Role.COORDINATOR and not self._log.config_above(self._replica.commit)[0]
+
+    def _uncommitted(self, name: str) -> int:
+        """Return the log index of an uncommitted change that adds or removes `name`, or 0 if there is none."""
+        commit = self._replica.commit
+        index, config = self._log.config_above(commit)
+        return index if config and _names(config, name) != _names(self._log.config_at(commit), name) else 0
+
+    def _check_may_change(self) -> None:
+        if not self._may_change:
+            raise RefusalError("change_under_way")
+
+    def _propose(self, config: Config, now: float) -> int:
+        names = [voter.name for voter in config.voters]
+        self._outbox.report(MembersChanged(role="server", name=self._identity.name, voters=names))
+        return self._replica.propose_config(now, config)
+
+    def _due_change(self, now: float) -> Config | None:
+        voters = self._log.config.voters
+        names = {voter.name: voter.replica for voter in voters}
+        for voter in voters:
+            if names[voter.name] != voter.replica:
+                return self._without(voter.replica)
+        live = self._live(now) | {self._identity.replica}
+        for replica in self._promotable(now):
+            twin = names.get(self._learners[replica].name)
+            if len(voters) < self._wanted if twin is None else twin not in live:
+                return self._with(replica)
+        dead = self._long_dead(now)
+        if dead and len(voters) > max(self._wanted, VOTERS_LEFT_MIN):
+            return self._without(dead)
+        fresh = next(self._promotable(now), None) if dead and len(voters) == self._wanted else None
+        return self._with(fresh) if fresh else None
+
+    @property
+    def _wanted(self) -> int:
+        return min(len(self._log.genesis.voters), VOTERS_AUTOMATIC)
+
+    def _promotable(self, now: float) -> Iterator[str]:
+        for replica, learner in self._learners.items():
+            is_new = self._has_caught_up(replica) and not self._log.was_voter(replica)
+            if is_new and self._may_vote(replica) and replica == self._live_learner(learner.name, now):
+                yield replica
+
+    def _may_vote(self, replica: str) -> bool:
+        """Whether the coordinator is allowed to make a learner a voter automatically."""
+        learner = self._learners[replica]
+        former = [voter for voter in self._log.config.voters if voter.name == learner.name]
+        # We know no address for servers that were started together with us.
+        places = [self._addresses.get(voter.replica) or voter.address or self._join.address for voter in former]
+        return not self._settings.votes_by_hand or _machine(learner.address) in map(_machine, places)
+
+    def _live_learner(self, name: str, now: float) -> str:
+        """Return the replica id of the learner `name`, or an empty string if none answers.
+
+        For a few seconds after a disk is replaced, two learners have the same name. In that case, return the one that
+        answered most recently.
+        """
+        tenure = self._replica.tenure
+        found = [replica for replica in self._live(now) if replica in self._learners]
+        named = [replica for replica in found if self._learners[replica].name == name]
+        return max(named, key=lambda replica: (tenure.answered_at(replica), replica), default="") if tenure else ""
+
+    def _has_caught_up(self, replica: str) -> bool:
+        """Whether the learner has nearly the whole log on disk."""
+        behind = self._behind(replica)
+        # Before its first reply, a learner counts as lacking the whole log, which may be short.
+        return behind <= LAG_MAX and behind < self._log.last.index
+
+    def _behind(self, replica: str) -> int:
+        tenure = self._replica.tenure
+        return self._log.last.index - (tenure.match_of(replica) if tenure else 0)
+
+    def _long_dead(self, now: float) -> str:
+        tenure = self._replica.tenure
+        assert tenure is not None
+        dead = (v.replica for v in self._log.config.voters if now > tenure.answered_at(v.replica) + REPLACE_AFTER)
+        return next(dead, "")
+
+    def _unresponsive_learners(self, now: float) -> list[str]:
+        heard = self._live(now)
+        late = (replica for replica, learner in self._learners.items() if now > learner.heard_at + LEARNER_TIMEOUT)
+        return [replica for replica in late if replica not in heard]
+
+    def _report_missing(self, tenure: Tenure, now: float) -> None:
+        answering = tenure.heard_within(MISSING_AFTER, now) | {self._identity.replica}
+        voters = self._log.config.voters
+        missing = [voter for voter in voters if voter.replica not in answering]
+        for voter in missing if self._replica.role is Role.COORDINATOR else ():
+            if voter.replica not in self._missing:
+                name, left = self._identity.name, len(voters) - len(missing)
+                event = VoterMissing(role="server", name=name, voter=voter.name, answering=left, voters=len(voters))
+                self._outbox.report(event)
+        self._missing = {voter.replica for voter in missing}
+
+    def _forget_refused(self, now: float) -> None:
+        """Forget the time of the first JOIN of each server that was refused because of its name."""
+        for replica in [replica for replica in self._asked if replica not in self._learners]:
+            if now > self._asked[replica] + NAME_GRACE + LEARNER_TIMEOUT:
+                del self._asked[replica]
+
+    def _is_taken(self, message: Join, since: float) -> bool:
+        """Whether another live server has the learner's name. `since`: the time of the learner's first JOIN."""
+        tenure = self._replica.tenure
+        assert tenure is not None
+        for voter in self._log.config.voters:
+            if voter.name == message.name and voter.replica != message.sender:
+                answered = tenure.answered_at(voter.replica)
+                return voter.replica == self._identity.replica or since + NAME_GRACE < answered < float("inf")
+        return any(
+            learner.name == message.name and self._asked[replica] < since and since + NAME_GRACE < learner.heard_at
+            for replica, learner in self._learners.items()
+        )
+
+    def _live(self, now: float) -> set[str]:
+        tenure = self._replica.tenure
+        return tenure.heard(now) if tenure else set()
+
+    def _answering(self, now: float) -> set[str]:
+        """Like `_live`, but without the benefit of the doubt: the coordinator before us is usually down. Until our noop
+        is committed, no answer is due, and no change is possible."""
+        tenure = self._replica.tenure
+        return {peer for peer in self._live(now) if tenure and (tenure.has_answered(peer) or not tenure.established)}
+
+    def _with(self, replica: str) -> Config:
+        learner = self._learners[replica]
+        return Config((*self._log.config.voters, Voter(replica, learner.name, learner.address)))
+
+    def _without(self, replica: str) -> Config:
+        return Config(tuple(voter for voter in self._log.config.voters if voter.replica != replica))
+
+
+def _machine(address: str) -> str:
+    return address.rpartition(":")[0]
+
+
+def _names(config: Config, name: str) -> bool:
+    return any(voter.name == name for voter in config.voters)

@@ -1,0 +1,252 @@
+"""Keeps the log in a *stream* of another system, instead of on the disks of the servers (docs/en/jetstream.md).
+
+Theory of operation. A stream stores messages in a fixed order and numbers them. With each message, the sender gives the
+number of the last message that it knows. If the stream already has a newer message, it refuses the sender's message
+(compare and set). Elections, epochs and members stay as they are (replication.md §6). What changes:
+
+- The coordinator appends its entries to the stream, and sends the other servers only heartbeats. It appends a message
+  only after it has read its previous message from the stream. If it sends a message twice, the stream accepts the
+  message only once.
+- Every server reads the stream in order. An entry that it has read is committed.
+- The best log (P3) is the stream itself, so a candidate adopts no entries of other servers. If the stream refuses its
+  noop because of newer messages, it reads these and appends the noop again.
+- The log of a server that is not the coordinator has exactly the entries that the server has read.
+
+A coordinator may have been replaced without knowing it. Once the noop of its successor is in the stream, the stream
+refuses all messages of the old coordinator.
+
+The stream may lose messages: somebody restores an older copy, or NATS did not sync before a power cut. A server that
+was behind would find nothing wrong, and begin a second history. So each promise says how far its sender has read, and
+the new coordinator appends nothing until it has read as far. With an older stream it never does, and writes stop.
+
+A server that cannot read the stream still votes, but does not run for coordinator: it would keep the others waiting.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import inf
+from typing import NamedTuple
+
+import msgspec
+
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.election import Election
+from coreto.core.consensus.replica import Replica, Role
+from coreto.core.consensus.tenure import Progress, Tenure
+from coreto.core.effects import AppendStream, Report
+from coreto.journal.events import StreamTrouble
+from coreto.texts import Sentence
+from coreto.wire.log import POSITION_ZERO, Batch, Epoch, is_intact
+from coreto.wire.peer import Promise
+
+APPEND_AGAIN = 0.2
+"""Seconds until entries that have not appeared in the stream are appended again."""
+STREAM_PATIENCE = 10.0
+"""A coordinator steps down if the stream stores nothing for this many seconds. JetStream needs up to 9 s to replace a
+server that stored the stream."""
+MESSAGE_BYTES = 900_000
+"""Maximum bytes of entries in one message. A NATS server accepts 1 MiB by default."""
+ENTRIES_FIT = 128
+"""This many entries always fit into one message."""
+FATAL = frozenset({"stream_differs", "stream_gap"})
+"""Problems after which a server can never follow the stream again."""
+UNREADABLE = frozenset({"stream_unreachable", "stream_login", "stream_missing", "stream_older"})
+"""Problems that keep a server from reading the stream for as long as they last."""
+
+
+class Bookmark(NamedTuple):
+    """How far a server has read the stream."""
+
+    place: int = 0
+    """The number of the last message that it has read."""
+    chain: int = 0
+    """The chain hash of the log up to the end of that message."""
+
+
+class StreamError(RuntimeError):
+    """Raised if a message in the stream does not continue our log after the last committed entry."""
+
+    def __init__(self, place: int) -> None:
+        super().__init__(f"message {place} does not continue the log")
+        self.place = place
+
+
+class StreamTenure(Tenure):
+    """Appends the entries of one epoch to the stream; peers get only heartbeats."""
+
+    def __init__(self, context: Context, epoch: Epoch, now: float, commit: int) -> None:
+        super().__init__(context, epoch, now, commit)
+        self.place = 0
+        """The number of the last message that this server has read."""
+        self.is_behind = False
+        """Whether this server must not append: it cannot read the stream, or a voter has read further."""
+        self._asked_after = -1
+        """The number of the message after which we last tried to append our entries."""
+        self._asked_since = self._asked_at = -inf
+        """The times of our first and our latest attempt to append entries after that message."""
+
+    def count(self) -> None:
+        """Do nothing: an entry is committed when we have read it from the stream."""
+
+    def is_late(self, now: float) -> bool:
+        """Whether our entries should have been in the stream by now."""
+        return self._is_waiting and now >= self._asked_since + STREAM_PATIENCE
+
+    def extend_timers(self, gap: float) -> None:
+        super().extend_timers(gap)
+        self._asked_since += gap
+
+    def flush(self, now: float) -> None:
+        """Send heartbeats, and append the entries that are not in the stream yet."""
+        super().flush(now)
+        if self.place != self._asked_after:
+            self._asked_since, self._asked_at = now, -inf
+        if self._log.last.index > self.commit and now >= self._asked_at + APPEND_AGAIN:
+            self._asked_after, self._asked_at = self.place, now
+            if not self.is_behind:
+                self._outbox.emit(AppendStream(self.place, self._next_message()))
+
+    def next_heartbeat(self) -> float:
+        """Return the time at which `flush` must be called next."""
+        return min(super().next_heartbeat(), self._asked_at + APPEND_AGAIN if self._is_waiting else inf)
+
+    @property
+    def _is_waiting(self) -> bool:
+        """Whether entries are on their way to the stream."""
+        return self._log.last.index > self.commit and self.place == self._asked_after
+
+    def _next_message(self) -> tuple[Batch, ...]:
+        batches = self._log.read_range(self.commit, self._log.last.index)
+        if sum(len(batch.body) for batch in batches) > MESSAGE_BYTES:
+            batches = self._log.read_range(self.commit, self.commit + ENTRIES_FIT)
+        return batches
+
+    def _due(self, peer: str, progress: Progress) -> float:
+        """Return the time at which the next heartbeat to a peer is due."""
+        return progress.sent_at + self._settings.heartbeat
+
+    def _next_entries(self, progress: Progress) -> tuple[Batch, ...]:
+        """Return no entries, because the peer reads them from the stream. A heartbeat only checks how far the peer has
+        read."""
+        progress.next = max(progress.next, progress.sent_commit + 1)
+        return ()
+
+
+class StreamReplica(Replica):
+    """A server that reads the log from the stream. As coordinator, it also appends entries there."""
+
+    is_streamed = True
+    tenure_type = StreamTenure
+
+    def __init__(
+        self, context: Context, election: Election, promised: Epoch, stable: float, read: tuple[int, int]
+    ) -> None:
+        """`read`: the number of the last message that this server has read, and the log index of the last entry in that
+        message."""
+        self.place, index = read
+        self._others_read = 0
+        """The last entry that a voter had read when it promised our epoch."""
+        self._is_unreadable = False
+        if context.log.last.index > index:
+            context.log.truncate(index + 1, index)
+        super().__init__(context, election, promised, index, stable)
+        self._remember_place()
+
+    @property
+    def takes_commands(self) -> bool:
+        """Whether this server accepts new commands.
+
+        It accepts none until its noop is in the stream, because the previous coordinator may append entries until then.
+        """
+        return self.is_established and super().takes_commands
+
+    @property
+    def bookmark(self) -> Bookmark:
+        return Bookmark(self.place, self.log.chain_at(self.commit))
+
+    @property
+    def is_eligible(self) -> bool:
+        return self.is_voter and not self._is_unreadable
+
+    def become_candidate(self, now: float, *, handover: bool = False) -> None:
+        if self._is_unreadable:
+            self._election.stop_calling()
+            return
+        self._others_read = 0
+        super().become_candidate(now, handover=handover)
+
+    def become_follower(self, now: float, reason: str) -> None:
+        """Stop being a candidate or the coordinator. Drop the log entries that we have not read from the stream."""
+        super().become_follower(now, reason)
+        if self.log.last.index > self.commit:
+            self.log.truncate(self.commit + 1, self.commit)
+
+    def tick(self, now: float) -> None:
+        if self.tenure is not None and self.tenure.is_late(now):
+            self.become_follower(now, "stream_stalled")
+        super().tick(now)
+
+    def flush(self, now: float) -> None:
+        if isinstance(self.tenure, StreamTenure):
+            self.tenure.place = self.place
+            self.tenure.is_behind = self.commit < self._others_read or self._is_unreadable
+        super().flush(now)
+
+    def on_promise(self, message: Promise, now: float) -> None:
+        """Count a promise for our candidacy. We read the sender's entries from the stream, not from the sender."""
+        if message.epoch == self.promised:
+            self._others_read = max(self._others_read, message.commit)
+        super().on_promise(msgspec.structs.replace(message, last=POSITION_ZERO), now)
+
+    def on_trouble(self, trouble: Sentence | None, now: float) -> None:
+        """Report a problem with the stream that is not in `FATAL`, or with None that the problem is over."""
+        was_unreadable = self._is_unreadable
+        self._is_unreadable = trouble is not None and trouble.code in UNREADABLE
+        if was_unreadable and not self._is_unreadable and self.role is Role.FOLLOWER and not self.is_live(now):
+            self._election.forget_coordinator(now, at_once=True)
+        why, name = trouble or Sentence(""), self._context.identity.name
+        self._outbox.emit(Report(StreamTrouble(role="server", name=name, reason=why.code, fields=why.fields)))
+
+    def on_stream(self, place: int, batches: Sequence[Batch], now: float) -> None:
+        """Handle the next message in the stream. Raise `StreamError` if the message does not continue our log after the
+        last committed entry."""
+        if place <= self.place:
+            return
+        if not batches:
+            raise StreamError(place)
+        is_ours = True
+        for batch in batches:
+            if batch.first != self.commit + 1 or not is_intact(batch, self.log.chain_at(self.commit)):
+                raise StreamError(place)
+            is_ours &= self._adopt(batch)
+            self.commit = batch.last
+        self.place = place
+        self._remember_place()
+        self._lamport.receive(batches[-1].stamp)
+        newest = batches[-1].epoch
+        self._election.counter_seen = max(self._election.counter_seen, newest.counter)
+        if self.tenure is None:
+            return
+        if is_ours:
+            self.tenure.commit = self.commit
+            self._advance_tenure(now)
+        elif self.role is Role.ESTABLISHING and newest < self.tenure.epoch:
+            self._become_establishing(now)  # the last entries of our predecessor: our noop goes behind them
+        else:
+            self.become_follower(now, "newer_coordinator")
+
+    def _outranks_coordinator(self) -> bool:
+        return self.is_eligible and super()._outranks_coordinator()
+
+    def _adopt(self, batch: Batch) -> bool:
+        """Put a batch into our log; return whether the log had it already."""
+        if self.log.last.index >= batch.last and self.log.chain_at(batch.last) == batch.chain:
+            return True
+        if self.log.last.index >= batch.first:
+            self.log.truncate(batch.first, self.commit)
+        self.log.append_batch(batch)
+        return False
+
+    def _remember_place(self) -> None:
+        self._outbox.remember("stream", (self.place, self.commit))

@@ -1,0 +1,156 @@
+"""The effects that a state machine returns: actions for its driver.
+
+The driver must perform them in order. Effects that must wait for a `Persist` are returned only after the driver has
+called `persisted` (replication.md §3, D1).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+
+import msgspec
+
+from coreto.core.interfaces import Key, Value
+from coreto.journal.events import Event
+from coreto.texts import Sentence
+from coreto.wire.broker_messages import BackendMessage
+from coreto.wire.log import Batch
+from coreto.wire.peer import PeerMessage
+from coreto.wire.services import Request
+
+Route = tuple[bytes, ...]
+"""The ZeroMQ frames with the address of a client."""
+
+
+class Effect(msgspec.Struct, frozen=True):
+    """The base of every effect."""
+
+
+class TableWrite(msgspec.Struct, frozen=True, array_like=True):
+    """One row of a derived table: its new value, or None to delete it."""
+
+    table: str
+    key: Key
+    value: Value | None
+
+
+class Mend(msgspec.Struct, frozen=True, array_like=True):
+    """Repair of the log: replace entries `first` to `last` with `batches`, which cover the same range."""
+
+    first: int
+    last: int
+    batches: tuple[Batch, ...]
+
+
+class Persist(Effect, frozen=True):
+    """In one transaction, apply `repairs`, then the items of `log` in order, and write all other fields. Then sync, and
+    call `persisted(number)`.
+
+    If an item of `log` is an index, remove all log entries from that index on. If it is a batch, append it.
+    """
+
+    number: int
+    log: tuple[int | Batch, ...] = ()
+    meta: tuple[tuple[str, Value], ...] = ()
+    tables: tuple[TableWrite, ...] = ()
+    repairs: tuple[Mend, ...] = ()
+
+
+class SendPeer(Effect, frozen=True):
+    """Send a message to the server with this replica id."""
+
+    to: str
+    message: PeerMessage
+
+
+class SendBroker(Effect, frozen=True):
+    """Send a message from this server to the broker."""
+
+    message: BackendMessage
+
+
+class SendServer(Effect, frozen=True):
+    """Send a message from the broker to the server on this link."""
+
+    link: bytes
+    message: BackendMessage
+
+
+class Probe(Effect, frozen=True):
+    """Check whether the broker's connection to a server is still open. If it is not, call `Dispatch.on_broken`."""
+
+    link: bytes
+
+
+class ReplyTo(Effect, frozen=True):
+    """Send a client the reply to its request."""
+
+    route: Route
+    body: bytes
+
+
+class AppendStream(Effect, frozen=True):
+    """Append a message with these entries to the stream, if the last message there has the number `after`."""
+
+    after: int
+    batches: tuple[Batch, ...]
+
+
+class AskReference(Effect, frozen=True):
+    """Send a request to the reference."""
+
+    request: Request
+    clock: int
+    timestamp: float
+
+
+class AskServer(Effect, frozen=True):
+    """Send a request of the course protocol to an external server. The reply is returned with the same `number`."""
+
+    address: str
+    number: int
+    request: Request
+    clock: int
+    timestamp: float
+
+
+class Connect(Effect, frozen=True):
+    """Use `address` for the server with this replica id from now on."""
+
+    replica: str
+    name: str
+    address: str
+
+
+class Publish(Effect, frozen=True):
+    """Publish a message (topic and body) through the proxy."""
+
+    topic: bytes
+    body: bytes
+
+
+class Report(Effect, frozen=True):
+    """Write an event to the journal."""
+
+    event: Event
+
+
+class Halt(Effect, frozen=True):
+    """Stop this server without changing its files (replication.md D8)."""
+
+    reason: Sentence
+
+
+EffectMaker = Callable[[float], Effect | Iterator[Effect]]
+"""Creates effects when they are sent, so that Lamport values grow in the order of sending."""
+
+
+def make_effects(waiting: Iterable[EffectMaker | Effect], now: float) -> Iterator[Effect]:
+    """Yield the effects in order. The caller must perform each one before it takes the next."""
+    for item in waiting:
+        if isinstance(item, Effect):
+            yield item
+        elif isinstance(made := item(now), Effect):
+            yield made
+        else:
+            yield from made

@@ -1,0 +1,105 @@
+"""A view: publishes the messages of the proxy in another dialect of the protocol.
+
+Theory of operation (protocol.md §3). The view passes the subscriptions of its clients on to the proxy, and translates
+each publication for them. A new coordinator may publish some messages again. The view drops a message if it has already
+sent one with the same topic, `seq`, content and time. It does not fetch lost messages.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Sequence
+from datetime import tzinfo
+
+import msgspec
+
+from coreto.core.effects import Effect, Report
+from coreto.core.settings import REPUBLISH_MAX
+from coreto.journal.events import Announced
+from coreto.wire.codec import UndecodableError
+from coreto.wire.dialect import Frames, Publications, one_line, write_announcement_in, write_in
+from coreto.wire.publication import Publication, read_announcement, read_publication, topic_and_body
+from coreto.wire.timestamps import as_seconds
+
+REMEMBERED_MAX = 2 * REPUBLISH_MAX
+"""Maximum publications that are remembered, to recognise repeated ones."""
+TOPIC_BYTES_MAX = 256
+"""Maximum bytes of a topic: twice the longest name."""
+SAME_SECONDS = 1.0
+"""The times of two publications of one message differ by at most this many seconds."""
+
+
+class Follow(Effect, frozen=True):
+    """Forward a new or cancelled subscription to the proxy, in the format of ZeroMQ."""
+
+    raw: bytes
+
+
+class Forward(Effect, frozen=True):
+    """Send a message to the view's subscribers."""
+
+    frames: Frames
+
+
+class View:
+    """Translates publications for its subscribers. `zone`: the time zone for times in a plain-text dialect, or None for
+    the local time zone."""
+
+    def __init__(self, words: Publications, zone: tzinfo | None = None) -> None:
+        self._words = words
+        self._zone = zone
+        self._seen: OrderedDict[tuple[str, int, int], float] = OrderedDict()
+        self._effects: list[Effect] = []
+
+    def on_subscription(self, raw: bytes) -> None:
+        """Handle a subscription message: 1 (subscribe) or 0 (unsubscribe), then the topic.
+
+        In a plain-text dialect, the topic may be followed by more text.
+        """
+        if raw[:1] in (b"\x00", b"\x01"):
+            self._effects.append(Follow(raw.partition(b" ")[0] if self._words.format == "text" else raw))
+
+    def on_frames(self, frames: Sequence[bytes], time: float) -> None:
+        """Handle a publication from the proxy; `time` (Unix seconds) replaces an unusable timestamp."""
+        announced = read_announcement(frames)
+        topic, body = topic_and_body(frames)
+        if announced is not None:
+            name, rank, epoch = announced.coordinator, announced.rank, announced.epoch
+            self._effects.append(Report(Announced(role="view", name=name, rank=rank, epoch=epoch)))
+            self._effects.append(Forward(write_announcement_in(self._words, announced)))
+        elif body and len(topic) <= TOPIC_BYTES_MAX:
+            self._on_publication(topic, body, time)
+
+    def take(self) -> list[Effect]:
+        effects, self._effects = self._effects, []
+        return effects
+
+    def _on_publication(self, topic: bytes, raw: bytes, time: float) -> None:
+        try:
+            item = read_publication(topic, raw)
+        except UndecodableError:
+            self._pass_text(topic, raw)
+            return
+        item = msgspec.structs.replace(item, time=as_seconds(item.time) or time)
+        if not self._is_repeated(item):
+            self._effects.append(Forward(write_in(self._words, item, self._zone)))
+
+    def _pass_text(self, topic: bytes, raw: bytes) -> None:
+        if self._words.format != "text":
+            return
+        try:
+            line = (topic + b" " + raw).decode()
+        except UnicodeDecodeError:
+            return
+        if "".join(line.split()).isprintable():  # else it is binary data
+            self._effects.append(Forward((one_line(line).encode(),)))
+
+    def _is_repeated(self, item: Publication) -> bool:
+        if item.seq == 0:
+            return False
+        key = item.topic, item.seq, hash((item.user, item.message))
+        before = self._seen.pop(key, None)
+        self._seen[key] = item.time
+        if len(self._seen) > REMEMBERED_MAX:
+            self._seen.popitem(last=False)
+        return before is not None and abs(before - item.time) <= SAME_SECONDS

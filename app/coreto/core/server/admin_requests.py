@@ -1,0 +1,230 @@
+"""Answers requests about the server itself: its state, its clock, elections, members.
+
+Most of these requests are answered immediately, without the log. A membership change is answered when its entry is
+committed. If another server becomes coordinator before that, the reply is `unknown`.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.moderation import in_force
+from coreto.core.chat.replies import error_data, refusal_data
+from coreto.core.clocks.berkeley import HAND_SET_TOLERANCE, Berkeley
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.election import Election
+from coreto.core.consensus.membership import Membership
+from coreto.core.consensus.outbox import DirectOrigin, Origin
+from coreto.core.consensus.replica import Replica
+from coreto.wire.log import APPLY_VERSION, Position
+from coreto.wire.names import printable
+from coreto.wire.publication import Announcement
+from coreto.wire.refusal import RefusalError
+from coreto.wire.services import TEACHER, Clock, Incoming, Members, Promote, Remove, Status
+from coreto.wire.services import Election as ElectionRequest
+
+CHANGES_MAX = 16
+"""Maximum requests that wait for a membership change."""
+
+
+class _Change(msgspec.Struct, frozen=True):
+    entry: Position
+    origin: Origin
+    incoming: Incoming
+
+
+class AdminRequests:
+    """Answers requests about one server."""
+
+    def __init__(
+        self,
+        context: Context,
+        replica: Replica,
+        election: Election,
+        membership: Membership,
+        chat: Chat,
+        berkeley: Berkeley,
+    ) -> None:
+        self._identity = context.identity
+        self._log = context.log
+        self._replica = replica
+        self._election = election
+        self._membership = membership
+        self._chat = chat
+        self._berkeley = berkeley
+        self._outbox = context.outbox
+        self._catalogue = context.catalogue
+        self._has_older_forms = context.settings.older_forms
+        self._changes: list[_Change] = []
+        self._announced = ""
+        """The coordinator in the latest announcement on the topic `servers`."""
+        self._is_claim = False
+        """Whether the latest announcement cannot be from one of our voters."""
+        self.started_at = 0.0
+
+    def on_announcement(self, announcement: Announcement) -> None:
+        """Remember the name of an announced coordinator; `status` reports it (protocol.md §2)."""
+        if announcement.cluster not in ("", self._identity.cluster):
+            return
+        self._announced = printable(announcement.coordinator)
+        ours = {voter.name for voter in self._log.config.voters}
+        self._is_claim = not announcement.epoch or announcement.coordinator not in ours
+
+    def take(self, origin: Origin, incoming: Incoming, now: float) -> bool:
+        """Answer a request about this server; return False for any other request."""
+        request = incoming.request
+        if isinstance(request, Promote | Remove):
+            if self._needs_forwarding(origin, incoming):
+                return False
+            self._change(origin, incoming, request, now)
+            return True
+        data = self._data(incoming, origin, now)
+        if data is None and incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat"):
+            data = error_data("bad_request", "reference_only", self._catalogue, service=incoming.service)
+        if data is not None:
+            self._answer(origin, incoming, data)
+        return data is not None
+
+    def tick(self, now: float) -> None:
+        """Answer the requests for membership changes that are now committed or lost."""
+        if not self._changes:
+            return
+        waiting, self._changes = self._changes, []
+        for change in waiting:
+            held = self._log.holds(change.entry)
+            if held and self._replica.commit >= change.entry.index:
+                self._answer(change.origin, change.incoming, {"status": "OK", **self.members()})
+            elif not held or not self._replica.coordinates:
+                self._answer(change.origin, change.incoming, error_data("unknown", "unknown", self._catalogue))
+            else:
+                self._changes.append(change)
+
+    def coordinator_name(self) -> str:
+        """Return the name of the coordinator, or an empty string if none is known."""
+        names = [v.name for v in self._log.config.voters if v.replica == self._replica.coordinator]
+        return names[0] if names else ""
+
+    def members(self) -> dict[str, Any]:
+        """Return the cluster id, the voters, and the known learners."""
+        genesis = [[voter.replica, voter.name] for voter in self._log.genesis.voters]
+        return {
+            "cluster": self._identity.cluster,
+            "genesis": genesis,
+            "apply": APPLY_VERSION,
+            "voters": [voter.name for voter in self._log.config.voters],
+            "learners": self._membership.learner_names(),
+            "coordinator": self.coordinator_name(),
+        }
+
+    def status(self, now: float, *, for_teacher: bool = False) -> dict[str, Any]:
+        replica, members = self._replica, self.members()
+        return {
+            "role": replica.role.value if replica.is_voter else "learner",
+            "name": self._identity.name,
+            "cluster": members["cluster"],
+            "rank": self._election.rank,
+            "coordinator": members["coordinator"],
+            "announced": self._announced,
+            "conflict": self._conflict(members["coordinator"]),
+            "epoch": replica.epoch.counter,
+            "epoch_id": replica.epoch.replica,
+            "promised": replica.promised.counter,
+            "last": self._log.last.index,
+            "commit": replica.commit,
+            "applied": self._chat.applied,
+            "lag": self._log.last.index - self._chat.applied,
+            "digest": self._chat.digest,
+            "voters": members["voters"],
+            "learners": members["learners"],
+            "quorum": replica.is_live(now),
+            "no_quorum": replica.lacks_quorum(now),
+            "uptime": now - self.started_at,
+            "moderation": in_force(self._chat.tables, for_teacher=for_teacher),
+            **({"older_forms": True} if self._has_older_forms else {}),
+            **self._copies(now),
+            **self._berkeley.status(now),
+        }
+
+    def _copies(self, now: float) -> dict[str, Any]:
+        """Return the name of every other voter, the number of entries that it lacks, and the seconds since its last
+        answer. `silences` has those seconds for the learners too. Return nothing unless this server is the
+        coordinator."""
+        tenure = self._replica.tenure
+        if tenure is None or not tenure.established:
+            return {}
+        copies = tenure.copies(now).items()
+        return {
+            "copies": [[self._log.name_of(peer), behind, silent] for peer, (behind, silent) in copies],
+            "silences": [now - tenure.answered_at(peer) for peer in tenure.matches()],
+        }
+
+    # Kinds of requests.
+
+    def _data(self, incoming: Incoming, origin: Origin, now: float) -> dict[str, Any] | None:
+        match request := incoming.request:
+            case Clock():
+                return self._clock_data(request, origin, now)
+            case ElectionRequest():
+                return self._election_data(origin, now)
+            case Status():
+                return self.status(now, for_teacher=incoming.source == TEACHER)
+            case Members():
+                return {"status": "OK", **self.members()}
+            case _:
+                return None
+
+    def _clock_data(self, request: Clock, origin: Origin, now: float) -> dict[str, Any]:
+        if request.time is not None or request.adjust is not None:
+            if not isinstance(origin, DirectOrigin):
+                return error_data("bad_request", "read_only", self._catalogue)
+            if not origin.trusted and not self._berkeley.is_near_wall_clock(request, now):
+                return error_data("bad_request", "clock_far", self._catalogue, limit=HAND_SET_TOLERANCE)
+            self._berkeley.set_clock(request, origin.route, now)
+        return {"status": "OK", **self._berkeley.status(now)}
+
+    def _election_data(self, origin: Origin, now: float) -> dict[str, Any]:
+        if isinstance(origin, DirectOrigin) and not self._replica.is_live(now):
+            self._election.call_now(now, "asked")
+        return {"election": "OK", "coordinator": self.coordinator_name(), "epoch": self._replica.epoch.counter}
+
+    def _needs_forwarding(self, origin: Origin, incoming: Incoming) -> bool:
+        """Whether a membership change goes to the coordinator like a linear read. A coordinator on another machine
+        would not recognise the teacher, so it is no use sending the teacher there."""
+        is_at_open_port = isinstance(origin, DirectOrigin) and not origin.trusted
+        is_from_teacher = incoming.source == TEACHER and incoming.level == "linear"
+        return is_at_open_port and is_from_teacher and not self._replica.coordinates
+
+    def _change(self, origin: Origin, incoming: Incoming, request: Promote | Remove, now: float) -> None:
+        try:
+            index = self._propose(incoming.source, request, now)
+        except RefusalError as refusal:
+            # With this code the broker sends the request to the next coordinator.
+            code = "no_coordinator" if refusal.rule == "not_coordinator" else "ok"
+            self._answer(origin, incoming, refusal_data(refusal, self._catalogue), code)
+            return
+        if index:
+            self._changes.append(_Change(self._log.position_at(index), origin, incoming))
+        else:
+            self._answer(origin, incoming, {"status": "OK", **self.members()})
+
+    def _propose(self, source: str, request: Promote | Remove, now: float) -> int:
+        if source != TEACHER:
+            raise RefusalError("teacher_only")
+        if not self._replica.coordinates:
+            raise RefusalError("not_coordinator", name=self.coordinator_name() or "?")
+        if len(self._changes) >= CHANGES_MAX:
+            raise RefusalError("overloaded")
+        change = self._membership.promote if isinstance(request, Promote) else self._membership.remove
+        return change(request.server, now)
+
+    def _conflict(self, established: str) -> str:
+        """Return a warning if an external server claims to be the coordinator, otherwise an empty string."""
+        if not established or not self._is_claim or self._announced == established:
+            return ""
+        return self._catalogue.sentence("announced_other", announced=self._announced, coordinator=established)
+
+    def _answer(self, origin: Origin, incoming: Incoming, data: dict[str, Any], code: str = "ok") -> None:
+        self._outbox.answer(origin, incoming, {**data, "server": self._identity.name}, code)

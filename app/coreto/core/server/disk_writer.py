@@ -1,0 +1,83 @@
+"""Decides what a server writes to disk, and when (replication.md §3 and §10).
+
+Theory of operation. There is one disk write at a time. Changes that arrive meanwhile go into the next one. The log and
+urgent values (for example a promise) are part of every write. Rows of derived tables can wait, because the server can
+derive them again after a restart. They are written when many entries have been applied, or after `flush_after` seconds
+at the latest.
+
+If the log is kept in NATS JetStream, the server can read it again from there. Then a change is urgent only if a message
+has to wait until the change is on disk.
+"""
+
+from __future__ import annotations
+
+from math import inf
+
+from coreto.core.chat.chat import Chat
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.peer_memory import PeerMemory
+from coreto.core.effects import Persist, TableWrite
+
+FLUSH_ALONE = 16
+"""Once `flush_entries` times this many entries have been applied, rows of derived tables are written even if nothing
+else is."""
+
+
+class Writer:
+    """Creates the `Persist` effects of one server."""
+
+    def __init__(self, context: Context, chat: Chat, memory: PeerMemory, *, is_streamed: bool) -> None:
+        self._log = context.log
+        self._is_streamed = is_streamed
+        self._chat = chat
+        self._tables = chat.tables
+        self._memory = memory
+        self._outbox = context.outbox
+        self._many = context.settings.flush_entries
+        self._longest = context.settings.flush_after
+        self._waiting_since = inf
+        """The time of the oldest unwritten change, or infinity if there is none."""
+        self._is_busy = False
+
+    def write(self, now: float, commit: int, published: int) -> bool:
+        """Write the changes to disk, unless a disk write is under way. Return whether changes are left for another disk
+        write."""
+        waiting = max(1, self._chat.applied - self._tables.checkpoint) if self._tables.has_changes else 0
+        dirty = self._log.has_writes or self._outbox.has_meta
+        self._waiting_since = min(self._waiting_since, now) if waiting or dirty else inf
+        is_late = now >= self._waiting_since + self._longest
+        is_urgent = dirty and (not self._is_streamed or self._outbox.awaits_disk)
+        if self._is_busy or not (is_urgent or is_late or waiting >= self._many * FLUSH_ALONE):
+            return dirty
+        self._is_busy = True
+        number = self._outbox.next_number
+        writes: tuple[TableWrite, ...] = ()
+        if is_late or waiting >= self._many or not waiting:
+            self._waiting_since = inf
+            writes = self._tables.take_writes(number, self._chat.applied, self._chat.digest)
+            self._outbox.remember("checkpoint", (self._tables.checkpoint, self._tables.digest))
+            self._outbox.remember("commit", (commit,))
+            self._outbox.remember("published", (published,))
+            for key, value in self._memory.take_changes():
+                self._outbox.remember(key, value)
+        self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes))
+        return False
+
+    @property
+    def has_urgent_changes(self) -> bool:
+        """Whether the log or an urgent value has changed since the latest disk write began, or a message waits."""
+        return self._log.has_writes or self._outbox.has_meta or self._outbox.awaits_disk
+
+    def hurry(self) -> None:
+        """Write the rows of derived tables as soon as possible, because they take much memory."""
+        self._waiting_since = -inf
+
+    def deadline(self) -> float:
+        """Return the time at which `write` must be called next, or infinity while a disk write is under way."""
+        return inf if self._is_busy else self._waiting_since + self._longest
+
+    def persisted(self, number: int) -> None:
+        self._is_busy = False
+        self._log.persisted(number)
+        self._tables.persisted(number)
+        self._outbox.persisted(number)

@@ -1,0 +1,101 @@
+"""Publishes stored messages (replication.md §8, "Publication").
+
+Only the coordinator publishes, in log order. It begins after it has applied the first entry of its epoch, because the
+teacher may have hidden an inherited message. The last published index is sent with APPEND and stored on disk, so a new
+coordinator knows where to continue. It may publish some messages again, but never skips one.
+
+A change of a channel is published too, but only by the coordinator that has just applied it. A subscriber that misses
+it learns the change from `history`.
+
+A private message is published without its author and its text. That makes its receiver fetch it from `history` at once.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from coreto.core.chat.chat import Chat, Executed
+from coreto.core.chat.moderation import is_withheld, shown_text
+from coreto.core.chat.replies import message_id
+from coreto.core.consensus.context import Context
+from coreto.core.interfaces import SharedLog
+from coreto.core.settings import REPUBLISH_MAX
+from coreto.wire.log import ChannelCommand, Command, Entry, MarkedCommand
+from coreto.wire.publication import Publication
+
+_MESSAGES = ("publish", "message")
+_CHANGES = {"topic": "topic_changed", "rename": "channel_renamed", "remove": "channel_removed"}
+"""The sentence for each change of a channel."""
+
+
+class Publisher:
+    """Publishes stored messages in the order of the log."""
+
+    def __init__(self, context: Context, shared: SharedLog, chat: Chat) -> None:
+        self._shared = shared
+        self._log = context.log
+        self._chat = chat
+        self._outbox = context.outbox
+        self._catalogue = context.catalogue
+        self._publishes_changes = not context.settings.older_forms
+
+    def publish(self, executed: Sequence[Executed]) -> None:
+        """Publish all stored messages that have not been published yet. `executed`: the entries that were just
+        applied."""
+        shared, applied = self._shared, self._chat.applied
+        if not shared.is_established or shared.published >= applied or applied < shared.own_noop.index:
+            return
+        first = max(shared.published, applied - REPUBLISH_MAX) + 1
+        if first <= applied - len(executed):
+            for index, seq, topic, entry in sorted(self._look_up(first, applied)):
+                self._publish_message(index, seq, topic, entry)
+        else:
+            for index, entry, outcome in executed:
+                # A retry has the outcome of the first attempt.
+                if outcome and outcome.position == index >= first and outcome.code == "ok":
+                    self._publish_entry(index, outcome.seq, entry)
+        shared.published = applied
+
+    def _publish_entry(self, index: int, seq: int, entry: Entry) -> None:
+        command = entry.body
+        assert isinstance(command, Command)
+        if command.kind in _MESSAGES:
+            self._publish_message(index, seq, command.target, entry)
+        elif isinstance(command, ChannelCommand) and command.change != "create" and self._publishes_changes:
+            self._publish_change(index, entry, command)
+
+    def _publish_message(self, index: int, seq: int, topic: str, entry: Entry) -> None:
+        command = entry.body
+        assert isinstance(command, Command)
+        text = shown_text(self._chat.tables, index, command.user, command.text, self._catalogue)
+        direct, name = command.kind == "message", message_id(command, index)
+        user = command.user
+        if isinstance(command, MarkedCommand) and command.is_private:
+            user, text, name = "", self._catalogue.sentence("message_private"), str(index)
+        self._outbox.publish(Publication(topic, direct, user, text, seq, index, name, entry.time, entry.lamport))
+
+    def _publish_change(self, index: int, entry: Entry, command: ChannelCommand) -> None:
+        user, channel = command.user, command.target
+        if is_withheld(self._chat.tables, index, user, command.text):
+            return
+        rule = "topic_removed" if command.change == "topic" and not command.text else _CHANGES[command.change]
+        text = self._catalogue.sentence(rule, user=user, channel=channel, text=command.text)
+        stamps = message_id(command, index), entry.time, entry.lamport
+        self._outbox.publish(Publication(channel, False, user, text, 0, index, *stamps, command.change))
+
+    def _look_up(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:
+        """Yield (index, seq, topic, entry) for each message that an earlier coordinator may not have published. The
+        topic is the name that the channel has now."""
+        entries = dict(self._log.entries(first, last))
+        most: Counter[str] = Counter()  # no topic has more messages among these entries
+        for command in (entry.body for entry in entries.values() if isinstance(entry.body, Command)):
+            if command.kind in _MESSAGES:
+                most[command.target] += 1
+            elif isinstance(command, ChannelCommand) and command.change == "rename":
+                most[command.text] = max(most[command.text], most[command.target])  # the command may have been refused
+        for topic, count in most.items():
+            key = self._chat.messages_key(topic)
+            for (_topic, seq), (index,) in self._chat.tables.scan("messages", (key,), limit=count, reverse=True):
+                if index in entries:
+                    yield int(index), int(seq), topic, entries[int(index)]

@@ -1,0 +1,114 @@
+"""Reports the end of a server's log and its election timer, for the page's lenses."""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.election import Election
+from coreto.core.consensus.replica import Replica
+from coreto.journal.traffic_events import LogChanged, LoggedEntry, TimerSet
+from coreto.wire.log import POSITION_ZERO, Command, Entry, Noop, PlaceCommand
+
+ENTRIES_MAX = 12
+"""Number of entries at the end of the log that a report lists."""
+REPORTS_PER_SECOND, REPORTS_AT_ONCE = 30.0, 100.0
+"""Limits for reports about the log. A busy server skips some states of its log, and reports the latest one later."""
+
+
+class StateReports:
+    """Compares a server's log and timer with its previous reports."""
+
+    def __init__(self, context: Context, replica: Replica, election: Election) -> None:
+        self._name = context.identity.name
+        self._log = context.log
+        self._outbox = context.outbox
+        self._replica = replica
+        self._election = election
+        self._entries: deque[LoggedEntry] = deque(maxlen=ENTRIES_MAX)
+        self._last = POSITION_ZERO
+        """The position of the last of `_entries`."""
+        self._progress = (-1, -1)
+        """The durable index and the commit index in the previous report."""
+        self._timer: tuple[str, float, int] | None = None
+        self._allowed, self._allowed_at = REPORTS_AT_ONCE, 0.0
+
+    def report(self, now: float) -> None:
+        """Report what has changed since the previous call."""
+        self._report_timer(now)
+        log = self._log
+        progress = (log.durable, self._replica.commit)
+        has_grown = log.last != self._last
+        if (not has_grown and progress == self._progress) or not self._may_report(now):
+            return
+        self._progress = progress
+        self._outbox.report(
+            LogChanged(
+                role="server",
+                name=self._name,
+                last=log.last.index,
+                durable=log.durable,
+                commit=self._replica.commit,
+                entries=self._read_entries() if has_grown else (),
+                voters=tuple(voter.name for voter in log.config.voters) if has_grown else (),
+            )
+        )
+
+    def _may_report(self, now: float) -> bool:
+        self._allowed = min(REPORTS_AT_ONCE, self._allowed + (now - self._allowed_at) * REPORTS_PER_SECOND)
+        self._allowed_at = now
+        if self._allowed < 1:
+            return False
+        self._allowed -= 1
+        return True
+
+    def _read_entries(self) -> tuple[LoggedEntry, ...]:
+        log = self._log
+        first = max(1, log.last.index - ENTRIES_MAX + 1)
+        if self._last.index >= first and log.holds(self._last):
+            first = self._last.index + 1
+        else:
+            self._entries.clear()
+        for index, entry in log.entries(first, log.last.index):
+            epoch = log.position_at(index).epoch
+            owner = log.name_of(epoch.replica)
+            self._entries.append(LoggedEntry(epoch.counter, owner, entry.lamport, *_about(entry), round(entry.time, 3)))
+        self._last = log.last
+        return tuple(self._entries)
+
+    def _report_timer(self, now: float) -> None:
+        timer, value = self._current_timer()
+        rank = self._election.rank
+        if (timer, value, rank) != self._timer:
+            self._timer = (timer, value, rank)
+            seconds = value if timer in ("", "heartbeat") else max(0.0, value - now)
+            self._outbox.report(TimerSet(role="server", name=self._name, timer=timer, seconds=seconds, rank=rank))
+
+    def _current_timer(self) -> tuple[str, float]:
+        """Return the kind of the timer, and its deadline. A `heartbeat` timer has a length instead, because every
+        message moves its deadline."""
+        replica, election = self._replica, self._election
+        if replica.candidacy is not None:
+            return "promises", replica.candidacy.expires
+        if replica.coordinates or not replica.is_voter or not election.introduced:
+            return "", 0.0
+        if election.calling:
+            return "pre_vote", election.deadline()
+        if election.heard_coordinator:
+            return "heartbeat", election.patience
+        return ("election", election.deadline()) if math.isfinite(election.deadline()) else ("", 0.0)
+
+
+def _about(entry: Entry) -> tuple[str, str, str]:
+    """Return the kind, the user and the topic of an entry."""
+    body = entry.body
+    if isinstance(body, PlaceCommand):
+        # Whose direct messages somebody reads is private.
+        is_membership = body.joined is not None and not body.target.startswith("@")
+        return (
+            ("join" if body.joined else "leave", body.user, body.target) if is_membership else ("place", body.user, "")
+        )
+    if isinstance(body, Command):
+        return body.kind, body.user, body.target
+    return "noop" if isinstance(body, Noop) else "config", "", ""

@@ -1,0 +1,53 @@
+"""Tells the coordinator whether it knows what the teacher has decided (replication.md §7, "Moderation").
+
+Theory of operation. A write is judged by the table `moderation`, and then goes to the end of the log. That is right
+only if every decision in the log has been applied. So writes wait for the decisions that this coordinator has accepted
+itself, and for those in the log that it inherited. Without such decisions nothing waits, and an election takes no
+longer.
+
+Protecting a name counts as a decision too, because writes are also judged by the table `owners`.
+"""
+
+from __future__ import annotations
+
+from coreto.core.chat.chat import Chat
+from coreto.core.consensus.log import MachineLog
+from coreto.core.interfaces import SharedLog
+from coreto.wire.log import POSITION_ZERO, Command
+
+DECISIONS = frozenset({"moderate", "protect"})
+"""The services, and kinds of commands, that change which writes are allowed."""
+INSPECTED_MAX = 4096
+"""If more inherited entries than this are not applied, writes wait for all of them."""
+
+
+class Decisions:
+    """Knows the latest decision in the coordinator's log."""
+
+    def __init__(self, shared: SharedLog, log: MachineLog, chat: Chat) -> None:
+        self._shared = shared
+        self._log = log
+        self._chat = chat
+        self._noop = POSITION_ZERO
+        """The noop of the epoch for which `_latest` holds."""
+        self._latest = 0
+        """No decision in the log has a greater index."""
+        self.is_one_accepted = False
+        """Whether a decision is about to be proposed."""
+
+    def are_applied(self) -> bool:
+        """Whether the tables have every decision that a new entry would follow."""
+        if self._noop != self._shared.own_noop:
+            self._noop, self._latest = self._shared.own_noop, self._latest_unapplied()
+        return not self.is_one_accepted and self._chat.applied >= self._latest
+
+    def proposed(self, index: int) -> None:
+        """Record that this coordinator has put a decision into the log."""
+        self._latest = index
+
+    def _latest_unapplied(self) -> int:
+        first, last = self._chat.applied + 1, self._log.last.index
+        if last - first >= INSPECTED_MAX:
+            return last
+        bodies = ((index, entry.body) for index, entry in self._log.entries(first, last))
+        return max((index for index, body in bodies if isinstance(body, Command) and body.kind in DECISIONS), default=0)

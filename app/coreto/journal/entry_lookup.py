@@ -1,0 +1,56 @@
+"""Finds the events that concern one entry of the log."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from coreto.journal.election_events import RoleChanged
+from coreto.journal.event import Event
+from coreto.journal.traffic_events import CLIENTS, Applied, AppliedEntry, LogChanged, Message, Sent
+
+CARRYING = frozenset({"append", "entries", "mend_give"})
+"""Kinds of messages that carry entries."""
+
+
+def story_of(events: Iterable[Event], index: int) -> list[Event]:
+    """Return the events that concern the entry at `index`: the first event of each kind from each role, and every
+    change of coordinator."""
+    found: dict[tuple[object, ...], Event] = {}
+    for event in events:
+        if isinstance(event, RoleChanged):
+            if event.state == "coordinator":
+                found[event.id, event.time] = event
+        elif _concerns(event, index):
+            way = (event.peer, event.kind) if isinstance(event, Message) else ()
+            found.setdefault((type(event), event.lane, *way), event)
+    return list(found.values())
+
+
+def is_acknowledgement(event: Event) -> bool:
+    """Whether a server acknowledges writes, to the broker or directly to a client. `last` is their highest index."""
+    return isinstance(event, Sent) and event.last > 0 and (event.kind == "answers" or event.peer == CLIENTS)
+
+
+def requests_answered(event: Message, index: int) -> list[str]:
+    """Return the request numbers of those writes in `event` that are stored in the log entry at `index`."""
+    return [item.who for item in event.items if item.index == index and not item.who.startswith("-")]
+
+
+def entry_at(event: Applied, index: int) -> AppliedEntry:
+    return event.entries[index - event.first]
+
+
+def _concerns(event: Event, index: int) -> bool:
+    if isinstance(event, Applied):
+        return event.first <= index < event.first + len(event.entries)
+    if isinstance(event, LogChanged):
+        return event.durable >= index
+    if not isinstance(event, Message):
+        return False
+    if event.kind in CARRYING:
+        return 0 < event.first <= index <= event.last
+    if event.kind == "ack":  # acknowledges all entries up to `last`
+        return event.last >= index
+    if event.peer == CLIENTS:
+        return event.last == index
+    return event.kind == "answers" and bool(requests_answered(event, index))

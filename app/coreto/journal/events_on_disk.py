@@ -1,0 +1,224 @@
+"""The events of a large journal, kept in a temporary file. As objects they would take four times the file's size.
+
+Theory of operation. The file holds the journal's lines in blocks, which are decoded whenever they are needed. State
+events stay in memory, because most questions need only them. The functions below take any sequence of events; for a
+stored one they give the same answer without decoding all of it.
+"""
+
+from __future__ import annotations
+
+import math
+import tempfile
+import threading
+import weakref
+from bisect import bisect_right
+from collections.abc import Callable, Iterator, Sequence
+from copy import copy
+from itertools import accumulate, islice
+from operator import attrgetter
+from typing import NamedTuple, overload
+
+from coreto.journal.event import Event
+from coreto.journal.traffic_events import Received, Sent, Snapshot, Traffic, snapshot_subject
+
+LATE_MAX = 50_000
+"""Maximum messages in memory that arrived more than a block after they were sent."""
+NEIGHBOURS = 2
+"""Blocks on each side of a period that may hold the other end of its messages."""
+
+_time: Callable[[Event], float] = attrgetter("time")
+
+
+class _Block(NamedTuple):
+    place: int
+    size: int
+    length: int
+    first: float
+    last: float
+    """The earliest and the latest time of its events."""
+    kept: list[Event]
+    """Its state events and late arrivals."""
+    subjects: frozenset[object]
+    """What its snapshots are about."""
+
+
+class StoredEvents(Sequence[Event]):
+    """Events in the order of their file; may be read from any thread. Reading by index is slow."""
+
+    def __init__(self, decode_lines: Callable[[bytes], list[Event]]) -> None:
+        self._decode = decode_lines
+        self._file = tempfile.TemporaryFile(prefix="journal-")  # noqa: SIM115 -- closed with the last view of it
+        self._lock = threading.Lock()
+        weakref.finalize(self._lock, self._file.close)
+        self._blocks: list[_Block] = []
+        self._since, self._until = -math.inf, math.inf
+        self._latest: dict[str, tuple[int, Received]] = {}
+        """The last message that each lane received, with the place of its block."""
+        self._sent: set[str] = set()
+        self._late = 0
+        self._subjects: dict[frozenset[object], frozenset[object]] = {}
+
+    def add(self, lines: bytes, events: list[Event]) -> None:
+        """Append some lines, which hold these events. Raise `OSError` if the disk is full."""
+        if not events:
+            return
+        place, times = self._file.tell(), list(map(_time, events))
+        self._file.write(lines)
+        self._file.flush()
+        before, self._sent = self._sent, {event.message for event in events if type(event) is Sent}
+        kept: list[Event] = []
+        sent, latest, subjects = self._sent, {}, set[object]()
+        for event in events:
+            if type(event) is Sent:
+                continue
+            if type(event) is Received:
+                latest[event.lane] = event
+                name = event.message
+                if name not in sent and name and name not in before and self._late < LATE_MAX:
+                    self._late += 1
+                    kept.append(event)
+            elif isinstance(event, Snapshot):
+                subjects.add(snapshot_subject(event))
+            elif not isinstance(event, Traffic):
+                kept.append(event)
+        self._latest |= {lane: (place, event) for lane, event in latest.items()}
+        shared = self._subjects.setdefault(frozenset(subjects), frozenset(subjects))
+        self._blocks.append(_Block(place, len(lines), len(events), min(times), max(times), kept, shared))
+
+    @property
+    def size(self) -> int:
+        """The bytes of its lines."""
+        return sum(block.size for block in self._blocks)
+
+    def __len__(self) -> int:
+        return sum(block.length if self._has_all(block) else len(self._read(block)) for block in self._blocks)
+
+    def __iter__(self) -> Iterator[Event]:
+        for block in self._blocks:
+            yield from self._read(block)
+
+    @overload
+    def __getitem__(self, index: int) -> Event: ...
+
+    @overload
+    def __getitem__(self, index: slice) -> Sequence[Event]: ...
+
+    def __getitem__(self, index: int | slice) -> Event | Sequence[Event]:
+        if isinstance(index, slice):
+            places = range(len(self))[index]
+            return [event for place, event in enumerate(self) if place in places][:: 1 if places.step > 0 else -1]
+        return next(islice(self, range(len(self))[index], None))
+
+    def between(self, since: float, until: float) -> StoredEvents:
+        view = copy(self)
+        view._since, view._until = max(since, self._since), min(until, self._until)
+        view._blocks = [block for block in self._blocks if block.last >= since and block.first <= until]
+        return view
+
+    def state_events(self) -> list[Event]:
+        kept = self._inside([event for block in self._blocks for event in block.kept])
+        return [event for event in kept if not isinstance(event, Traffic)]
+
+    def limits(self) -> list[float]:
+        """Return some times, among which are the earliest and the latest."""
+        whole = [time for block in self._blocks if self._has_all(block) for time in (block.first, block.last)]
+        return whole + [event.time for block in self._blocks if not self._has_all(block) for event in self._read(block)]
+
+    def in_time_order(self) -> Iterator[Event]:
+        # No later block has an event before its entry here.
+        firsts = list(accumulate((block.first for block in reversed(self._blocks)), min, initial=math.inf))[-2::-1]
+        waiting: list[Event] = []
+        for block, next_first in zip(self._blocks, firsts, strict=True):
+            waiting += self._read(block)
+            waiting.sort(key=_time)
+            count = bisect_right(waiting, next_first, key=_time)
+            yield from waiting[:count]
+            del waiting[:count]
+
+    def time_before(self, until: float, count: int) -> float:
+        """Return a time that is about `count` blocks before `until`."""
+        firsts = [block.first for block in self._blocks if block.first <= until]
+        return firsts[-count] if len(firsts) > count else -math.inf
+
+    def begin_of_last(self, count: int, seconds: float) -> float:
+        """Return a time after which about `count` periods of this length have events; minus infinity if all events
+        need fewer."""
+        periods, begin = 0.0, math.inf
+        for block in reversed(self._blocks):
+            periods += min(block.length, max(0.0, min(block.last, begin, self._until) - block.first) / seconds)
+            if periods > count and begin < math.inf:
+                return begin
+            begin = min(begin, block.first)
+        return -math.inf
+
+    def time_after(self, since: float, count: int) -> float:
+        """Return a time that is about `count` events after `since`, or infinity if there are fewer."""
+        for block in self._blocks:
+            if block.first >= since and (count := count - block.length) < 0:
+                return block.last
+        return math.inf
+
+    def snapshots_before(self, time: float) -> list[Snapshot]:
+        """Return the latest snapshot of each subject before a time."""
+        found: dict[object, Snapshot] = {}
+        for block in reversed(self._blocks):
+            if block.first < time and not block.subjects <= found.keys():
+                some = (event for event in self._read(block) if isinstance(event, Snapshot) and event.time < time)
+                found = {snapshot_subject(event): event for event in some} | found
+        return list(found.values())
+
+    def around(self, since: float, until: float) -> list[Event]:
+        blocks = self._blocks
+        places = [place for place, block in enumerate(blocks) if block.last >= since and block.first <= until]
+        near = {place + step for place in places for step in range(-NEIGHBOURS, NEIGHBOURS + 1)}
+        found: list[Event] = []
+        for place, block in enumerate(blocks):
+            if place in near:
+                found += self._read(block)
+            else:
+                latest = [one for at, one in self._latest.values() if at == block.place and one not in block.kept]
+                found += self._inside(sorted([*block.kept, *latest], key=_time) if latest else block.kept)
+        return found
+
+    def _has_all(self, block: _Block) -> bool:
+        return self._since <= block.first and block.last <= self._until
+
+    def _inside(self, events: list[Event]) -> list[Event]:
+        return [event for event in events if self._since <= event.time <= self._until]
+
+    def _read(self, block: _Block) -> list[Event]:
+        with self._lock:
+            self._file.seek(block.place)
+            lines = self._file.read(block.size)
+        events = self._decode(lines)
+        return events if self._has_all(block) else self._inside(events)
+
+
+def between(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:
+    """Return the events from one time to another."""
+    if isinstance(events, StoredEvents):
+        return events.between(since, until)
+    return [event for event in events if since <= event.time <= until]
+
+
+def state_events(events: Sequence[Event]) -> list[Event]:
+    """Return all events that are not about messages or applied log entries."""
+    if isinstance(events, StoredEvents):
+        return events.state_events()
+    return [event for event in events if not isinstance(event, Traffic)]
+
+
+def time_span(events: Sequence[Event]) -> tuple[float, float]:
+    """Return the earliest and the latest time; zeros if there are no events."""
+    times = events.limits() if isinstance(events, StoredEvents) else list(map(_time, events))
+    return min(times, default=0.0), max(times, default=0.0)
+
+
+def in_time_order(events: Sequence[Event]) -> Iterator[Event]:
+    return events.in_time_order() if isinstance(events, StoredEvents) else iter(sorted(events, key=_time))
+
+
+def enough_for(events: Sequence[Event], since: float, until: float) -> Sequence[Event]:
+    """Return at least what a diagram of a period needs: its messages with their arrivals, all state events, and the
+    last message that each lane received."""
+    return events.around(since, until) if isinstance(events, StoredEvents) else events

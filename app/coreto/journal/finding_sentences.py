@@ -1,0 +1,264 @@
+"""For each finding of the tap: what happened, and what to do."""
+
+from __future__ import annotations
+
+from string import Formatter
+
+from coreto.journal.tapped_events import Found
+from coreto.texts import N_, _
+
+FINDINGS = {
+    "unresolved": N_("{host} looks for the host name “{wanted}”, which does not resolve."),
+    "wrong_socket": N_(
+        "{host} connects its {socket} socket to port {port} of {peer}, where the socket is {other}. These do not fit, "
+        "so no message passes."
+    ),
+    "not_zeromq": N_("{host} connects to port {port} of {peer}, but the program there does not speak ZeroMQ."),
+    "refused": N_("{host} tries to connect to port {port} of {peer}, where nothing listens."),
+    "unreachable": N_("{host} tries to connect to port {port} of {peer}, and gets no answer at all."),
+    "no_delimiter": N_(
+        "The {socket} socket of {peer} dropped a message from {host}, because it has no empty frame before its data."
+    ),
+    "same_routing_id": N_(
+        "The {socket} socket of {peer} (port {port}) dropped a message from {host}, because another connection, from "
+        "{other}, has the same routing id “{id}”."
+    ),
+    "second_peer": N_(
+        "The PAIR socket of {peer} (port {port}) dropped a message from {host}, because it was already connected to "
+        "{other}."
+    ),
+    "unasked_reply": N_("The REQ socket of {peer} dropped a message from {host}, because it was not waiting for it."),
+    "unrouted": N_(
+        "The reply to the request “{kind}” of {host} reached {peer}, but never left its ROUTER socket. Either its "
+        "first frame was not the routing id of {host}, or {peer} did not send it."
+    ),
+    "not_a_subscription": N_("The PUB socket of {peer} dropped a message from {host}, because it is no subscription."),
+    "not_forwarded": N_(
+        "{host} receives subscriptions and passes none on, so the {socket} socket of {publisher} drops every "
+        "publication."
+    ),
+    "slow_joiner": N_(
+        "{host} connected at least {count} new PUB sockets to {peer}, and they sent nothing. A new PUB socket drops "
+        "every publication until the subscriptions have reached it."
+    ),
+    "no_body": N_(
+        "{host} published only the topic “{topic}”, without a body, {count} times. If each body followed as a second "
+        "message, its {socket} socket dropped it, because it does not begin with the topic."
+    ),
+    "no_publication": N_(
+        "{host} subscribed to “{topic}”, and the {socket} socket of {publisher} sent nothing. Three causes remain: it "
+        "published before the subscription arrived, its messages do not begin with the topic, or it published nothing."
+    ),
+    "queue_full": N_(
+        "{peer} reads more slowly than {host} publishes. The {socket} socket of {host} drops publications once its "
+        "queue is full; the capture does not show whether it did."
+    ),
+    "prefix_topic": N_("{host} subscribed to “{wanted}”, and so also received a publication on “{topic}”."),
+    "mixed_formats": N_("{host} writes to {peer} in {format}, but {peer} uses {other}."),
+    "exited": N_("{host} exited with status {status}."),
+    "same_name": N_("Two servers have the same name: {host} and {peer} both call themselves “{name}”."),
+    "no_server": N_(
+        "{host} got no reply to its request “{kind}”: {peer} passed it to nobody, and no server is connected to it."
+    ),
+    "no_client": N_("Servers are connected to {host}, but no client is."),
+    "no_subscription": N_("{host} connects a SUB socket to {peer}, but never subscribes, so it receives nothing."),
+    "no_publisher": N_("{host} subscribed to “{topic}” and receives nothing: no publisher is connected to {peer}."),
+    "wrong_topic": N_("{host} subscribed to “{topic}” at {peer} and receives nothing. No message has that topic."),
+    "gone": N_("{host} closed all its connections and did not come back, while the others went on."),
+    "unanswered": N_("{host} got no reply from {peer} to its request “{kind}”."),
+    "silent": N_("{host} stopped sending after {sent} messages, although it is connected and waits for no reply."),
+    "two_coordinators": N_(
+        "Two servers announce themselves as coordinator: {peer} did so while {host} was still running, and {host} was "
+        "not seen to give way."
+    ),
+    "no_heartbeat": N_("{host} never sent a heartbeat to {peer}."),
+    "unheard": N_("{host} published on “{topic}”, and {peer} passed it on to no subscriber."),
+    "clock_fell": N_("The Lamport value of {host} fell from {before} to {after}, in messages to {peer}."),
+    "clock_ignored": N_(
+        "{host} seems to ignore the Lamport values that it receives: it got {before} from {peer}, and then sent "
+        "{after}."
+    ),
+}
+_CAUSES = {
+    ("no_delimiter", "wrong_envelope"): N_(
+        "The REQ socket of {peer} dropped a message from {host}, because the frames before its empty frame are not "
+        "those of the request."
+    ),
+    ("same_routing_id", "either"): N_(
+        "Two connections, from {other} and {host}, have the same routing id “{id}”. The ROUTER socket of {peer} (port "
+        "{port}) drops the messages of the second ({count} so far), or those of the first if ZMQ_ROUTER_HANDOVER "
+        "is set."
+    ),
+    ("not_forwarded", "filtered"): N_(
+        "{reader} subscribed to “{topic}” at {host}, but the SUB socket of {host} subscribed only to other topics. So "
+        "the socket of each publisher drops the publications on “{topic}”."
+    ),
+    ("unanswered", "servers_gone"): N_(
+        "{host} got no reply to its request “{kind}”: all servers had disconnected from {peer}."
+    ),
+    ("wrong_topic", "spelling"): N_(
+        "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the publications say “{word}”."
+    ),
+    ("no_body", "apart"): N_(
+        "{host} published the topic “{topic}” and its body as two messages, {count} times. A subscriber to that "
+        "topic would get no body."
+    ),
+    ("no_publication", "all"): N_(
+        "{host} subscribed to everything, and the {socket} socket of {publisher} sent nothing. Two causes remain: it "
+        "published before the subscription arrived, or it published nothing."
+    ),
+    ("no_publication", "closed"): N_(
+        "The {socket} socket of {peer} was closed before a subscription of {host} had reached it. If {peer} published "
+        "anything, that socket dropped it."
+    ),
+    ("queue_full", "proxy"): N_(
+        "The {socket} socket of {host} did not send {count} of the {total} publications that arrived for {peer}. "
+        "Either its queue was full or stuck, or {host} did not pass them on."
+    ),
+    ("queue_full", "numbers"): N_(
+        "By their numbers, {count} of {total} publications from {host} to {peer} are missing. The {socket} socket of "
+        "{host} dropped them from a full queue, unless they had another topic or were never sent."
+    ),
+    ("unanswered", "closed"): N_("{host} got no reply to its request “{kind}”: {peer} went down or closed the "
+                                 "connection."),
+    ("wrong_socket", "own_unknown"): N_(
+        "{host} connects a socket to port {port} of {peer} that does not fit the {other} socket there, so no message "
+        "passes."
+    ),
+    ("wrong_socket", "other_unknown"): N_(
+        "{host} connects its {socket} socket to port {port} of {peer}, whose socket does not fit it, so no message "
+        "passes."
+    ),
+    ("refused", "both_connect"): N_("{host} and {peer} both try to connect to port {port} of the other; neither "
+                                    "listens."),
+    ("no_client", "idle"): N_("Servers are connected to {host}, but no client is. These never connected to it: "
+                              "{idle}."),
+    ("wrong_topic", "same"): N_(
+        "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic, although many requests name it."
+    ),
+    ("wrong_topic", "alike"): N_(
+        "{host} subscribed to “{topic}” at {peer} and receives nothing on that topic; the requests say “{word}”."
+    ),
+}  # fmt: skip
+_PLACES = {
+    "no_subscription": (N_("The {socket} socket of {peer} drops every publication for it."),),
+    "wrong_topic": (
+        N_("For {requests} such requests, either the {socket} socket of {publisher} dropped a publication with another "
+           "beginning, or none was published, for example because the request was refused."),
+        N_("Either nothing was published for it, or the {socket} socket of {publisher} dropped publications with "
+           "another beginning."),
+    ),
+    "unheard": (N_("Its {socket} socket had no subscription for that topic at that moment."),),
+}  # fmt: skip
+"""Where the messages were dropped. The findings in older journals lack the values for these sentences."""
+_CURES = {
+    "no_delimiter": (N_("In {host}, send an empty frame before the data. A reply must repeat all frames of its request "
+                        "up to and including that empty frame."),),
+    "same_routing_id": (N_("Give each socket its own routing id (ZMQ_IDENTITY), or set none."),),
+    "second_peer": (N_("A PAIR socket has only one peer. For several, use ROUTER and DEALER."),),
+    "unasked_reply": (N_("Let {host} send exactly one reply to each request. To receive more, use a DEALER socket in "
+                         "{peer}."),),
+    "unrouted": (N_("Let {peer} pass on all frames of a reply. With ZMQ_ROUTER_MANDATORY, a wrong routing id is an "
+                    "error."),),
+    "not_a_subscription": (N_("An XSUB socket subscribes by sending the byte 1 and the topic, in one frame."),),
+    "not_forwarded": (
+        N_("Let {host} subscribe to the empty topic, so that it has everything that {reader} may ask for."),
+        N_("Let {host} also copy messages from its XPUB socket to its XSUB socket, as zmq_proxy does."),
+    ),
+    "slow_joiner": (N_("Open one PUB socket when the program starts, and use it for every publication."),),
+    "no_body": (N_("Send topic and body as two frames of one message: use send_multipart, or the flag SNDMORE."),),
+    "no_publication": (
+        N_("Wait for the subscriber before publishing, and send “{topic}” as the first frame: send_json puts no topic "
+           "in front."),
+        N_("Wait for the subscriber before publishing: an XPUB socket receives a message when it subscribes."),
+    ),
+    "queue_full": (N_("Let {peer} read faster, or raise ZMQ_SNDHWM in {host}. If no message may be lost, use PUSH and "
+                      "PULL."),),
+    "prefix_topic": (N_("A subscription matches every topic that begins with it. End topics with a separator, or let "
+                        "{host} compare the whole topic."),),
+    "unresolved": (N_("Correct the address in {host}: use the name of a service in the compose file, or localhost "
+                      "outside Docker."),),
+    "wrong_socket": (
+        N_("Connect it to port {better_port} of {better}, or correct the ports that {peer} binds."),
+        N_("A {socket} socket needs {needed}. Connect it to the port at which {peer} binds such a socket."),
+        N_("That port takes only {fitting}. Check the socket type in {host}, and whether two ports of {peer} are "
+           "swapped."),
+        N_("Check the socket type in {host}, and whether two ports of {peer} are swapped."),
+    ),
+    "not_zeromq": (N_("Correct the port in {host}, or stop the other program that has taken it."),),
+    "refused": (
+        N_("The program there must run, and call bind (not connect) with the address * (not 127.0.0.1). Or correct the "
+           "port in {host}: {peer} listens on {ports}."),
+        N_("The program there must run, and call bind (not connect) with the address * (not 127.0.0.1). Or correct the "
+           "host and the port in {host}."),
+    ),
+    "unreachable": (N_("Check the address in {host}, and let the firewall of {peer} accept that port."),),
+    "mixed_formats": (N_("Encode and decode with the same format at both ends."),),
+    "same_name": (N_("Give each server a name of its own, for example from its host name or an environment "
+                     "variable."),),
+    "no_server": (
+        N_("If {peer} is the broker, a server must call connect (not bind) with the broker's host name and its other "
+           "port. If {peer} answers by itself, its ROUTER socket drops a reply that does not begin with the "
+           "routing id."),
+    ),
+    "no_client": (
+        N_("Start a client, and check its address. Inside a container, localhost is that container itself: use the "
+           "name of the broker's service."),
+    ),
+    "no_subscription": (N_("Subscribe to a topic in {host}; the empty topic receives everything."),),
+    "no_publisher": (N_("Let the server's PUB socket call connect, not bind, on the other port of {peer}. Keep "
+                        "that socket open: one that is closed after each message may never connect."),),
+    "wrong_topic": (N_("A publication must begin with exactly the bytes of the subscription. Compare the topic in "
+                       "{host} with the one that is published."),),
+    "gone": (N_("If {host} should still run, read the last lines that it printed."),),
+    "unanswered": (
+        N_("Start a server again: {broker} has nobody to pass requests to."),
+        N_("Read what {router} printed at that moment. If it did answer, its ROUTER socket dropped the reply: the "
+           "first frame must be the routing id that came with the request."),
+        N_("Read what {peer} printed at that moment. It must answer every request, also one that it cannot handle."),
+    ),
+    "silent": (N_("If {host} should go on, look for an endless loop, a wait for input, or a receive without a "
+                  "timeout."),),
+    "two_coordinators": (N_("Let every server subscribe to the announcements, and accept the coordinator that they "
+                            "name."),),
+    "no_heartbeat": (N_("Let {host} repeat its heartbeat for as long as it runs."),),
+    "unheard": (N_("If somebody should get it, compare this topic with the subscriptions."),),
+    "clock_fell": (N_("Keep one counter for the whole program, and never assign it a lower value."),),
+    "clock_ignored": (N_("On receiving, set the counter to the maximum of its own value and the one received."),),
+}  # fmt: skip
+"""The first sentence for which a finding has all values is used."""
+
+
+def describe_finding(found: Found) -> str:
+    """Return the sentence for a finding. An unknown code is returned unchanged."""
+    if found.finding not in FINDINGS:
+        return found.finding
+    fields = _fields(found)
+    text = _CAUSES.get((found.finding, fields.get("cause", "")), FINDINGS[found.finding])
+    sentence = _(text, **{name: fields.get(name, "?") for name in _placeholders(text)})
+    if found.count > 1 and "count" not in _placeholders(text):
+        sentence = _("{finding} ({count} times)", finding=sentence.removesuffix("."), count=found.count) + "."
+    if place := _first_complete(_PLACES.get(found.finding, ()), fields):
+        sentence = f"{sentence} {place}"
+    return sentence if found.on else _("No longer true: {finding}", finding=sentence)
+
+
+def describe_cure(found: Found) -> str:
+    """Return what to do about a finding, or an empty string."""
+    return _first_complete(_CURES.get(found.finding, ()), _fields(found))
+
+
+def _first_complete(texts: tuple[str, ...], fields: dict[str, str]) -> str:
+    for text in texts:
+        values = {name: fields.get(name, "") for name in _placeholders(text)}
+        if all(values.values()):
+            return _(text, **values)
+    return ""
+
+
+def _fields(found: Found) -> dict[str, str]:
+    return found.fields | dict(zip(("host", "peer"), found.names, strict=False))
+
+
+def _placeholders(text: str) -> list[str]:
+    return [name for _text, name, _spec, _conversion in Formatter().parse(text) if name]

@@ -1,0 +1,79 @@
+"""Keeps the latest messages in memory, encoded in pages of many messages. As objects, they would take seven times as
+much memory."""
+
+from __future__ import annotations
+
+from array import array
+from collections import deque
+from collections.abc import Iterator
+
+import msgspec
+
+from coreto.journal.traffic_events import AnyTraffic, Traffic
+
+PAGE_BYTES = 64 * 1024
+"""A page is full at this size; the oldest page is dropped as a whole."""
+
+_encode_into = msgspec.msgpack.Encoder().encode_into
+_decode = msgspec.msgpack.Decoder[AnyTraffic](AnyTraffic).decode
+
+
+class _Page:
+    def __init__(self) -> None:
+        self._written = bytearray()
+        self._ends = array("L")
+        """The offset at which each message ends."""
+
+    @property
+    def size(self) -> int:
+        return len(self._written)
+
+    @property
+    def count(self) -> int:
+        return len(self._ends)
+
+    def write(self, message: Traffic) -> int:
+        before = len(self._written)
+        _encode_into(message, self._written, -1)
+        self._ends.append(len(self._written))
+        return len(self._written) - before
+
+    def complete(self) -> None:
+        """Free the memory that was reserved for further messages."""
+        self._written = bytearray(self._written)
+
+    def messages(self) -> Iterator[Traffic]:
+        begin = 0
+        for end in self._ends:
+            yield _decode(self._written[begin:end])
+            begin = end
+
+
+class Pages:
+    """Keeps the latest messages: about `limit` of them, in at most `bytes_max` bytes."""
+
+    def __init__(self, limit: int, bytes_max: int) -> None:
+        self._limit = limit
+        self._bytes_max = bytes_max
+        self._pages = deque([_Page()])
+        self._count = 0
+        self._bytes = 0
+
+    def append(self, message: Traffic) -> None:
+        """Add a message. If a limit is exceeded, drop the oldest pages."""
+        if self._pages[-1].size >= PAGE_BYTES:
+            self._pages[-1].complete()
+            self._pages.append(_Page())
+        self._bytes += self._pages[-1].write(message)
+        self._count += 1
+        while len(self._pages) > 1 and self._has_too_many():
+            oldest = self._pages.popleft()
+            self._bytes -= oldest.size
+            self._count -= oldest.count
+
+    def messages(self) -> list[Traffic]:
+        """Return all messages, oldest first."""
+        return [message for page in self._pages for message in page.messages()]
+
+    def _has_too_many(self) -> bool:
+        return self._bytes > self._bytes_max or self._count - self._pages[0].count >= self._limit

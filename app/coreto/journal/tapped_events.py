@@ -1,0 +1,75 @@
+"""The events of a tapped system: one that Coreto knows only from its traffic (docs/en/captures.md).
+
+Its messages are ordinary `Sent` and `Received` events. The module `tapped_words` explains the codes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from coreto.journal.event import Event
+from coreto.journal.traffic_events import Message
+from coreto.texts import NO_FIELDS
+
+
+class HostSeen(Event, frozen=True, kw_only=True, tag="host_seen"):
+    """Reports a host, and again every change of what is known about it. `role` is inferred, unless it is `corrected`:
+    client, broker, proxy, reference, server or unknown."""
+
+    name: str
+    address: str = ""
+    sockets: tuple[str, ...] = ()
+    """The types of its ZeroMQ sockets; those that listen have their port: `ROUTER :5555`."""
+    reason: str = ""
+    corrected: bool = False
+    alias: str = ""
+    """The name that the host gives itself in its messages."""
+
+
+class Inferred(Event, frozen=True, kw_only=True, tag="inferred"):
+    """Reports a guess about all messages. `what`: lamport (the field with the Lamport value) or format."""
+
+    what: str
+    value: str = ""
+    """An empty string if it is unknown."""
+    reason: str = ""
+    corrected: bool = False
+
+
+class CoordinatorNamed(Event, frozen=True, kw_only=True, tag="coordinator_named"):
+    """Reports that the host `name` published a message that seems to announce a coordinator."""
+
+    name: str
+    coordinator: str
+    """The name of a host; or the text in the message, if no host is known by that name."""
+    how: str
+    """named (the message names it), or sender (the message names nobody)."""
+    topic: str = ""
+    message: str = ""
+
+
+class Found(Event, frozen=True, kw_only=True, tag="found"):
+    """Reports something that stands out. It replaces an earlier event with the same `key`."""
+
+    finding: str
+    key: str
+    on: bool = True
+    """False if later traffic has disproved the finding."""
+    names: tuple[str, ...] = ()
+    fields: dict[str, str] = NO_FIELDS
+    """The values for the placeholders of its sentence."""
+    count: int = 1
+    at: float = 0.0
+    """When it first happened, in Unix seconds."""
+    message: str = ""
+    """The id of the message that shows it, if there is one."""
+    inferred: bool = False
+    """Whether it depends on a guess."""
+    lines: tuple[str, ...] = ()
+    """The last lines in the log of a container that exited."""
+
+
+def is_tapped(events: Iterable[Event]) -> bool:
+    """Whether these are the events of a tapped system, and not of Coreto's own cluster."""
+    first = next((event for event in events if isinstance(event, HostSeen | Message)), None)
+    return isinstance(first, HostSeen) or bool(first and first.pattern)

@@ -1,1 +1,0 @@
-"""The laboratory: observes a whole cluster, and injects faults."""

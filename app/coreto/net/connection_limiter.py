@@ -1,0 +1,186 @@
+"""Closes connections that exceed the limits of a port (see `core.proxy.connection_limits`).
+
+ZeroMQ accepts every connection and has no function to close one. But it reports the file descriptor of each new
+connection. If we shut the descriptor down, ZeroMQ closes the connection and frees its memory.
+
+Only Linux reports how many bytes have been received on a connection. On other systems, endless messages are not
+detected.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import math
+import socket as system
+import struct
+import sys
+from collections.abc import Iterable, Iterator
+
+import zmq
+
+from coreto.core.proxy.connection_limits import CONNECTIONS_MAX, CONNECTIONS_PER_HOST, ConnectionLimits
+from coreto.net.malloc_tuning import give_memory_back
+from coreto.net.open_file_limit import files_max, is_reserved
+from coreto.net.security import is_open
+from coreto.net.sockets import Context, Socket, receive_all
+from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAMES_PER_MESSAGE
+
+OPEN_PORTS = 8
+"""Number of ports that share the limit for open files."""
+FEW_CONNECTIONS, LAST_SHARE = 16, 0.25
+"""A port with fewer connections may use the reserved files, except for this share of them. Clients that leak sockets
+fill one port, and the prompt must still reach the reference and the servers."""
+DRAIN_EVENTS = 1000
+"""Maximum reports of new and closed connections that one call of `look` handles."""
+MEASURE_SECONDS = 0.1
+"""Minimum seconds between two measurements of the received bytes."""
+MEASURE_COST = 0.0002
+"""Minimum seconds between two measurements, for each open connection."""
+
+_EVENT = struct.Struct("=Hi")
+"""The first frame of a monitor's message (zmq_socket_monitor(3)): event, and file descriptor."""
+_RECEIVED = struct.Struct("=Q")
+_RECEIVED_AT = 128
+"""Offset of `tcpi_bytes_received` in `struct tcp_info` of Linux."""
+
+_numbers = itertools.count(1)
+"""Makes the addresses of the monitors unique."""
+
+
+class ConnectionLimiter:
+    """Closes the connections that exceed the limits of a socket. Use it only in the socket's thread."""
+
+    def __init__(self, context: Context, watched: Socket, limits: ConnectionLimits) -> None:
+        """Create this before the socket is bound: earlier connections are not counted."""
+        self._watched = watched
+        self.limits = limits
+        self.read = 0
+        """Messages read from the socket since the last measurement."""
+        self.is_short_of_files = False
+        """Whether a connection was refused because this process has too many open files."""
+        address = f"inproc://doorkeeper/{next(_numbers)}"
+        watched.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
+        self.monitor = context.socket(zmq.PAIR)
+        # Without a limit: a full queue would block the thread that serves all sockets of this process.
+        self.monitor.rcvhwm = 0
+        self.monitor.connect(address)
+        self._next_measure = 0.0
+        self.due = math.inf
+        """The time at which `measure` must be called next, in monotonic seconds."""
+        self._had_endless = False
+        """Whether the memory of an endless message must be returned to the system."""
+
+    def look(self) -> bool:
+        """Handle new and closed connections; return whether any connection closed."""
+        has_lost = False
+        for frames in receive_all(self.monitor, DRAIN_EVENTS):
+            event, descriptor = _EVENT.unpack(frames[0])
+            if event != zmq.EVENT_ACCEPTED:
+                self.limits.remove(descriptor)
+                has_lost = True
+            elif is_reserved(descriptor, share=1.0 if len(self.limits) >= FEW_CONNECTIONS else LAST_SHARE):
+                self.is_short_of_files = True
+                close_connection(descriptor)
+            elif not self.limits.add(descriptor, _host(descriptor)):
+                close_connection(descriptor)
+        self._plan()
+        return has_lost
+
+    def _plan(self) -> None:
+        is_needed = self._had_endless or (len(self.limits) and sys.platform == "linux")
+        self.due = self._next_measure if is_needed else math.inf
+
+    def measure(self, now: float, *, is_empty: bool) -> None:
+        """Close connections that send an endless message.
+
+        `is_empty`: whether all messages that arrived have been read.
+        """
+        # ZeroMQ reads one message of each connection in turn.
+        all_read = is_empty or self.read > 2 * len(self.limits)
+        sent = {
+            descriptor: total
+            for descriptor in self.limits.descriptors()
+            if (total := _bytes_received(descriptor)) is not None
+        }
+        if self._had_endless:
+            give_memory_back()
+        endless = self.limits.measure(sent, all_read=all_read)
+        for descriptor in endless:
+            close_connection(descriptor)
+        self._had_endless = bool(endless)
+        self.read = 0
+        self._next_measure = now + max(MEASURE_SECONDS, len(self.limits) * MEASURE_COST)
+        self._plan()
+
+    def close(self) -> None:
+        """Stop counting connections. Call this before the socket closes."""
+        if not self._watched.closed:
+            self._watched.disable_monitor()
+        self.monitor.close()
+
+
+def usual_limits(addresses: Iterable[str], frame: int = FRAME_BYTES_CLIENT) -> ConnectionLimits:
+    """Return the connection limits of a port. `frame`: maximum bytes of a frame."""
+    unfinished = 2 * max(frame, FRAME_BYTES_CLIENT * FRAMES_PER_MESSAGE)
+    # On loopback all connections come from one host, so there is no limit for each host.
+    if not has_open_address(addresses):
+        return ConnectionLimits(files_max(), files_max(), unfinished)
+    most = min(CONNECTIONS_MAX, files_max() // OPEN_PORTS)
+    return ConnectionLimits(most, min(CONNECTIONS_PER_HOST, max(1, most // 2)), unfinished)
+
+
+def has_open_address(addresses: Iterable[str]) -> bool:
+    """Whether other computers can reach one of these addresses."""
+    return any(is_open(address) for address in addresses)
+
+
+def close_connection(descriptor: int) -> None:
+    """Close the ZeroMQ connection with this file descriptor."""
+    with _borrowed(descriptor) as connection, contextlib.suppress(OSError):
+        if connection is not None:
+            connection.shutdown(system.SHUT_RDWR)
+
+
+def _host(descriptor: int) -> str:
+    with _borrowed(descriptor) as connection, contextlib.suppress(OSError):
+        if connection is not None:
+            return str(connection.getpeername()[0])
+    return ""
+
+
+def _bytes_received(descriptor: int) -> int | None:
+    """Return how many bytes ZeroMQ has received on a connection, or None if the connection is closed."""
+    if sys.platform != "linux":
+        return None
+    import fcntl
+    import termios
+
+    waiting = bytearray(4)
+    try:
+        # Much faster than `_borrowed`. If the descriptor is not a TCP connection any more, one of the calls fails.
+        connection = system.SocketType(system.AF_INET, system.SOCK_STREAM, 0, descriptor)
+        try:
+            told = connection.getsockopt(system.IPPROTO_TCP, system.TCP_INFO, _RECEIVED_AT + _RECEIVED.size)
+        finally:
+            connection.detach()
+        fcntl.ioctl(descriptor, termios.FIONREAD, waiting)
+    except (OSError, ValueError):
+        return None
+    return int(_RECEIVED.unpack_from(told, _RECEIVED_AT)[0]) - int.from_bytes(waiting, sys.byteorder)
+
+
+@contextlib.contextmanager
+def _borrowed(descriptor: int) -> Iterator[system.socket | None]:
+    """Provide one of ZeroMQ's connections as a socket, or None if it is already closed. The connection stays open
+    afterwards."""
+    try:
+        connection = system.socket(fileno=descriptor)
+    except (OSError, ValueError):
+        yield None
+        return
+    try:
+        # The descriptor of a closed connection may belong to a file by now.
+        yield connection if connection.family in (system.AF_INET, system.AF_INET6) else None
+    finally:
+        connection.detach()

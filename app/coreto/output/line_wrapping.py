@@ -1,0 +1,68 @@
+"""Wraps lines to the width of a terminal.
+
+Each continuation line begins with a mark. Without it, the rest of a long message could look like another message.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from coreto.output.control_characters import width
+
+Fragment = tuple[str, str]
+"""Style and text."""
+Line = list[Fragment]
+
+CONTINUATION = "  │ "
+"""Begins each continuation line of a message."""
+INDENT = "    "
+"""Begins each continuation line of our own sentences."""
+COLUMNS_MIN = 20
+"""Minimum width for wrapping lines, in columns."""
+_COMMAND = re.compile(r"((?<!\S)`[^`]+`\S* ?)")
+
+
+def fold_line(line: Line, columns: int, sign: str = CONTINUATION) -> list[Line]:
+    """Wrap a line at `columns`; 0 means no limit. Continuation lines begin with `sign`."""
+    if columns < COLUMNS_MIN or sum(width(text) for _style, text in line) <= columns:
+        return [line]
+    lines: list[Line] = [[]]
+    taken = 0
+    for style, piece in _pieces(line, columns - width(sign), keeps_commands=sign == INDENT):
+        if taken and taken + width(piece.rstrip()) > columns:
+            lines.append([("note" if sign.strip() else "", sign)])
+            taken = width(sign)
+        lines[-1].append((style, piece))
+        taken += width(piece)
+    return lines
+
+
+def _pieces(line: Line, most: int, *, keeps_commands: bool) -> Iterator[Fragment]:
+    """With `keeps_commands`, a command in backticks counts as one word if it fits into a line."""
+    for style, text in line:
+        for span in _COMMAND.split(text) if keeps_commands else [text]:
+            is_whole = keeps_commands and _COMMAND.fullmatch(span) and width(span) <= most
+            for word in [span] if is_whole else _words(span):
+                yield from ((style, part) for part in _cut(word, most))
+
+
+def _words(text: str) -> Iterator[str]:
+    start = 0
+    while start < len(text):
+        space = text.find(" ", start)
+        end = len(text) if space < 0 else space + 1
+        yield text[start:end]
+        start = end
+
+
+def _cut(word: str, most: int) -> Iterator[str]:
+    part, taken = "", 0
+    for character in word:
+        wide = width(character)
+        if part and taken + wide > most and wide:
+            yield part
+            part, taken = "", 0
+        part += character
+        taken += wide
+    yield part

@@ -1,0 +1,100 @@
+"""Reads what is the same for all tabs, once for all of them: health, the class's rules, channels, and who is here."""
+
+from __future__ import annotations
+
+import threading
+import time
+from contextlib import suppress
+from typing import Any
+
+from coreto.client.chat import NetworkChat
+from coreto.client.cluster_state import best_status
+from coreto.client.errors import ClientError
+from coreto.page.chat.tab_connections import HERE_SECONDS, Seats
+
+LOOK_SECONDS = 2.0
+"""Seconds between two looks at the cluster, while a browser is connected."""
+PAUSE_SECONDS = 0.2
+"""Minimum seconds between two looks."""
+CHANNELS_MAX = 250
+"""Maximum channels that the browser lists. Others can be joined by name."""
+TEXT_CHANNELS_MAX, TEXTS_MAX = 8, 12
+"""The lenses get the latest `TEXTS_MAX` messages of this many channels: as many as the Log lens shows."""
+HOME = "geral"
+
+
+class Lobby:
+    """A thread that looks at the cluster. `state` and `texts` are replaced as a whole."""
+
+    def __init__(self, chat: NetworkChat, seats: Seats) -> None:
+        self._chat = chat
+        self._seats = seats
+        self.state: dict[str, Any] = {"health": "unknown", "rules": {}, "topics": {}}
+        self.state |= {"voters": [], "channels": [], "here": [], "protected": [], "teachers": []}
+        self.texts: list[dict[str, Any]] = []
+        """The latest messages of public channels. A journal has no texts."""
+        self.wanted = self.texts_wanted = float("-inf")
+        """When a stream last asked for `state`, and for `texts`, in monotonic seconds."""
+        self._read_at: tuple[object, ...] = ()
+        """How far the log was when the channels were last read."""
+        self._due = threading.Event()
+        self._closed = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="coreto-lobby", daemon=True)
+        self._thread.start()
+
+    def hurry(self) -> None:
+        """Look again soon, because something has changed."""
+        self._due.set()
+
+    def close(self) -> None:
+        self._closed.set()
+        self._due.set()
+        self._chat.stop_looking()
+        self._thread.join()
+        self._chat.close()
+
+    def _run(self) -> None:
+        while not self._closed.wait(PAUSE_SECONDS):
+            self._due.clear()
+            self._seats.sweep()
+            if time.monotonic() < self.wanted + HERE_SECONDS:
+                self._look()
+            self._due.wait(LOOK_SECONDS)
+
+    def _look(self) -> None:
+        try:
+            status = best_status(self._chat.aside).data
+        except ClientError:
+            self.state = self.state | {"health": "silent", "here": self._seats.here()}
+            return
+        rules = status.get("moderation") or {}
+        # The names, but not the computers, of those who are muted.
+        authors = {"muted_authors": list(rules["muted_authors"])} if "muted_authors" in rules else {}
+        rules = {"closed": rules.get("closed"), "slow": rules.get("slow"), "muted": list(rules.get("muted", ()))}
+        seen = {"health": _health(status), "voters": status.get("voters", []), "here": self._seats.here()}
+        state = self.state = self.state | seen | {"rules": rules | authors}
+        has_viewers = time.monotonic() < self.texts_wanted + HERE_SECONDS
+        position = status.get("cluster"), status.get("applied"), has_viewers
+        if position != self._read_at:
+            with suppress(ClientError):  # the next look tries again
+                page = self._chat.aside.ask("channels", limit=CHANNELS_MAX)
+                users = self._chat.aside.ask("users", limit=1)
+                names = {key: users.get(key, []) for key in ("protected", "teachers")}
+                self.state = state | names | {"channels": page["channels"], "topics": page.get("topics", {})}
+                if has_viewers:
+                    self._read_texts(page["channels"])
+                self._read_at = position
+
+    def _read_texts(self, channels: list[str]) -> None:
+        chosen = sorted(channels, key=lambda name: name != HOME)[:TEXT_CHANNELS_MAX]
+        self.texts = [
+            {"index": row.index, "clock": row.clock, "user": row.user, "message": row.message}
+            for channel in chosen
+            for row in self._chat.aside.history(channel=channel, limit=TEXTS_MAX)
+        ]
+
+
+def _health(status: dict[str, Any]) -> str:
+    if status.get("no_quorum"):
+        return "no_majority"
+    return "electing" if status.get("quorum") is False else "healthy"

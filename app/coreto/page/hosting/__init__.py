@@ -1,0 +1,1 @@
+"""Starts the web server for a running cluster or for a journal."""

@@ -1,0 +1,104 @@
+"""Shows a journal on the page: from a web server, or as a single HTML file."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import math
+from collections.abc import Callable, Iterator, Sequence
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.journal.events_on_disk import StoredEvents
+from coreto.journal.tapped_events import is_tapped
+from coreto.output.dates import with_zone
+from coreto.page.hosting.process_pipes import listen
+from coreto.page.timeline.diagrams import draw_chapters
+from coreto.page.timeline.frames import retimed
+from coreto.page.timeline.replay import RecordedFeed, Replay, messages_begin
+from coreto.page.tools.tapped_details import Details
+from coreto.page.web.access_keys import Keys
+from coreto.page.web.bundle import joined
+from coreto.page.web.server import PageServer
+from coreto.page.web.static_files import text_of
+from coreto.texts import _
+from coreto.texts.html_page import html_start
+
+
+def serve_recording(events: Sequence[Event], host: str, port: int, title: str = "") -> tuple[PageServer, str]:
+    """Serve a journal; return the server and the address to open; raise `OSError` if the port is in use."""
+    keys = Keys()
+    server = PageServer(RecordedFeed(events, title), keys, None, parts=[_details(events)])
+    return server, f"http://{host}:{server.start(listen(host, port))}/#k={keys.key('watch')}"
+
+
+def replace_recording(server: PageServer, events: Sequence[Event], title: str) -> None:
+    """Show another journal in the browsers, once its frames are made."""
+    server.show(RecordedFeed(events, title), [_details(events)])
+
+
+def write_page(events: Sequence[Event], title: str = "") -> str:
+    """Return an HTML document that shows a journal without a running program."""
+    return "".join(page_parts(events, title))
+
+
+def page_parts(events: Sequence[Event], title: str = "") -> Iterator[str]:
+    """Yield `write_page` in parts, each of which ends with a line.
+
+    Its Content-Security-Policy allows only its own scripts, so text in a journal cannot run as code.
+    """
+    details, events = _details(events), retimed(events)
+    replay = Replay(events, title)
+    about = replay.about
+    hello = {"right": "watch", "live": False, "play": "", "show": 0}
+    first = [{"hello": hello}, {"drawings": draw_chapters(events, about.chapters)}, {"recording": about}]
+    script, style = joined("main.js"), joined("main.css")
+    policy = (
+        f"default-src 'none'; script-src {_hash(script)}; style-src {_hash(style)}; "
+        "img-src data:; base-uri 'none'; form-action 'none'"
+    )
+    head = (
+        f'<meta http-equiv="Content-Security-Policy" content="{policy}">\n'
+        f'<link rel="icon" href="data:image/svg+xml;base64,{_base64(text_of("icon.svg"))}">\n'
+        f"<style>{style}</style>"
+    )
+    yield html_start(f"{about.title} · Coreto" if about.title else "Coreto", head, lang="en", translate=False)
+    yield f'<script type="application/json" id="recording">{_as_data(msgspec.json.encode(first)[:-1])}\n'
+    for block in replay.blocks():
+        yield _as_data(b"," + block[:-1].replace(b"\n", b",") + b"\n")
+    for line in details.lines():
+        yield _as_data(b"," + msgspec.json.encode(line) + b"\n")
+    yield f']</script>\n<script type="module">{script}</script>\n'
+
+
+def say_what_is_missing(events: Sequence[Event], say: Callable[[str], None]) -> None:
+    """Report it if a journal is too long for the page."""
+    begin = messages_begin(events)
+    if begin > -math.inf:
+        say(
+            _(
+                "The page holds an hour of messages: those from {time} on. `coreto export page --to TIME` shows "
+                "an earlier hour.",
+                time=with_zone(begin),
+            )
+        )
+
+
+def _details(events: Sequence[Event]) -> Details:
+    """Only a tapped system has details, and it takes long to read a large journal once more."""
+    return Details(() if isinstance(events, StoredEvents) and not is_tapped(events) else events)
+
+
+def _as_data(json: bytes) -> str:
+    # In a script element only `<` can end the data or start a comment.
+    return json.replace(b"<", b"\\u003c").decode()
+
+
+def _base64(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def _hash(text: str) -> str:
+    """Return the expression that allows exactly this script or style in the page's Content-Security-Policy."""
+    return f"'sha256-{base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()}'"

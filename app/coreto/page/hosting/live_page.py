@@ -1,0 +1,203 @@
+"""The page of a running cluster, which `coreto up` opens.
+
+Theory of operation. Python runs only one thread of a process at a time, so many browsers would slow down the servers.
+So a separate process serves the page (see `page.hosting.server_process`). It starts when the first browser connects:
+until then, this process only holds the port.
+"""
+
+from __future__ import annotations
+
+import json
+import select
+import socket
+import sys
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Sequence
+from contextlib import closing, suppress
+from typing import Any
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.launcher.addresses import PAGE, Addresses
+from coreto.launcher.base import BaseCluster, Restarts
+from coreto.launcher.control_client import PAGE_CLOSED
+from coreto.launcher.requests import RefusalError
+from coreto.launcher.spawn import STOP_SECONDS, ChildProcess
+from coreto.net.own_address import LOOPBACK
+from coreto.net.security import OwnerSecret
+from coreto.page.hosting.process_pipes import STATE_EVENTS_MAX, EventQueue, Fetch, Setup, lend, listen
+from coreto.page.web.access_keys import KEY_HEADER, Keys
+from coreto.page.web.open_browser import open_browser
+from coreto.texts import _, language
+
+SLICE_SECONDS = 0.25
+"""Seconds between two checks whether to start the page's process, or to stop."""
+SHARE_SECONDS = 10.0
+"""Maximum wait until the page accepts phones."""
+
+
+class LivePage:
+    """Collects events from the moment it is created, and offers the page from `open` to `close`."""
+
+    def __init__(self, names: Sequence[str] = ()) -> None:
+        """`names`: other host names under which browsers may reach the page."""
+        self._names = tuple(names)
+        self._keys = Keys()
+        self._queue = EventQueue()
+        self._sent: deque[Event] = deque(maxlen=STATE_EVENTS_MAX)
+        """The events that were sent to the page's process, except those about messages. If it crashes, the next one
+        gets them."""
+        self.record = self._queue.record
+        self._closed = threading.Event()
+        self._is_wanted = threading.Event()
+        """Whether a browser will connect soon."""
+        self._process: ChildProcess | None = None
+        self._thread: threading.Thread | None = None
+
+    def open(
+        self, cluster: BaseCluster, addresses: Addresses, owner: OwnerSecret | None, say: Callable[[str], None]
+    ) -> str:
+        """Start listening for browsers. Return the address for the user at this computer; its key allows everything.
+
+        If other computers can reach the cluster, they can also reach the page. `say` shows an error message to the
+        user.
+        """
+        host = addresses.host if addresses.is_open else LOOPBACK
+        try:
+            self._listening = [listen(host, addresses.base_port + PAGE)]
+        except OSError:
+            self._listening = [listen(host, 0)]
+        port = self._listening[0].getsockname()[1]
+        if addresses.with_loopback:
+            self._listening.append(listen(LOOPBACK, port))
+        self._folder = str(cluster.folder.path)
+        self._say = say
+        self._cluster = cluster
+        self._setup = Setup(
+            (),
+            self._keys,
+            others=addresses.far_host if addresses.is_open else "",
+            near=cluster.endpoints(),
+            control=str(cluster.folder.control),
+            owner=owner.secret if owner else b"",
+            names=self._names,
+        )
+        self._place = f"{addresses.near_host if addresses.is_open else LOOPBACK}:{port}"
+        self._address = f"http://{self._place}/#k={self._keys.teach}"
+        self._thread = threading.Thread(target=self._serve, name="coreto-page", daemon=True)
+        self._thread.start()
+        cluster.on_page = self._show
+        return self._address
+
+    def show(self) -> None:
+        """Open the page in the browser on this computer."""
+        self._is_wanted.set()
+        open_browser(self._address)
+
+    def close(self) -> None:
+        """Stop the page's process, and close the port."""
+        self._closed.set()
+        if self._thread is None:
+            return
+        self._thread.join(STOP_SECONDS)
+        if self._process is not None:
+            self._process.kill()  # it has ended already, unless it hangs
+        self._thread.join(STOP_SECONDS)
+        self._close_ports()
+
+    def _close_ports(self) -> None:
+        for listening in self._listening:
+            listening.close()
+
+    def _show(self, *, share: bool) -> dict[str, Any]:
+        """Open the page in the browser on this computer. With `share`, make it available to other computers instead.
+
+        Return the addresses of the page. With `share`, there are more: `phones` and the shorter `typed` allow only
+        chatting, and `screens` allows only watching.
+        """
+        if self._thread is None or not self._thread.is_alive():
+            raise RefusalError("page_closed")
+        if not share:
+            self.show()
+            return {"address": self._address}
+        answer = self._ask_to_share()
+        if answer.get("error") == "no_network":
+            raise RefusalError("no_network")
+        if "error" in answer:
+            raise RefusalError("page_not_shared", host=answer["host"], reason=answer["error"])
+        screens = answer["phone"].partition("phone#")[0] + f"#k={self._keys.watch}"
+        return {"address": self._address, "phones": answer["phone"], "typed": answer["typed"], "screens": screens}
+
+    def _ask_to_share(self) -> dict[str, str]:
+        """Ask the web server to make the page available to other computers."""
+        import http.client  # only a class needs it
+
+        headers = {"Content-Type": "application/json", "Origin": f"http://{self._place}", KEY_HEADER: self._keys.teach}
+        try:
+            with closing(http.client.HTTPConnection(self._place, timeout=SHARE_SECONDS)) as connection:
+                connection.request("POST", "/share", msgspec.json.encode({"room": self._cluster.room()}), headers)
+                return dict(json.loads(connection.getresponse().read()))
+        except (OSError, http.client.HTTPException, ValueError) as error:
+            return {"error": str(error), "host": self._place}
+
+    # The thread.
+
+    def _serve(self) -> None:
+        """Start the page's process when a browser connects, and again after a crash."""
+        crashes = Restarts()
+        while True:
+            while not self._is_wanted.is_set() and not _has_connection(self._listening):
+                if self._closed.is_set():
+                    return
+            self._is_wanted.clear()
+            self._cluster.record_messages()
+            try:
+                error = self._run_process()
+            except OSError as problem:  # it cannot be started
+                error = str(problem)
+            if self._closed.is_set():
+                return
+            if not crashes.admit("page", time.monotonic()):
+                break
+            if error:
+                self._say(_("The page is restarting after an error. Please report it: {error}", error=error))
+        self._close_ports()
+        self._say(_(PAGE_CLOSED))
+
+    def _run_process(self) -> str:
+        """Run the page's process, and send it the events that it requests, until the process ends or the page is
+        closed.
+
+        Return how the process ended, or an empty string if it ended normally.
+        """
+        inherited = () if sys.platform == "win32" else tuple(one.fileno() for one in self._listening)
+        arguments = ["open", self._folder, "--steered", "--lang", language()]
+        process = self._process = ChildProcess(arguments, inherited=inherited)
+        with suppress(OSError, ValueError):  # it has crashed
+            pid = int(process.receive())
+            listening = [lend(one, pid) for one in self._listening]
+            process.send(msgspec.structs.replace(self._setup, listening=listening))
+            earlier = list(self._sent)
+            while not self._closed.is_set() and (line := process.receive()):
+                process.send([*earlier, *self._answer(msgspec.json.decode(line, type=Fetch))])
+                earlier = []
+        self._queue.takes_messages = False
+        process.close()
+        return process.how_ended() if process.has_failed else ""
+
+    def _answer(self, fetch: Fetch) -> list[Event]:
+        for sentence in fetch.troubles:
+            self._say(sentence)
+        self._setup = msgspec.structs.replace(self._setup, is_shared=fetch.is_shared)
+        state_events, messages = self._queue.take()
+        self._queue.takes_messages = fetch.messages
+        self._sent.extend(state_events)
+        return [*state_events, *messages]
+
+
+def _has_connection(listening: list[socket.socket]) -> bool:
+    """Wait up to `SLICE_SECONDS` for a browser; return whether one is connecting."""
+    return bool(select.select(listening, [], [], SLICE_SECONDS)[0])

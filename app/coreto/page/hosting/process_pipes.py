@@ -1,0 +1,118 @@
+"""The pipes between the process of a cluster and the process that serves its page.
+
+Theory of operation. The page's process first writes its process id, and reads a `Setup`. Before each frame, it writes a
+`Fetch` and reads the new events. Each message is one line of JSON. While nobody has opened the page, the cluster does
+no work for it. An open page costs the cluster one reply per frame, for any number of browsers.
+
+The page's process stops at the end of its input.
+"""
+
+from __future__ import annotations
+
+import socket
+import sys
+from collections import deque
+from collections.abc import Sequence
+from functools import cache
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.journal.events import AnyEvent
+from coreto.journal.traffic_events import Snapshot, Traffic, snapshot_subject
+from coreto.launcher.requests import Endpoints
+from coreto.page.web.access_keys import Keys
+
+CONNECTIONS_MAX = 400
+"""Maximum connections to the page."""
+STATE_EVENTS_MAX, MESSAGES_MAX = 10_000, 5_000
+"""Maximum events that wait for the next frame; the oldest are dropped first."""
+
+
+class Setup(msgspec.Struct, frozen=True):
+    """The data that the page's process needs when it starts."""
+
+    listening: Sequence[bytes]
+    """The sockets for browsers (see `borrow`)."""
+    keys: Keys
+    others: str
+    """The address at which other computers reach this one, or an empty string if they cannot reach the cluster."""
+    near: Endpoints
+    control: str
+    """The file with the address of the cluster's control socket."""
+    owner: bytes = b""
+    """The secret that this user's programs share, or `b""` if there is none."""
+    is_shared: bool = False
+    """Whether to accept phones from the start."""
+    names: Sequence[str] = ()
+    """Other host names under which browsers may reach the page."""
+
+
+class Fetch(msgspec.Struct, frozen=True):
+    """A request for the events since the previous request."""
+
+    messages: bool = False
+    """Whether to include events about messages."""
+    is_shared: bool = False
+    """Whether phones can reach the page."""
+    troubles: Sequence[str] = ()
+    """Error messages for the user at the prompt."""
+
+
+@cache
+def _decoder() -> msgspec.json.Decoder[list[Event]]:
+    """Only the page's process needs it, and the cluster starts sooner without."""
+    return msgspec.json.Decoder(list[AnyEvent])
+
+
+def read_events(line: bytes) -> Sequence[Event]:
+    return _decoder().decode(line)
+
+
+class EventQueue:
+    """Events that wait for the next frame. `record` may be called from any thread."""
+
+    def __init__(self) -> None:
+        self._state_events: deque[Event] = deque(maxlen=STATE_EVENTS_MAX)
+        self._messages: deque[Event] = deque(maxlen=MESSAGES_MAX)
+        self._snapshots: dict[tuple[str, type[Event], bool], Event] = {}
+        """The latest snapshots from the time when messages were not kept, so that a new browser gets every log."""
+        self.takes_messages = False
+        """Whether to keep events about messages."""
+
+    def record(self, event: Event) -> None:
+        if not isinstance(event, Traffic):
+            self._state_events.append(event)
+        elif self.takes_messages:
+            self._messages.append(event)
+        elif isinstance(event, Snapshot):
+            self._snapshots[snapshot_subject(event)] = event
+
+    def take(self) -> tuple[list[Event], list[Event]]:
+        """Remove and return all events, in two lists: state events, and events about messages."""
+        missed = [self._snapshots.pop(subject) for subject in list(self._snapshots)]
+        return _emptied(self._state_events), missed + _emptied(self._messages)
+
+
+def _emptied(queue: deque[Event]) -> list[Event]:
+    return [queue.popleft() for _ in range(len(queue))]
+
+
+def listen(host: str, port: int) -> socket.socket:
+    """Open a socket for browsers; raise `OSError` if the port is in use."""
+    return socket.create_server((host, port), backlog=CONNECTIONS_MAX)
+
+
+def lend(listening: socket.socket, process: int) -> bytes:
+    """Return a value that lets the process with this id use our socket too. On Unix, that process must have inherited
+    the file descriptor."""
+    if sys.platform == "win32":
+        return listening.share(process)
+    return str(listening.fileno()).encode()
+
+
+def borrow(lent: bytes) -> socket.socket:
+    """Open the socket that another process shares through `lend`."""
+    if sys.platform == "win32":
+        return socket.fromshare(lent)
+    return socket.socket(fileno=int(lent))

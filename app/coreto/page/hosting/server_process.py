@@ -1,0 +1,207 @@
+"""The process that serves the page of a running cluster. `page.hosting.live_page` starts it."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import IO
+
+import msgspec
+import zmq
+
+from coreto.client.bot import Bot
+from coreto.client.chat import NetworkChat
+from coreto.client.client import Client
+from coreto.client.directory import Directory
+from coreto.client.errors import ClientError
+from coreto.client.inbox import InboxWorker
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.spawn import write_line
+from coreto.net.security import OwnerSecret
+from coreto.net.sockets import Context, connected_socket, end_context, make_context, receive_all
+from coreto.page.chat.routes import ChatDesk
+from coreto.page.hosting.process_pipes import Fetch, Setup, borrow, read_events
+from coreto.page.teaching.classroom import Classroom
+from coreto.page.timeline.feed import Feed
+from coreto.page.web.prompt_route import TabPrompts
+from coreto.page.web.server import PageServer
+
+BOTS = ("bot1", "bot2")
+BOTS_CHANNEL = "bots"
+BOT_TEXTS = ("oi!", "bom dia", "alguém aí?", "tudo bem?", "tudo ótimo", "vamos almoçar?", "já vou", "até logo")
+"""In Portuguese, like the messages of the lessons."""
+BOT_RATE = 1.0
+"""Messages per second from each bot."""
+BOTS_SECONDS = 600.0
+"""The bots stop after this time, or earlier if a user logs in."""
+LOOK_SECONDS = 2.0
+"""Seconds between two checks whether a user has logged in."""
+MESSAGES_MAX = 100
+"""Maximum messages of the bots that are received at each check."""
+TROUBLES_MAX = 100
+"""Maximum error messages that wait for the next frame."""
+CHECK_SECONDS = 1.0
+"""Seconds between two checks whether the web server still runs."""
+STOP_SECONDS = 2.0
+"""Maximum wait until a bot has stopped."""
+
+
+def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
+    """Serve the page of a running cluster until the cluster's process closes the pipes. `folder`: the cluster's data
+    folder."""
+    write_line(requests, os.getpid())
+    if not (line := answers.readline()):
+        return
+    setup = msgspec.json.decode(line, type=Setup)
+    context = make_context()
+    near = setup.near
+    inbox = InboxWorker(
+        context, near.proxy, near.broker, reference=near.reference, directory=Directory.of_servers(near.servers)
+    )
+    inbox.start()
+    feed = Feed()
+    feed.keep_in(folder)
+    connect, control = partial(_connect, setup, context, inbox), ControlClient(Path(setup.control))
+    bots = Bots(context, near.broker, near.proxy)
+    events = _EventSource(requests, answers, feed)
+    server = PageServer(
+        feed,
+        setup.keys,
+        TabPrompts(connect, control),
+        parts=[ChatDesk(connect, control), Classroom(folder)],
+        names=setup.names,
+        folder=folder,
+        refresh=lambda: events.refresh(is_shared=bool(server.phone)),
+        on_first=lambda: bots.start(server),
+        trouble=events.troubles.append,
+    )
+    first, *others = map(borrow, setup.listening)
+    server.invitation.control = control
+    server.invitation.is_wanted = setup.is_shared
+    server.start(first, setup.others, also=others)
+    # The cluster may be busy for a while, and this thread must notice at once when it ends.
+    threading.Thread(target=_follow_room, args=(server, control, events.ended), name="coreto-room", daemon=True).start()
+    while server.is_running and not events.ended.wait(CHECK_SECONDS):
+        pass
+    server.stop()
+    events.refresh(is_shared=bool(server.phone))  # to report the last errors
+    bots.stop()
+    inbox.stop()
+    inbox.join()
+    end_context(context)
+
+
+def _follow_room(server: PageServer, control: ControlClient, ended: threading.Event) -> None:
+    while not ended.is_set():
+        with suppress(ClientError):
+            server.invitation.follow(control.open())
+        ended.wait(CHECK_SECONDS)
+
+
+def _connect(setup: Setup, context: Context, inbox: InboxWorker, machine: str) -> NetworkChat:
+    """Return a chat client for a browser. `machine` is the address of the browser's computer, or an empty string for
+    the teacher's browser."""
+    return NetworkChat(
+        broker=setup.near.broker,
+        proxy=setup.near.proxy,
+        reference=setup.near.reference,
+        context=context,
+        key=ControlClient(Path(setup.control)).key,
+        name=partial(OwnerSecret(setup.owner).new_routing_id, machine) if setup.owner else bytes,
+        # The teacher's browser reads direct messages without a code, so it shares no requests with the others.
+        inbox=inbox if machine else None,
+        directory=inbox.directory,
+    )
+
+
+class _EventSource:
+    """Gets the events of a cluster through the pipes to the cluster's process."""
+
+    def __init__(self, requests: IO[bytes], answers: IO[bytes], feed: Feed) -> None:
+        self._requests = requests
+        self._answers = answers
+        self._feed = feed
+        self.troubles: deque[str] = deque(maxlen=TROUBLES_MAX)
+        """Error messages for the user at the prompt."""
+        self.ended = threading.Event()
+        """Set when the cluster's process has closed the pipes."""
+
+    def refresh(self, *, is_shared: bool = False) -> None:
+        """Pass the new events to the feed. `is_shared`: whether phones can reach the page."""
+        troubles = [self.troubles.popleft() for _ in range(len(self.troubles))]
+        with suppress(OSError):
+            write_line(self._requests, Fetch(self._feed.is_read, is_shared, troubles))
+        if not (line := self._answers.readline()):
+            self.ended.set()
+            return
+        for event in read_events(line):
+            self._feed.record(event)
+
+
+class Bots:
+    """Bots that chat in a new cluster, so that a new user sees something happen."""
+
+    def __init__(self, context: Context, broker: str, proxy: str) -> None:
+        self._context = context
+        self._broker = broker
+        self._proxy = proxy
+        self._bots: list[Bot] = []
+        self._clients: list[Client] = []
+        self._threads: list[threading.Thread] = []
+        self._closed = threading.Event()
+
+    def start(self, server: PageServer) -> None:
+        """Let the bots chat until a user logs in, but only in a cluster that has no channel yet."""
+        self._start_thread(partial(self._enliven, server))
+
+    def stop(self) -> None:
+        self._closed.set()
+        for bot in self._bots:
+            bot.stop()
+        for client in self._clients:
+            client.give_up(for_good=True)
+        for thread in self._threads:
+            thread.join(STOP_SECONDS)
+
+    def _enliven(self, server: PageServer) -> None:
+        with self._client() as client, suppress(ClientError):  # without a majority there is no chat
+            if client.channels():
+                return
+            for name in BOTS:
+                self._start_thread(partial(self._run_bot, name))
+            server.bots = len(BOTS)
+            self._listen_to_bots(client)
+        server.bots = 0
+        for bot in self._bots:
+            bot.stop()
+
+    def _listen_to_bots(self, client: Client) -> None:
+        """Receive the bots' messages until a user logs in, so that the page shows their delivery. Their contents are
+        ignored."""
+        with connected_socket(self._context, zmq.SUB, self._proxy) as listener:
+            listener.subscribe(BOTS_CHANNEL)
+            for _look in range(int(BOTS_SECONDS / LOOK_SECONDS)):
+                if self._closed.wait(LOOK_SECONDS) or set(client.users()) - set(BOTS):
+                    return
+                receive_all(listener, MESSAGES_MAX)
+
+    def _run_bot(self, name: str) -> None:
+        with self._client() as client, suppress(ClientError):  # a user already has this name
+            bot = Bot(client, name, BOT_RATE, None, channels=(BOTS_CHANNEL,), texts=BOT_TEXTS)
+            self._bots.append(bot)
+            bot.run()
+
+    def _client(self) -> Client:
+        client = Client(self._broker, context=self._context)
+        self._clients.append(client)
+        return client
+
+    def _start_thread(self, run: Callable[[], None]) -> None:
+        thread = threading.Thread(target=run, name="coreto-bots", daemon=True)
+        self._threads.append(thread)
+        thread.start()

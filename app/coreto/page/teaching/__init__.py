@@ -1,0 +1,1 @@
+"""Lessons, scenarios and protocol scripts in the browser."""

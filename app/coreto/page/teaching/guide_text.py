@@ -1,0 +1,26 @@
+"""Provides the chapters of the guide as plain text, for the page."""
+
+from __future__ import annotations
+
+from coreto.output.markdown import COLUMNS_MAX, readable
+from coreto.teaching.manual import chapters, documents, named
+from coreto.texts import speaking
+
+
+def listed(lang: str) -> list[dict[str, str]]:
+    """Return the name and the title of each chapter. Lessons and scenarios have their own places under Learn."""
+    return [
+        {"name": chapter.name, "title": chapter.title}
+        for chapter in chapters(documents(), lang)
+        if chapter.path.count("/") == 1 or chapter.path.endswith("/README.md")
+    ]
+
+
+def text(name: str, lang: str) -> str:
+    """Return a chapter as text, or an empty string if no chapter has this name."""
+    pages = documents()
+    chapter = named(name, chapters(pages, lang))
+    if chapter is None:
+        return ""
+    with speaking(lang):
+        return "\n".join([*readable(pages[chapter.path].decode(), COLUMNS_MAX), ""])

@@ -1,0 +1,127 @@
+"""Fits a lesson to the cluster at hand: puts names into its cards, and finds lines that the cluster would refuse."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from itertools import islice, product
+
+from msgspec.structs import replace
+
+from coreto.faults.links import Heal, Inject
+from coreto.faults.roles import RoleFault
+from coreto.prompt.commands import command_named
+from coreto.prompt.commands.faults_and_learning import ALL, COORDINATOR, request_of
+from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.parse import is_command, parse
+from coreto.teaching.lesson_file import FACTS_ABOUT_SERVERS, Card, Plan
+from coreto.teaching.lesson_roles import (
+    PLACEHOLDER,
+    ROLES_OF_ANY_CLUSTER,
+    USUAL_CAST,
+    VOTERS_MIN,
+    Cast,
+    roles_in,
+    with_names,
+)
+from coreto.texts import _
+
+USUAL_PROGRAMS = ("reference", "broker", "proxy", *USUAL_CAST["servers"])
+COMMANDS_MAX = 256
+"""Maximum commands that one line of an action becomes."""
+
+
+def cast_card(card: Card, cast: Cast) -> Card:
+    """Return a card of format 2 with names instead of roles, in the active language."""
+    return replace(
+        card,
+        sentence=with_names(card.sentence, cast),
+        choices=tuple(with_names(choice, cast) for choice in card.choices),
+        result=with_names(card.result, cast),
+        action=tuple(typed for line in card.action for typed in _typed(line, cast)),
+        facts=tuple(replace(fact, value=with_names(fact.value, cast, ",".join)) for fact in card.facts),
+    )
+
+
+def vacant_roles(card: Card, cast: Cast) -> list[str]:
+    """Return the roles in a card's action that no server has. That no server is down is no obstacle."""
+    return [role for role in roles_in("\n".join(card.action)) if role != "down" and not cast.get(role)]
+
+
+def _typed(line: str, cast: Cast) -> list[str]:
+    """Return what is typed for one line of an action."""
+    if not is_command(line):
+        return [with_names(line, cast)]
+    word, _space, rest = line.partition(" ")
+    command = command_named(word[1:])
+    name = command.name if command else ""
+    if name == "partition" and PLACEHOLDER.fullmatch(rest.strip()):
+        return [with_names(line, cast, " | ".join)]
+    if name in ("partition", "skew"):
+        return [with_names(line, cast, ",".join)]
+    roles = roles_in(line)
+    combinations = islice(product(*(cast.get(role, ()) for role in roles)), COMMANDS_MAX)
+    return [
+        with_names(line, {role: (name,) for role, name in zip(roles, names, strict=True)})
+        for names in combinations
+        if len(set(names)) == len(names)  # a server has no link to itself
+    ]
+
+
+def obstacles(plan: Plan, programs: Sequence[str], voters: int) -> list[str]:
+    """Return a sentence for each reason why a lesson cannot run on a cluster with these programs."""
+    has_roles = plan.lesson.format > 1
+    found = {number: _refusal(line, programs, has_roles=has_roles) for number, line in plan.actions if is_command(line)}
+    for number, fact in plan.facts:
+        if fact.kind in FACTS_ABOUT_SERVERS:
+            names = PLACEHOLDER.sub("", fact.value).replace(",", " ").split()
+            found[number] = _unknown(set(names) - {"none"}, programs)
+    sentences = [_("line {line}: {reason}", line=line, reason=why) for line, why in sorted(found.items()) if why]
+    roles = {role for _number, line in plan.actions for role in roles_in(line)}
+    if has_roles and voters < VOTERS_MIN and roles - ROLES_OF_ANY_CLUSTER:
+        sentence = _(
+            "Some cards need at least {least} voters, and this cluster has {count}. Let more servers join, and "
+            "/promote them.",
+            least=VOTERS_MIN,
+            count=voters,
+        )
+        sentences.append(sentence)
+    return sentences
+
+
+def _refusal(line: str, programs: Sequence[str], *, has_roles: bool) -> str:
+    if not has_roles and roles_in(line):
+        return _("a role in braces needs `<!-- lesson format 2 -->` in the first line of the file")
+    # These names overlap as the roles do, and cannot be mistaken for names that the line itself has.
+    stand_ins = {role: [f"<{name}>" for name in names or ("down",)] for role, names in USUAL_CAST.items()}
+    try:
+        named = {name for typed in _typed(line, stand_ins) for name in _named_in(typed)}
+    except ChatError as error:
+        return str(error)
+    return _unknown(named.difference(*stand_ins.values()), programs)
+
+
+def _named_in(line: str) -> set[str]:
+    """Return the programs that a command names. Raise `ChatError` if it cannot be read."""
+    parsed = parse(line)
+    match request_of(parsed.command.name, parsed.arguments):
+        case Inject(faults):
+            return {end for fault in faults for end in (fault.source, fault.target)} - {"clients", *COORDINATOR}
+        case Heal(ways):
+            return {end for way in ways for end in way} - {"clients", *COORDINATOR}
+        case RoleFault() as fault:
+            return set() if fault.name in ALL else {part.name for part in fault.parts()} - set(COORDINATOR)
+        case _:
+            servers = [argument.name for argument in parsed.command.arguments if argument.kind == "server"]
+            return {parsed.arguments[name] for name in servers if name in parsed.arguments}
+
+
+def _unknown(names: Iterable[str], programs: Sequence[str]) -> str:
+    unknown = sorted(set(names) - set(programs))
+    if not unknown:
+        return ""
+    return _(
+        "the cluster has no {name}, only {names}; a role such as {role} fits every cluster",
+        name=unknown[0],
+        names=", ".join(programs),
+        role="{follower}",
+    )

@@ -1,0 +1,120 @@
+"""The lessons that a teacher wrote: files in the folder `lessons` of the cluster's data folder."""
+
+from __future__ import annotations
+
+import re
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.page.web.access_keys import allows
+from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.parse import parse
+from coreto.store.files import make_folder, write_whole
+from coreto.teaching.lesson_file import Plan, read_plan
+from coreto.texts import _
+from coreto.texts.user_text import UnreadableError, excerpt, read_file, reason_of
+
+BYTES_MAX = 100_000
+"""Maximum size of a file; ours have 5,000 bytes."""
+FILES_MAX = 100
+SUFFIXES = (".md", ".txt", ".markdown")
+"""Notepad adds `.txt` to any name."""
+NAME_CHARACTERS_MAX = 60
+WINDOWS_ANSI = "cp1252"
+"""What Notepad calls ANSI in Brazil and in Western Europe."""
+
+
+class LessonError(Exception):
+    """Raised if a file is no lesson. The text names the file, the line and the mistake."""
+
+
+class OwnLessons(NamedTuple):
+    """A folder of lessons. A lesson has the name of its file, which none of ours has, because it has a suffix."""
+
+    folder: Path
+
+    def read(self) -> tuple[list[Plan], list[str]]:
+        """Return the lessons in the order of their names, and a sentence for each file that is none."""
+        try:
+            files = self._files()
+        except OSError as error:
+            return [], [f"{self.folder}: {reason_of(error)}"]
+        found, problems = list[Plan](), list[str]()
+        for file in files[:FILES_MAX]:
+            try:
+                found.append(read_own(file))
+            except LessonError as error:
+                problems.append(str(error))
+        if len(files) > FILES_MAX:
+            problems.append(self._full())
+        return found, problems
+
+    def add(self, name: str, content: bytes) -> str:
+        """Keep a lesson, instead of an earlier one with this name; return the name. If it has a mistake, raise
+        `LessonError` and keep nothing."""
+        stem = re.sub(r"(?i)(?:\.(?:md|txt|markdown))+$", "", name)
+        stem = re.sub(r"[^\w-]+", "-", stem)[:NAME_CHARACTERS_MAX].strip("-") or "lesson"
+        target = self.folder / f"{stem}.md"
+        try:
+            with tempfile.TemporaryDirectory() as scratch:
+                (copy := Path(scratch) / target.name).write_bytes(content)
+                read_own(copy, shown=name)
+            if not target.exists() and len(self._files()) >= FILES_MAX:
+                raise LessonError(self._full())
+            make_folder(self.folder)
+            write_whole(target, content)
+        except OSError as error:
+            raise LessonError(f"{target}: {reason_of(error)}") from None
+        return target.name
+
+    def _files(self) -> list[Path]:
+        entries = self.folder.iterdir() if self.folder.exists() else ()
+        # Editors keep their own files beside the one that is open.
+        files = [file for file in entries if file.suffix.lower() in SUFFIXES and not file.name.startswith((".", "~"))]
+        return sorted(filter(Path.is_file, files), key=lambda file: _in_order(file.name))
+
+    def _full(self) -> str:
+        return _("The page lists {limit} lessons: remove some from {folder}.", limit=FILES_MAX, folder=self.folder)
+
+
+def read_own(file: Path, shown: str = "") -> Plan:
+    """Read a teacher's file, or raise `LessonError`. `shown` is its name in the error."""
+    try:
+        return read_plan(_printable(file.name), read_file(file, BYTES_MAX, otherwise=WINDOWS_ANSI), _check)
+    except OSError as error:
+        raise LessonError(f"{excerpt(shown or file.name)}: {reason_of(error)}") from None
+    except UnreadableError as error:
+        raise LessonError(f"{excerpt(shown or file.name)}, {error}") from None
+
+
+def _printable(name: str) -> str:
+    return excerpt(name, len(name))
+
+
+def _in_order(name: str) -> list[str]:
+    """Return a key by which `aula2` comes before `aula10`."""
+    return [part.zfill(9) if part.isdigit() else part for part in re.split(r"(\d+)", name.lower())]
+
+
+def _check(kind: str, line: str) -> str:
+    if kind == "script":
+        return _check_script(*line.split())
+    try:
+        name = parse(line).command.name
+    except ChatError as error:
+        return str(error)
+    if name in ("", "show") or (allows("teach", name) and not allows("watch", name)):
+        return ""
+    return _("a card can write messages and break or mend the cluster, but it cannot use /{name}", name=name)
+
+
+def _check_script(name: str, chapter: str) -> str:
+    from coreto.page.teaching.protocol_scripts import chapters_of
+    from coreto.simulator.script_player import read_lessons  # only a lesson with a script needs the simulator
+
+    scripts = {script.name: script for script in read_lessons() if script.is_lesson}
+    if name not in scripts:
+        return _("there is no script {name}; the scripts are {names}", name=name, names=", ".join(scripts))
+    count = len(chapters_of(scripts[name], "en"))
+    return "" if int(chapter) <= count else _("the script {name} has {count} chapters", name=name, count=count)

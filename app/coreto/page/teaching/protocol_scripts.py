@@ -1,0 +1,209 @@
+"""Protocol scripts for the page, played in a separate process.
+
+Theory of operation. A lesson can be played without the rule that it explains. The rule is then switched off in the
+whole process, so a lesson must never run in the same process as real servers.
+
+The process keeps no state: each request contains all moves so far, and the lesson is played again from the start, which
+takes less than 0.1 s. So a browser can go back and try another branch.
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+from typing import IO, TYPE_CHECKING, Any, Literal
+
+import msgspec
+
+from coreto.launcher.spawn import ChildProcess, write_line
+from coreto.page.timeline.frames import EVENT_SECONDS, Frame, Frames, with_own_times
+from coreto.texts import _, speaking
+from coreto.wire.codec import MALFORMED
+
+if TYPE_CHECKING:  # only the child needs the simulator, and loading it would delay the page
+    from coreto.simulator.script_player import Game, ScriptPlayer, Step
+
+ANSWER_SECONDS = 10.0
+"""A child process that needs more than this many seconds for an answer is stopped."""
+START_SECONDS = 120.0
+"""Maximum wait until a new child process is ready; on a busy machine it has a low priority."""
+MOVES_MAX = 1_000
+NEXT, END = "next", "end"
+"""The moves that play the next step, and all steps that are left; any other move is a command of a script."""
+PRIORITY = 10
+"""How much lower the child process's priority is than the cluster's (see nice(2))."""
+
+
+class Asked(msgspec.Struct, frozen=True):
+    """A request from a browser."""
+
+    lang: Literal["pt", "en"]
+    lesson: str = ""
+    """The name of a lesson, or an empty string for the list of lessons."""
+    moves: tuple[str, ...] = ()
+    lacks_rule: bool = False
+    known: int = 0
+    """Number of steps that the browser already has."""
+
+
+class ProtocolScripts:
+    """Runs the lessons in a child process; may be used from any thread."""
+
+    def __init__(self) -> None:
+        self._child: ChildProcess | None = None
+        self._lock = threading.Lock()
+
+    def ask(self, asked: Asked) -> bytes:
+        """Return the answer to a request, as JSON (see `answer`)."""
+        with self._lock:
+            child = self._running()
+            child.send(asked)
+            if line := child.receive(ANSWER_SECONDS):
+                return line
+            self._stop()
+        with speaking(asked.lang):
+            return msgspec.json.encode({"error": _("This step takes too long: go back, and try a different step.")})
+
+    def close(self) -> None:
+        """Stop the child process."""
+        child = self._child
+        if child is not None:
+            child.kill()
+        with self._lock:
+            self._stop()
+
+    def _running(self) -> ChildProcess:
+        if self._child is None or not self._child.is_alive():
+            self._stop()
+            self._child = ChildProcess(["play", "--steered"])
+            self._child.receive(START_SECONDS)
+        return self._child
+
+    def _stop(self) -> None:
+        child, self._child = self._child, None
+        if child is not None:
+            child.close(0)
+
+
+# The child's side.
+
+
+def serve(requests: IO[bytes], answers: IO[bytes]) -> None:
+    """Answer requests, one per line, until the parent process closes the input."""
+    from coreto.simulator.script_player import read_lessons
+
+    if hasattr(os, "nice"):
+        os.nice(PRIORITY)
+    lessons = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}
+    write_line(answers, "ready")
+    for raw in requests:
+        write_line(answers, answer(lessons, raw))
+
+
+def answer(lessons: dict[str, ScriptPlayer], raw: bytes) -> dict[str, Any]:
+    """Return the list of lessons, or the steps of the lesson that the request names.
+
+    `steps` has only the steps that the browser does not have yet. `place` is the number of steps played so far, and
+    `count` the total number of steps. Each step has a `frame` for the lenses, and `story` is the text that is true
+    now. If the request is invalid, return an `error`.
+    """
+    from coreto.simulator.script_player import Game, PlayError
+
+    try:
+        asked = msgspec.json.decode(raw, type=Asked)
+    except MALFORMED as error:
+        return {"error": str(error)}
+    with speaking(asked.lang):
+        if not asked.lesson:
+            return {"lessons": [_summary(lesson, asked.lang) for lesson in lessons.values()]}
+        lesson = lessons.get(asked.lesson)
+        if lesson is None or len(asked.moves) > MOVES_MAX:
+            return {"error": _("There is no such script.")}
+        game = Game(lesson, lacks_rule=asked.lacks_rule)
+        try:
+            for move in asked.moves:
+                _play(game, move)
+        except PlayError as error:
+            return {"error": str(error.why)}
+        steps = zip(game.steps, _frames(game), strict=True)
+        return {
+            "steps": [{**_step(step, asked.lang), "frame": frame} for step, frame in steps][asked.known :],
+            "place": game.place,
+            "count": len(lesson.parts),
+            "is_over": game.is_over,
+            "chapters": chapters_of(lesson, asked.lang),
+            "story": _story(game, asked.lang),
+            "watched": lesson.parts[game.place - 1].watched if game.place else "",
+        }
+
+
+def _play(game: Game, move: str) -> None:
+    """Make a move. Moves after a violation are left out, so that the same moves can be sent with and without a rule."""
+    if game.steps and game.steps[-1].broken:
+        return
+    if move == END:
+        while not game.is_over:
+            game.next()
+    elif move == NEXT:
+        game.next()
+    else:
+        game.do(move)
+
+
+def _frames(game: Game) -> list[Frame]:
+    frames, made, time = Frames(), list[Frame](), 0.0
+    for step in game.steps:
+        events = with_own_times(step.events, after=time)
+        time = (events[-1].time if events else time) + EVENT_SECONDS
+        made.append(frames.frame(events, time))
+    return made
+
+
+def chapters_of(lesson: ScriptPlayer, lang: str) -> list[dict[str, object]]:
+    """Return the title of each chapter, and the number of steps at its end. Each text begins a chapter."""
+    begins = [place for place, part in enumerate(lesson.parts) if part.story.en or not place]
+    ends = [*begins[1:], len(lesson.parts)]
+    return [
+        {"title": lesson.parts[begin].title.in_language(lang), "end": end}
+        for begin, end in zip(begins, ends, strict=True)
+    ]
+
+
+def _story(game: Game, lang: str) -> str:
+    """Return the text of the current chapter, and at the end the conclusion. Leave out what may be false now."""
+    if not game.is_scripted:
+        return ""
+    begin = max((place for place, step in enumerate(game.steps) if step.story.en), default=None)
+    is_true = begin is not None and (
+        not game.lacks_rule or bool(game.lesson.parts[begin].story_without.en) or _is_as_with_rule(game)
+    )
+    texts = [game.steps[begin].story] if begin is not None and is_true else []
+    return "\n".join(filter(None, (words.in_language(lang) for words in [*texts, game.ending])))
+
+
+def _is_as_with_rule(game: Game) -> bool:
+    """Whether a game without its rule has reached the same state as it would with the rule."""
+    from coreto.simulator.script_player import Game
+
+    ruled = Game(game.lesson)
+    for _done in game.steps:
+        ruled.next()
+    mine, theirs = game.steps[-1], ruled.steps[-1]
+    return (mine.servers, mine.messages, mine.broken) == (theirs.servers, theirs.messages, theirs.broken)
+
+
+def _summary(lesson: ScriptPlayer, lang: str) -> dict[str, str]:
+    texts = {"title": lesson.title, "summary": lesson.summary, "rule": lesson.rule}
+    return {"name": lesson.name, **{key: words.in_language(lang) for key, words in texts.items()}}
+
+
+def _step(step: Step, lang: str) -> dict[str, Any]:
+    return {
+        "command": step.command,
+        "story": step.story.in_language(lang),
+        "shown": [f"{line} (x{count})" if count > 1 else str(line) for line, count in step.shown],
+        "checks": step.checks,
+        "servers": [{**msgspec.structs.asdict(server), "said": _(server.role)} for server in step.servers],
+        "messages": [msgspec.structs.asdict(message) for message in step.messages],
+        "broken": "" if step.broken is None else str(step.broken),
+    }

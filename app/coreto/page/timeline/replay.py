@@ -1,0 +1,84 @@
+"""Creates the frames of a finished journal, and keeps them compressed.
+
+A browser holds about an hour of frames (`FRAMES_MAX` in `model/history.js`). So of a longer journal only the last hour
+has its messages, and the time before it has its state events.
+"""
+
+from __future__ import annotations
+
+import math
+import zlib
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from operator import attrgetter
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.journal.events_on_disk import StoredEvents, between, in_time_order, state_events
+from coreto.page.timeline.chapters import Recording, describe
+from coreto.page.timeline.feed import SEND_BYTES, Feed
+from coreto.page.timeline.frames import FRAME_SECONDS, frames_of, retimed
+from coreto.page.web.routes import line
+
+WHOLE_FRAMES_MAX = 36_000
+"""Maximum frames with messages."""
+BLOCK_BYTES = 8 * SEND_BYTES
+"""Frames are compressed and sent in blocks of about this size."""
+
+
+def messages_begin(events: Sequence[Event]) -> float:
+    """Return the time from which the page has the messages of a journal; minus infinity if it has all."""
+    return events.begin_of_last(WHOLE_FRAMES_MAX, FRAME_SECONDS) if isinstance(events, StoredEvents) else -math.inf
+
+
+class Replay:
+    """The frames of a journal that was `retimed`, and what the page says about it."""
+
+    def __init__(self, events: Sequence[Event], title: str) -> None:
+        self._blocks: list[bytes] = []
+        encoder, block, count = msgspec.json.Encoder(), bytearray(), 0
+        for frame in frames_of(_shown(events)):
+            if len(block) >= BLOCK_BYTES:
+                self._blocks.append(zlib.compress(block, zlib.Z_BEST_SPEED))
+                block.clear()
+            encoder.encode_into(frame, block, -1)
+            block += b"\n"
+            count += 1
+        self._last = bytes(block)
+        self.about: Recording = describe(events, title, count)
+
+    def blocks(self) -> Iterator[bytes]:
+        """Yield the frames as JSON Lines, many at a time."""
+        yield from map(zlib.decompress, self._blocks)
+        if self._last:
+            yield self._last
+
+
+def _shown(events: Sequence[Event]) -> Iterator[Event]:
+    begin = messages_begin(events)
+    if not isinstance(events, StoredEvents) or begin == -math.inf:
+        return in_time_order(events)
+    earlier = between(events, -math.inf, math.nextafter(begin, -math.inf))
+    standing = sorted([*state_events(earlier), *events.snapshots_before(begin)], key=attrgetter("time"))
+    return chain(standing, in_time_order(between(events, begin, math.inf)))
+
+
+class RecordedFeed(Feed):
+    """The frames of a finished journal; every browser gets all of them, after the journal's title and chapters."""
+
+    def __init__(self, events: Sequence[Event], title: str = "") -> None:
+        super().__init__()
+        self._events = retimed(events)
+        self._replay = Replay(self._events, title)
+
+    def events(self, since: float, until: float) -> Sequence[Event]:
+        """Return the whole journal."""
+        return self._events
+
+    def read(self, *, has_all: bool = False) -> Iterator[bytes]:
+        if self._replay.about.frames:
+            yield line({"recording": self._replay.about})
+        yield from self._replay.blocks()
+        while True:
+            yield b""

@@ -1,0 +1,115 @@
+"""Passes the servers' logs and timers on to the frames.
+
+A browser may miss frames, so the latest snapshots of a running cluster are repeated. An older journal has no snapshots:
+its logs are rebuilt from the entries that each server applied.
+"""
+
+from __future__ import annotations
+
+import math
+
+import msgspec
+
+from coreto.journal import events as ev
+from coreto.journal.event import Event
+from coreto.journal.traffic_events import LogChanged, LoggedEntry, Snapshot, snapshot_subject
+
+DIRECT = "message"
+"""The kind of the entry of a direct message."""
+REPEAT_SECONDS = 2.0
+SUBJECTS_MAX = 300
+"""Maximum snapshots that are repeated; far more than the servers of a cluster need."""
+EPOCHS_MAX = 100
+"""Maximum epochs that are remembered for an older journal."""
+ENTRIES_MAX = 12
+"""Maximum entries in a rebuilt snapshot."""
+REBUILT_MAX = 5
+"""Maximum rebuilt snapshots of one server in a frame, besides its last. A busy server reports no more either."""
+
+
+class ServerStates:
+    """Collects the snapshots for the next frame."""
+
+    def __init__(self, *, repeats: bool) -> None:
+        self._next_repeat = 0.0 if repeats else math.inf
+        self._new: list[Snapshot] = []
+        self._latest: dict[object, Snapshot] = {}
+        self._has_logs = False
+        self._applied: dict[str, list[ev.Applied]] = {}
+        """What each server has applied in this frame, while no log has been reported."""
+        self._epochs: list[ev.RoleChanged] = []
+        """The events with which the latest epochs got their first entries."""
+
+    def add(self, event: Event) -> None:
+        match event:
+            case Snapshot():
+                self._has_logs |= isinstance(event, LogChanged)
+                self._keep(event)
+            case ev.RoleChanged(state="establishing" | "coordinator"):
+                self._epochs = [*self._epochs[-EPOCHS_MAX:], event]
+            case ev.Applied() if not self._has_logs:
+                applied = self._applied.setdefault(event.name, [])
+                applied.append(event)
+                if len(applied) <= REBUILT_MAX:
+                    self._keep(self._rebuilt(event))
+            case _:
+                pass
+
+    def take(self, now: float) -> list[Snapshot]:
+        """Return the snapshots for the frame that ends `now`, in Unix seconds."""
+        for applied in self._applied.values():
+            if len(applied) > REBUILT_MAX and not self._has_logs:
+                self._keep(self._rebuilt(_joined(applied[REBUILT_MAX:][-ENTRIES_MAX:])))
+        self._applied.clear()
+        snapshots, self._new = self._new, []
+        if now >= self._next_repeat:
+            self._next_repeat = now + REPEAT_SECONDS
+            return [*(known for known in self._latest.values() if known not in snapshots), *snapshots]
+        return snapshots
+
+    def _keep(self, snapshot: Snapshot) -> None:
+        if isinstance(snapshot, LogChanged) and any(entry.kind == DIRECT for entry in snapshot.entries):
+            snapshot = msgspec.structs.replace(snapshot, entries=tuple(map(_without_names, snapshot.entries)))
+        self._new.append(snapshot)
+        subject = snapshot_subject(snapshot)
+        self._latest.pop(subject, None)
+        self._latest[subject] = snapshot
+        if len(self._latest) > SUBJECTS_MAX:
+            del self._latest[next(iter(self._latest))]
+
+    def _rebuilt(self, event: ev.Applied) -> LogChanged:
+        last = event.first + len(event.entries) - 1
+        latest = event.entries[-ENTRIES_MAX:]
+        first = last - len(latest) + 1
+        epochs = [self._epoch_at(first)] * len(latest)
+        if epochs and self._epoch_at(last) != epochs[0]:
+            epochs = list(map(self._epoch_at, range(first, last + 1)))
+        entries = tuple(
+            [
+                LoggedEntry(epoch, owner, entry.stamp, entry.kind, "", entry.topic)
+                for (epoch, owner), entry in zip(epochs, latest, strict=True)
+            ]
+        )
+        return LogChanged(
+            role=event.role, lane=event.lane, time=event.time, name=event.name, last=last, durable=last, commit=last,
+            entries=entries,
+        )  # fmt: skip
+
+    def _epoch_at(self, index: int) -> tuple[int, str]:
+        """Return the epoch of a committed entry and its coordinator, or 0 if it began before the journal."""
+        return next(((event.epoch, event.name) for event in reversed(self._epochs) if event.index <= index), (0, ""))
+
+
+def _without_names(entry: LoggedEntry) -> LoggedEntry:
+    """Who writes privately, and to whom, must not reach a projector."""
+    return msgspec.structs.replace(entry, user="", topic="") if entry.kind == DIRECT else entry
+
+
+def _joined(applied: list[ev.Applied]) -> ev.Applied:
+    """Return the last event, with the entries of those that directly precede it in the log."""
+    joined = applied[-1]
+    for event in reversed(applied[:-1]):
+        if event.first + len(event.entries) != joined.first or len(joined.entries) >= ENTRIES_MAX:
+            break
+        joined = msgspec.structs.replace(joined, first=event.first, entries=event.entries + joined.entries)
+    return joined

@@ -1,0 +1,140 @@
+"""Serves the page on which a teacher decides what the check of a class has left open.
+
+It listens on loopback only, behind the same gate as the page of a cluster. Whatever names a group needs the key.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable
+from typing import Annotated
+
+import msgspec
+from aiohttp import web
+
+from coreto.net.own_address import LOOPBACK
+from coreto.page.hosting.process_pipes import listen
+from coreto.page.tools import grading_views as views
+from coreto.page.web.access_keys import Keys
+from coreto.page.web.bundle import joined
+from coreto.page.web.request_filter import Gate, Handler
+from coreto.page.web.routes import Answer, Call, Content, Part, Route, StatusError
+from coreto.texts import _
+from coreto.tools.check.classes.decisions import REMARK_MAX, Choice, DecisionsError
+from coreto.tools.check.reports.formats import FormatError
+from coreto.tools.check.reports.gradebook import Gradebook
+from coreto.tools.check.reports.pages import style_sheet
+
+REQUEST_BYTES_MAX = 256 * 1024
+"""Enough for the longest remark on every rule of a group."""
+IDLE_SECONDS = 15.0
+
+
+class Decided(msgspec.Struct):
+    """A click on the page."""
+
+    group: str
+    result: Choice
+    remarks: dict[str, Annotated[str, msgspec.Meta(max_length=REMARK_MAX)]]
+    """The rules that are decided, each with its remark."""
+
+
+class Corrected(msgspec.Struct):
+    """A click in the reading. Without a meaning, it takes the row's correction back."""
+
+    group: str
+    row: str
+    meaning: str | None = None
+
+
+class Grading(Part):
+    """The routes. They work in the event loop, so one decision is saved before the next is read."""
+
+    def __init__(self, book: Gradebook) -> None:
+        self._book = book
+
+    def routes(self) -> Iterable[Route]:
+        yield _file("/", "text/html", views.shell)
+        yield _file("/grading.js", "text/javascript", lambda: joined("grading.js"))
+        yield _file("/grading.css", "text/css", style_sheet)
+        yield Route("GET", "/view", "teach", self._view)
+        yield Route("GET", "/table.csv", "teach", self._table)
+        yield Route("POST", "/decide", "teach", self._decide)
+        yield Route("POST", "/correct", "teach", self._correct)
+
+    async def _view(self, call: Call) -> Answer:
+        notice = self._brought_up_to_date()
+        group = next((one for one in self._book.groups if one.name == call.names.get("group")), None)
+        html = views.group_view(self._book, group) if group else views.class_view(self._book)
+        return {"html": html, "notice": notice}
+
+    async def _table(self, _call: Call) -> Answer:
+        self._brought_up_to_date()
+        return Content(self._book.csv().encode("utf-8", "replace"), "text/csv")
+
+    async def _decide(self, call: Call) -> Answer:
+        decided = call.body(Decided)
+        try:
+            self._book.decide(decided.group, decided.result, decided.remarks)
+        except KeyError:
+            raise StatusError(400) from None
+        except DecisionsError as error:
+            return {"parts": [], "notice": _("This decision was not saved. {reason}", reason=error)}
+        notice = self._brought_up_to_date()
+        return {"parts": views.changed_parts(self._book, decided.group, list(decided.remarks)), "notice": notice}
+
+    async def _correct(self, call: Call) -> Answer:
+        corrected, before = call.body(Corrected), self._book.groups
+        try:
+            self._book.correct(corrected.group, corrected.row, corrected.meaning)
+        except KeyError:
+            raise StatusError(400) from None
+        except DecisionsError as error:
+            return {"notice": _("This decision was not saved. {reason}", reason=error)}
+        return {"notice": self._brought_up_to_date() or views.changes(before, self._book.groups)}
+
+    def _brought_up_to_date(self) -> str:
+        """Read the decisions, and write the tables and pages. Return why that failed, or an empty string."""
+        try:
+            self._book.read()
+            self._book.write()
+        except DecisionsError as error:
+            return str(error)
+        except FormatError as error:
+            return _("Your decisions are saved. {reason}", reason=error)
+        return ""
+
+
+def _file(path: str, media_type: str, text: Callable[[], str]) -> Route:
+    async def answer(_call: Call) -> Answer:
+        return Content(text().encode(), media_type)
+
+    return Route("GET", path, None, answer)
+
+
+def serve_grading(book: Gradebook, on_ready: Callable[[str], None], trouble: Callable[[str], None]) -> None:
+    """Serve until Ctrl-C, and raise `KeyboardInterrupt`. `on_ready` gets the address with its key."""
+    keys = Keys()
+    gate = Gate(keys, (), (), lambda error: trouble(_("The check failed: {reason}", reason=repr(error))))
+
+    @web.middleware
+    async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
+        return await gate.guard(request, handler)
+
+    app = web.Application(client_max_size=REQUEST_BYTES_MAX, middlewares=[guard])
+    for route in Grading(book).routes():
+        app.router.add_route(route.method, route.path, gate.handler_of(route))
+
+    async def serve() -> None:
+        runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.5, keepalive_timeout=IDLE_SECONDS)
+        await runner.setup()
+        try:
+            listening = listen(LOOPBACK, 0)
+            await web.SockSite(runner, listening).start()
+            on_ready(f"http://{LOOPBACK}:{listening.getsockname()[1]}/#k={keys.teach}")
+            while True:
+                await asyncio.sleep(1.0)
+        finally:
+            await runner.cleanup()
+
+    asyncio.run(serve())

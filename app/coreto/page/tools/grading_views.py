@@ -1,0 +1,176 @@
+"""The HTML of the teacher's page of decisions: the reports of a class, with a form on each verdict.
+
+An element with `data-part` is replaced when a decision changes it. The others stay, with what is being typed in them.
+"""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from collections.abc import Sequence
+from html import escape
+from urllib.parse import quote
+
+from coreto.texts import _
+from coreto.tools.check.classes.decisions import REMARK_MAX
+from coreto.tools.check.classes.group import Group, Report
+from coreto.tools.check.reports import pages, reading, tables
+from coreto.tools.check.reports.gradebook import TABLE, Gradebook
+from coreto.tools.check.reports.pages import tag
+from coreto.tools.check.rules.rule import MARKS, AnyVerdict
+from coreto.tools.check.system.report import ReadingRow
+
+
+def shell() -> str:
+    """Return the page without any result; its script fetches them with the key."""
+    refused = _("Open the address that Coreto printed.")
+    gone = _("No answer from Coreto, so this was not saved. Run the command with --decide again.")
+    body = (
+        f'<header><div data-part="head"></div><p class="notice" role="alert" hidden data-refused="{escape(refused)}" '
+        f'data-gone="{escape(gone)}"></p></header><main></main><script type="module" src="grading.js"></script>'
+    )
+    head = '<link rel="stylesheet" href="grading.css"><link rel="icon" href="data:,">'
+    return pages.document(_("The class"), body, head)
+
+
+def class_view(book: Gradebook) -> list[str]:
+    """Return the head, and the table with every question: what is open, and what the teacher has decided."""
+    parts = [_table(book), *(tag("p", line) for line in book.unused())]
+    for group in book.groups:
+        grade = group.grade(book.outputs.weights)
+        asked = [pair for pair in _verdicts(group) if pair[0].checked or (grade and pair[0].rule in grade.open)]
+        if asked or (group.system and any(row.basis in ("group", "teacher") for row in group.system.reading)):
+            parts += [_heading(book, group), _reading(group), pages.stops(group.system) if group.system else ""]
+            parts += [_card(book, group, verdict, report) for verdict, report in asked]
+    return [_head(book), "".join(parts) + pages.class_notes(book.groups)]
+
+
+def group_view(book: Gradebook, group: Group) -> list[str]:
+    """Return the head, and a group's whole report, in which any verdict can be overruled."""
+    body = pages.group_body(group, lambda verdict, report: _card(book, group, verdict, report), with_untried=True)
+    return [_head(book), f'<div class="chosen">{_heading(book, group)}{_reading(group)}{body}</div>']
+
+
+def changed_parts(book: Gradebook, name: str, rules: Sequence[str]) -> list[str]:
+    group = next(group for group in book.groups if group.name == name)
+    cards = [_card(book, group, verdict, report) for verdict, report in _verdicts(group) if verdict.rule in rules]
+    return [_head(book), _table(book), _heading(book, group), *cards]
+
+
+def _verdicts(group: Group) -> list[tuple[AnyVerdict, Report | None]]:
+    judged = [(verdict, report) for report in group.every_report() for verdict in report.verdicts]
+    return [*judged, *((verdict, None) for verdict in group.untried)]
+
+
+def _head(book: Gradebook) -> str:
+    grades = [grade for group in book.groups if (grade := group.grade(book.outputs.weights))]
+    progress = _(
+        "Groups without a question: {done} of {count}. Open questions: {open}.",
+        done=sum(not grade.open for grade in grades),
+        count=len(book.groups),
+        open=sum(len(grade.open) for grade in grades),
+    )
+    name = escape(book.outputs.files["csv"].name if "csv" in book.outputs.files else TABLE)
+    title = escape(_("The class"))
+    download = _button(_("Download the table (CSV)"), f'class="end" data-download="{name}"')
+    return (
+        f'<div class="row" data-part="head"><h1><a href="./">{title}</a></h1>'
+        f'<span role="status">{escape(progress)}</span>'
+        f"{download}</div>"
+    )
+
+
+def _table(book: Gradebook) -> str:
+    hint = tag("p", _("To overrule a verdict, click on it in the table."), "soft")
+    return f'<div data-part="table">{pages.class_table(book.groups, book.outputs.weights, _address)}{hint}</div>'
+
+
+def _address(group: Group) -> str:
+    return f"?group={quote(group.name, safe='')}"
+
+
+def _heading(book: Gradebook, group: Group) -> str:
+    grade = group.grade(book.outputs.weights)
+    buttons = ""
+    if grade and len(grade.open) > 1:
+        right = _("Give the points of all {count}", count=len(grade.open))
+        wrong = _("Withhold the points of all {count}", count=len(grade.open))
+        buttons = _button(right, 'class="ok end" value="ok"') + _button(wrong, 'class="wrong" value="wrong"')
+    return (
+        f'<div class="row heading" data-part="{escape(group.name)}/" {_about(group, grade.open if grade else ())}>'
+        f'<h3><a href="{escape(_address(group))}">{escape(group.name)}</a></h3>'
+        f"{tag('span', pages.grade_sentence(grade))}{buttons}</div>"
+    )
+
+
+def _card(book: Gradebook, group: Group, verdict: AnyVerdict, report: Report | None) -> str:
+    points = tables.number_text(book.outputs.weights.get(verdict.rule, 0.0))
+    buttons = "".join(
+        f'<button class="{result}" value="{result}" '
+        f'aria-pressed="{str(bool(verdict.checked) and verdict.result == result).lower()}">{escape(word)}</button>'
+        for result, word in (
+            ("ok", _("Give the points (+{points})", points=points)),
+            ("wrong", _("Withhold the points")),
+        )
+    )
+    buttons += _button(_("Take back"), 'value="open"') if verdict.checked else ""
+    label = escape(_("A remark for the group (optional)"))
+    field = (
+        f'<input maxlength="{REMARK_MAX}" aria-label="{label}" placeholder="{label}" value="{escape(verdict.remark)}">'
+    )
+    form = f'<div class="row" {_about(group, [verdict.rule])}>{field}{buttons}</div>'
+    form += "".join(tag("p", warning, "notice") for warning in group.warnings(verdict.rule))
+    if group.system and (rows := [row for row in group.system.reading if row.key in verdict.rows]):
+        form += tag("p", _("Or say what these messages are, and the check judges again:"))
+        form += pages.reading_table(rows, lambda row: _choices(group, row))
+    attributes = f' data-part="{escape(group.name)}/{verdict.rule}" data-rule="{verdict.rule}"'
+    return pages.card(verdict, report, attributes=attributes, form=form, embed=_image)
+
+
+def _reading(group: Group) -> str:
+    if group.system is None or not group.system.reading:
+        return ""
+    title = tag("summary", _("What Coreto understood"))
+    table = pages.reading_table(group.system.reading, lambda row: _choices(group, row))
+    return (
+        f'<details data-part="{escape(group.name)}/reading" open>'
+        f"{title}{table}</details>{pages.own_corrections(group.system)}"
+    )
+
+
+def _choices(group: Group, row: ReadingRow) -> str:
+    about = f'data-group="{escape(group.name)}" data-row="{escape(row.key)}"'
+    is_set = row.basis == "teacher"
+    buttons = [
+        _button(
+            reading.meaning_text(row, choice),
+            f'{about} data-meaning="{escape(choice)}" aria-pressed="{str(is_set and choice == row.meaning).lower()}"',
+        )
+        for choice in row.choices
+    ]
+    return "".join(buttons) + (_button(_("Take back"), about) if is_set else "")
+
+
+def changes(before: Sequence[Group], after: Sequence[Group]) -> str:
+    """Return what a correction has done to the verdicts."""
+    changed = [
+        f"{rule} {MARKS[old.results().get(rule, 'no verdict')]} → {MARKS[result]}"
+        for old, new in zip(before, after, strict=True)
+        for rule, result in new.results().items()
+        if result != old.results().get(rule)
+    ]
+    return _("Judged again: {changes}", changes=", ".join(changed)) if changed else _("No verdict has changed.")
+
+
+def _button(text: str, attributes: str) -> str:
+    return f"<button {attributes}>{escape(text)}</button>"
+
+
+def _about(group: Group, rules: Sequence[str]) -> str:
+    return f'data-group="{escape(group.name)}" data-rules="{" ".join(rules)}"'
+
+
+def _image(svg: str) -> str:
+    """The page's policy allows no style sheet inside it, which a picture has."""
+    words = _("The messages at the moment of this verdict")
+    source = f"data:image/svg+xml;base64,{b64encode(svg.encode()).decode()}"
+    return f'<img src="{source}" alt="{escape(words)}">'

@@ -1,0 +1,92 @@
+"""The page of a project that runs under the tap. The project runs elsewhere, so this process can serve it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from coreto.journal.event import Event
+from coreto.journal.events import Logged
+from coreto.net.own_address import LOOPBACK
+from coreto.output.json_data import data_of, error_data
+from coreto.page.hosting.process_pipes import listen
+from coreto.page.timeline.feed import Feed
+from coreto.page.tools.tapped_details import Details
+from coreto.page.web.access_keys import Keys, Right
+from coreto.page.web.open_browser import open_browser
+from coreto.page.web.prompt_route import ANSWERS_KEPT, REFUSED
+from coreto.page.web.routes import Answer, Call, Content, Route
+from coreto.page.web.server import PageServer
+from coreto.prompt.tap.project_commands import Project
+from coreto.texts import ExplainedError, _, speaking
+
+
+class ProjectPage(Details):
+    """Serves the page on loopback from its creation to `stop`, and executes its fault keys."""
+
+    def __init__(self, project: Project, export: Callable[[], str], trouble: Callable[[str], None]) -> None:
+        """`export` returns the run as one HTML file. `trouble` shows an error message to the user."""
+        super().__init__()
+        self._export = export
+        self._feed = Feed(project.run.now)
+        # A feed keeps messages only while it is read, and a user who opens the page late wants the past too.
+        self._reader = self._feed.read()
+        next(self._reader)
+        keys = Keys()
+        self._server = PageServer(self._feed, keys, _FaultKeys(project), parts=[self], trouble=trouble)
+        self.address = f"http://{LOOPBACK}:{self._server.start(listen(LOOPBACK, 0))}/#k={keys.teach}"
+
+    def record(self, event: Event) -> None:
+        super().record(event)
+        if not isinstance(event, Logged):
+            self._feed.record(event)
+
+    def routes(self) -> Iterator[Route]:
+        yield Route("GET", "/tap/export", "teach", self._send_export)
+
+    def show(self) -> str:
+        """Open the page in the browser, and return its address."""
+        open_browser(self.address)
+        return self.address
+
+    def stop(self) -> None:
+        self._server.stop()
+
+    async def _send_export(self, _call: Call) -> Answer:
+        return Content((await asyncio.to_thread(self._export)).encode())
+
+
+class _FaultKeys:
+    """Takes the place of the prompts that the tabs of a cluster's page have."""
+
+    def __init__(self, project: Project) -> None:
+        self._project = project
+        self._answers: dict[tuple[str, str], asyncio.Future[dict[str, Any]]] = {}
+        """The latest answers by tab and number: a line that is sent again is executed once."""
+
+    async def run(self, tab: str, right: Right, line: str, lang: str, number: str, machine: str) -> dict[str, Any]:
+        if (tab, number) not in self._answers:
+            loop = asyncio.get_running_loop()
+            self._answers[tab, number] = loop.run_in_executor(None, self._execute, right, line, lang)
+            if len(self._answers) > ANSWERS_KEPT:
+                del self._answers[next(iter(self._answers))]
+        return await asyncio.shield(self._answers[tab, number])
+
+    def received(self, tab: str) -> list[dict[str, Any]]:
+        return []
+
+    def attend(self) -> None:
+        pass
+
+    def close(self) -> None:
+        pass
+
+    def _execute(self, right: Right, line: str, lang: str) -> dict[str, Any]:
+        with speaking(lang):
+            try:
+                if right != "teach":
+                    raise ExplainedError(_("You can only watch on this page."))
+                return data_of(self._project.execute(line, only_faults=True))
+            except ExplainedError as error:
+                return error_data(error, REFUSED)

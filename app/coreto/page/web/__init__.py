@@ -1,0 +1,1 @@
+"""The web server: its routes, its access control and its static files."""

@@ -1,0 +1,96 @@
+"""The access levels of the page (`Right`), each with its own key.
+
+New keys are created each time the page is started. The address of the page contains one key, after the #. Browsers do
+not send this part of an address, so the page sends the key in a header. Only the key for chatting should be shown on a
+projector.
+"""
+
+from __future__ import annotations
+
+import hmac
+import secrets
+from typing import Literal
+
+import msgspec
+
+from coreto.faults.links import LINK_FAULTS, Heal
+from coreto.faults.roles import ROLE_FAULTS
+
+Right = Literal["chat", "watch", "teach"]
+RIGHTS: tuple[Right, ...] = ("chat", "watch", "teach")
+"""The access levels; each one includes those before it."""
+KEY_BYTES = 16
+KEY_HEADER = "X-Coreto-Key"
+TAB_HEADER = "X-Coreto-Tab"
+CODE_CHARACTERS = 6
+CODE_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"
+"""The characters of the short code: none that can be mistaken for another on a projector."""
+
+COMMANDS: dict[Right, frozenset[str]] = {
+    "chat": frozenset(
+        [
+            "login",
+            "logout",
+            "users",
+            "who",
+            "channel",
+            "channels",
+            "join",
+            "me",
+            "topic",
+            "rename",
+            "delete",
+            "leave",
+            "publish",
+            "message",
+            "history",
+            "search",
+            "unread",
+            "read",
+        ]
+    ),
+    "watch": frozenset(["servers", "status", "members", "clocks", "election", "log", "why", "trace", "faults", "help"]),
+    "teach": frozenset(
+        [
+            *(fault.command() for fault in (*ROLE_FAULTS, *LINK_FAULTS, Heal)),
+            "set-clock",
+            "promote",
+            "remove",
+            "class",
+        ]
+    ),
+}
+"""The additional prompt commands of each access level. None of them reads or writes files."""
+
+
+def _new_key() -> str:
+    return secrets.token_urlsafe(KEY_BYTES)
+
+
+def _new_code() -> str:
+    return "".join(secrets.choice(CODE_LETTERS) for _place in range(CODE_CHARACTERS))
+
+
+class Keys(msgspec.Struct, frozen=True):
+    """The page's keys, one for each access level."""
+
+    chat: str = msgspec.field(default_factory=_new_key)
+    watch: str = msgspec.field(default_factory=_new_key)
+    teach: str = msgspec.field(default_factory=_new_key)
+    code: str = msgspec.field(default_factory=_new_code)
+    """The end of the address that people type. It is exchanged for the key for chatting (see `page.web.invitation`)."""
+
+    def is_code(self, typed: str) -> bool:
+        return hmac.compare_digest(self.code.encode(), typed.lower().encode())
+
+    def key(self, right: Right) -> str:
+        return str(getattr(self, right))
+
+    def right_of(self, key: str) -> Right | None:
+        """Return the access level that a key gives, or None for an unknown key."""
+        found = [right for right in RIGHTS if hmac.compare_digest(self.key(right).encode(), key.encode())]
+        return found[0] if found else None
+
+
+def allows(right: Right, command: str) -> bool:
+    return any(command in COMMANDS[included] for included in RIGHTS[: RIGHTS.index(right) + 1])

@@ -1,0 +1,84 @@
+"""Limits the connections to the web server."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from typing import TYPE_CHECKING, cast
+
+from coreto.page.hosting.process_pipes import CONNECTIONS_MAX
+
+if TYPE_CHECKING:
+    from aiohttp import web
+
+HOST_CONNECTIONS_MAX = 100
+"""Maximum connections from one address of another computer. A whole class may share one address."""
+RESERVED = 20
+"""Connections that only this computer may use."""
+HEAD_SECONDS = 10.0
+"""A connection that has not sent a whole request head after this many seconds is closed."""
+FULL = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+
+
+class Connections:
+    """Accepts or closes new connections to an aiohttp server; used only in the server's event loop."""
+
+    def __init__(self, server: web.Server) -> None:
+        self._server = server
+        self._unused: set[asyncio.BaseProtocol] = set()
+        """Connections that have not sent a request yet."""
+
+    def meet(self) -> asyncio.Protocol:
+        """Create the asyncio protocol object for a new connection."""
+        return _Newcomer(self)
+
+    def heard(self, connection: asyncio.BaseProtocol) -> None:
+        """Record that a connection has sent the headers of a request."""
+        self._unused.discard(connection)
+
+    def admit(self, transport: asyncio.Transport) -> None:
+        """Pass a connection to the HTTP server, or close it if it exceeds the limits."""
+        if not self._has_room(transport):
+            transport.write(FULL)
+            transport.close()
+            return
+        handler = self._server()
+        transport.set_protocol(handler)
+        handler.connection_made(transport)
+        self._unused.add(handler)
+        asyncio.get_running_loop().call_later(HEAD_SECONDS, self._check, handler, transport)
+
+    def _has_room(self, transport: asyncio.Transport) -> bool:
+        # Closed connections leave the server's list by themselves.
+        open_now = [handler.transport for handler in self._server.connections]
+        if len(open_now) >= CONNECTIONS_MAX:
+            return False
+        if is_local(transport):
+            return True
+        hosts = Counter(_host(other) for other in open_now if other is not None)
+        return len(open_now) < CONNECTIONS_MAX - RESERVED and hosts[_host(transport)] < HOST_CONNECTIONS_MAX
+
+    def _check(self, handler: asyncio.BaseProtocol, transport: asyncio.Transport) -> None:
+        if handler in self._unused:
+            self._unused.discard(handler)
+            transport.abort()
+
+
+class _Newcomer(asyncio.Protocol):
+    def __init__(self, connections: Connections) -> None:
+        self._connections = connections
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._connections.admit(cast(asyncio.Transport, transport))
+
+
+def is_local(transport: asyncio.BaseTransport | None) -> bool:
+    """Whether a connection comes from this computer."""
+    if transport is None:
+        return False
+    ends = transport.get_extra_info("peername"), transport.get_extra_info("sockname")
+    return None not in ends and ends[0][0] == ends[1][0]
+
+
+def _host(transport: asyncio.BaseTransport) -> str:
+    return str((transport.get_extra_info("peername") or ("",))[0])

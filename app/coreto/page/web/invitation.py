@@ -1,0 +1,134 @@
+"""How phones reach the page: the address in the QR code, and a short one to type."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import msgspec
+
+from coreto.client.errors import ClientError
+from coreto.launcher.addresses import BASE_PORT, joining_command
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.requests import Room
+from coreto.net.own_address import is_address, is_loopback, own_addresses, room_host
+from coreto.page.web.access_keys import CODE_CHARACTERS, Keys
+from coreto.page.web.routes import Answer, Call, Content, Language, Part, Route, StatusError
+from coreto.texts import _, speaking
+
+GUESSES_MAX, ALL_GUESSES_MAX = 30, 300
+"""Maximum wrong codes in `GUESS_SECONDS`, from one computer and from all. At that rate, a guess takes years."""
+GUESS_SECONDS = 60.0
+
+
+class Share(msgspec.Struct):
+    """A request to make the chat available to phones."""
+
+    room: Room | None = None
+    """Only from the cluster itself, which cannot answer a question while it waits for the reply."""
+
+
+class Opening(msgspec.Struct):
+    """A request to choose an address, or to let terminals and servers in (see `launcher.requests.Open`)."""
+
+    lang: Language
+    host: str = ""
+    terminals: bool = False
+
+
+class Invitation(Part):
+    """Opens the page to other computers, and exchanges the short code for the key for chatting."""
+
+    def __init__(self, keys: Keys, share: Callable[[str], object] | None) -> None:
+        """`share` starts to listen on a local address, or raises `OSError`. It is None for a recorded journal."""
+        self._keys = keys
+        self._share = share
+        self._guesses: deque[tuple[float, str]] = deque()
+        """The time and the computer of each recent wrong code."""
+        self.place = ""
+        """Host and port for other computers; empty if they have no access."""
+        self.control: ControlClient | None = None
+        self.is_wanted = False
+        """Whether the teacher has invited phones."""
+        self._room = Room(is_open=False, host="", base_port=BASE_PORT, awaited=())
+        self._hosts: list[str] = []
+        self._lock = threading.Lock()
+
+    def follow(self, room: Room) -> dict[str, str]:
+        """Move the invitation to the address that this computer has now. Return it, or why there is none."""
+        with self._lock:
+            self._room = room
+            if self._share is None or not (self.is_wanted or room.is_open):
+                return {}
+            self._hosts = own_addresses()
+            shown = self.place.rpartition(":")[0]
+            host = room.host if room.is_open else room_host(room.host or shown)
+            if not room.is_open and host != shown and (is_loopback(host) or not is_address(host)):
+                self.place = ""
+                return {"error": "no_network"}
+            try:
+                self._share(host)
+            except OSError as error:
+                return {"error": error.strerror or str(error), "host": host}
+            return {"phone": self.phone, "typed": self.typed}
+
+    def state(self) -> dict[str, Any]:
+        """Return what the teacher's page shows about the room."""
+        room = self._room
+        state: dict[str, Any] = {"phone": self.phone, "typed": self.typed}
+        terminal = joining_command("chat", room.host, room.base_port) if room.is_open else ""
+        more = {"hosts": self._hosts, "terminal": terminal, "awaited": room.awaited}
+        return state | {key: value for key, value in more.items() if value}
+
+    @property
+    def phone(self) -> str:
+        """The address for phones, with the key for chatting; empty if other computers have no access."""
+        return self.place and f"http://{self.place}/phone#k={self._keys.chat}"
+
+    @property
+    def typed(self) -> str:
+        """The short address that leads to `phone`."""
+        return self.place and f"{self.place}/{self._keys.code}"
+
+    def routes(self) -> Iterator[Route]:
+        yield Route("POST", "/share", "teach", self._open)
+        yield Route("POST", "/open", "teach", self._open_cluster)
+        yield Route("GET", f"/{{code:[A-Za-z0-9]{{{CODE_CHARACTERS}}}}}", None, self._exchange)
+
+    async def _open(self, call: Call) -> Answer:
+        asked = call.body(Share)
+        if self._share is None:
+            raise StatusError(400)
+        if self.control is None and self.place:
+            return {"phone": self.phone, "typed": self.typed}
+        self.is_wanted = True
+        return self.follow(asked.room or self._room)  # in no other thread: all of them may be waiting for the cluster
+
+    async def _open_cluster(self, call: Call) -> Answer:
+        asked = call.body(Opening)
+        if self.control is None:
+            raise StatusError(400)
+        try:
+            with speaking(asked.lang):
+                room = await asyncio.to_thread(self.control.open, asked.host, terminals=asked.terminals)
+        except ClientError as error:
+            return {"error": str(error)}
+        return await asyncio.to_thread(self.follow, room)
+
+    async def _exchange(self, call: Call) -> Answer:
+        now = time.monotonic()
+        while self._guesses and self._guesses[0][0] < now - GUESS_SECONDS:
+            self._guesses.popleft()
+        own = sum(machine == call.remote for _time, machine in self._guesses)
+        if own >= GUESSES_MAX or len(self._guesses) >= ALL_GUESSES_MAX:
+            return Content(_("Too many wrong addresses: wait a minute, or scan the QR code.").encode(), status=429)
+        if self._share is None or not self._keys.is_code(call.names["code"]):
+            self._guesses.append((now, call.remote))
+            return Content(
+                _("This address is wrong or old: compare it with the one on the screen.").encode(), status=404
+            )
+        return Content(b"", status=303, location=f"phone#k={self._keys.chat}")

@@ -1,0 +1,135 @@
+"""Decides which requests reach the routes of the page.
+
+- `Host` must be one of our own addresses, so that another site whose name points to this computer gets no answer. A
+  loopback name is ours on any port, because a forwarded port may have another number. Other names are ours if the user
+  said so (`--page-host`).
+- A request that changes something must be a POST with JSON from our own page (`Origin`). A page on another port of
+  this computer is not our page.
+- Everything except the files of the page and the chapters of the guide needs a key (see `page.web.access_keys`), in a
+  header that other sites cannot send.
+- Chat messages and names are JSON data. The page shows them as text, and its policy allows only its own scripts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Awaitable, Callable, Collection
+
+import msgspec
+from aiohttp import web
+
+from coreto.net.own_address import LOOPBACK
+from coreto.page.web.access_keys import KEY_HEADER, RIGHTS, TAB_HEADER, Keys, Right
+from coreto.page.web.connection_limit import is_local
+from coreto.page.web.routes import Call, Content, Route, StatusError
+from coreto.texts import _
+
+BODY_SECONDS = 10.0
+"""Maximum time for a request body to arrive."""
+LOOPBACK_NAMES = frozenset({LOOPBACK, "localhost", "[::1]"})
+HEADERS = {
+    "Content-Security-Policy": (
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; "
+        "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    ),
+    "X-Content-Type-Options": "nosniff",
+    "Referrer-Policy": "no-referrer",
+    "Cache-Control": "no-store",
+}
+_PLACE = re.compile(r"(\[[0-9a-f:]+\]|[a-z0-9_.-]{1,253})(?::\d{1,5})?")
+"""A host name, perhaps with a port."""
+Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+
+
+class Gate:
+    """Applies the guards, and translates between HTTP and the routes."""
+
+    def __init__(
+        self, keys: Keys, places: Collection[str], names: Collection[str], report: Callable[[Exception], None]
+    ) -> None:
+        """`places`: the addresses that the server listens on, with the port; more may be added later. `names`: the
+        names that the user has allowed, on any port. `report` is called with an unexpected error."""
+        self._keys = keys
+        self._places = places
+        self._names = names
+        self._report = report
+
+    async def guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Refuse a request from another site; give every answer our headers."""
+        host = request.headers.get("Host", "").lower()
+        if not (host in self._places or name_in(host) in (*LOOPBACK_NAMES, *self._names)):
+            return _refusal(421, host)
+        if request.method == "POST":
+            scheme, _slashes, origin = request.headers.get("Origin", "").lower().partition("://")
+            # A proxy may put our own address into `Host`, but leaves its name in `Origin`.
+            is_ours = origin == host or origin in self._places or name_in(origin) in self._names
+            if scheme not in ("http", "https") or not is_ours or request.content_type != "application/json":
+                return _refusal(403, origin)
+        try:
+            response = await handler(request)
+        except StatusError as error:
+            return web.Response(status=error.status, headers=HEADERS)
+        except web.HTTPException as error:
+            error.headers.update(HEADERS)
+            raise
+        except ConnectionError:  # the browser gave up, perhaps while this computer slept; aiohttp would log a traceback
+            return web.Response(status=400, headers=HEADERS)
+        except Exception as error:  # of any kind: only this request fails, and the user learns why
+            self._report(error)
+            return web.Response(status=500, headers=HEADERS)
+        if not response.prepared:
+            response.headers.update(HEADERS)
+        return response
+
+    def handler_of(self, route: Route) -> Handler:
+        async def handle(request: web.Request) -> web.StreamResponse:
+            if route.bytes_max:
+                request = request.clone(client_max_size=route.bytes_max)
+            answer = await route.handler(await self.admit(request, route.least))
+            if not isinstance(answer, Content):
+                answer = Content(msgspec.json.encode(answer), "application/json")
+            response = web.Response(
+                body=answer.body, status=answer.status, content_type=answer.media_type, charset="utf-8"
+            )
+            if answer.location:
+                response.headers["Location"] = answer.location
+            if not is_local(request.transport):  # on this machine compressing takes longer than sending
+                response.enable_compression()
+            return response
+
+        return handle
+
+    async def admit(self, request: web.Request, least: Right | None) -> Call:
+        """Read a request. Refuse it if the access level of its key is below `least`.
+
+        Only browsers on this computer may inject faults.
+        """
+        right = self._keys.right_of(request.headers.get(KEY_HEADER, "")) if least else "chat"
+        if right == "teach" and not is_local(request.transport):
+            right = "watch"
+        if right is None or RIGHTS.index(right) < RIGHTS.index(least or "chat"):
+            raise StatusError(403)
+        try:
+            async with asyncio.timeout(BODY_SECONDS):
+                raw = await request.read() if request.method == "POST" else b""
+        except TimeoutError:
+            raise StatusError(400) from None
+        names = {**request.query, **request.match_info}
+        return Call(right, request.remote or "", names, raw, request.headers.get(TAB_HEADER, ""))
+
+
+def name_in(place: str) -> str:
+    """Return the host name in `name:port`, or an empty string if there is none."""
+    found = _PLACE.fullmatch(place)
+    return found[1] if found else ""
+
+
+def _refusal(status: int, place: str) -> web.Response:
+    name = name_in(place)
+    text = _(
+        "Open the address that Coreto printed. To reach the page through a proxy or under another name, start Coreto "
+        "with --page-host {name}.",
+        name=name if name and name not in LOOPBACK_NAMES else _("NAME"),
+    )
+    return web.Response(status=status, text=text + "\n", headers=HEADERS)

@@ -1,0 +1,112 @@
+"""What a part of the page's server is made of: routes, and news for the streams. Parts know nothing about HTTP."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from typing import Any, Literal, NamedTuple, TypeVar
+
+import msgspec
+
+from coreto.page.web.access_keys import Right
+from coreto.wire.codec import MALFORMED
+
+TAB_CHARACTERS = range(16, 65)
+"""Allowed lengths of the random name that a tab chooses for itself."""
+Body = TypeVar("Body")
+Language = Literal["pt", "en"]
+
+
+class StatusError(Exception):
+    """Raised by a handler to answer with an HTTP status and nothing else."""
+
+    def __init__(self, status: int) -> None:
+        super().__init__(status)
+        self.status = status
+
+
+class Content(NamedTuple):
+    """An answer that is not JSON."""
+
+    body: bytes
+    media_type: str = "text/plain"
+    status: int = 200
+    location: str = ""
+    """Where a redirection leads."""
+
+
+class Call(msgspec.Struct, frozen=True):
+    """A request that has passed the guards."""
+
+    right: Right
+    """The access level of its key; `chat` on a route that needs no key."""
+    remote: str
+    """The address of the browser's computer."""
+    names: Mapping[str, str]
+    """The values of the placeholders in the path, and of the query."""
+    raw: bytes = b""
+    tab_name: str = ""
+
+    @property
+    def tab(self) -> str:
+        """The random name of the browser tab. A request without one is refused."""
+        if len(self.tab_name) not in TAB_CHARACTERS:
+            raise StatusError(400)
+        return self.tab_name
+
+    @property
+    def machine(self) -> str:
+        """The computer for which requests are sent to the cluster; empty for the teacher's browser."""
+        return "" if self.right == "teach" else self.remote
+
+    def body(self, kind: type[Body]) -> Body:
+        """Return the JSON body as a value of this type. A malformed body is refused."""
+        try:
+            return msgspec.json.decode(self.raw, type=kind)
+        except MALFORMED:
+            raise StatusError(400) from None
+
+
+Answer = Content | dict[str, Any]
+
+
+class Route(NamedTuple):
+    """One address of the server. A handler runs in the event loop, and leaves slow work to a thread."""
+
+    method: Literal["GET", "POST"]
+    path: str
+    least: Right | None
+    """The lowest access level that may use the route; None if it needs no key."""
+    handler: Callable[[Call], Awaitable[Answer]]
+    bytes_max: int = 0
+    """Maximum size of the body, if it differs from that of all other requests."""
+
+
+class Part:
+    """A part of the server, such as the chat or the votes."""
+
+    def routes(self) -> Iterable[Route]:
+        return ()
+
+    def news(self, call: Call) -> Iterator[bytes]:
+        """Yield what one stream has not received yet: whole lines (see `line`), or `b""`.
+
+        The event loop asks before each frame, so nothing here may wait.
+        """
+        return iter(())
+
+    def close(self) -> None:
+        """Release threads and sockets; called once, when the server stops."""
+
+
+def line(data: Mapping[str, Any]) -> bytes:
+    """Return data as one line of a stream."""
+    return msgspec.json.encode(data) + b"\n"
+
+
+def changes(name: str, current: Callable[[], object]) -> Iterator[bytes]:
+    """Yield the line `{name: current()}` at first and after each change of the value, and `b""` otherwise."""
+    sent: object = changes
+    while True:
+        now = current()
+        yield b"" if now is sent or now == sent else line({name: now})
+        sent = now

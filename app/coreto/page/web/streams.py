@@ -1,0 +1,53 @@
+"""The streams that carry all news to the browser tabs, as lines of JSON."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterator
+
+from coreto.page.timeline.feed import SEND_BYTES
+
+WRITE_SECONDS = 10.0
+"""The stream of a browser that reads nothing for this many seconds is closed."""
+QUIET_SECONDS = 3.0
+"""A stream without news gets `ALIVE` after this many seconds: a phone that has lost its network notices no error."""
+ALIVE = b'{"alive":true}\n'
+
+
+class Stream:
+    """The connection to one browser tab.
+
+    The server regularly calls `push` for all tabs. A task for each tab would take several times as much processor time.
+    """
+
+    def __init__(self, transport: asyncio.Transport, news: Iterator[bytes], *, is_chunked: bool) -> None:
+        """`news` yields the data that the tab has not received yet, or `b""` if there is none. When `news` ends, the
+        stream ends too. `is_chunked` is false for HTTP/1.0, which some proxies speak."""
+        self._is_chunked = is_chunked
+        self._transport = transport
+        self._news = news
+        self._read = time.monotonic()
+        """The last time at which the browser had read everything."""
+        self._written = self._read
+        self.over: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+
+    def push(self) -> None:
+        """Send new data if the browser has received all earlier data."""
+        while not self.over.done() and not self._transport.get_write_buffer_size():
+            self._read = time.monotonic()
+            try:
+                part = next(self._news)
+            except StopIteration:
+                self.over.set_result(None)
+                return
+            except Exception as error:  # of any kind: only this stream fails
+                self.over.set_exception(error)
+                return
+            if part or self._read > self._written + QUIET_SECONDS:
+                part, self._written = part or ALIVE, self._read
+                self._transport.write(b"%x\r\n%b\r\n" % (len(part), part) if self._is_chunked else part)
+            if len(part) < SEND_BYTES:
+                return
+        if time.monotonic() > self._read + WRITE_SECONDS:
+            self._transport.abort()

@@ -1,0 +1,1 @@
+"""The conversations of a prompt's user."""

@@ -1,0 +1,90 @@
+"""Stores who last used the prompt, the users that each user ignores, and the codes of protected names.
+
+Each user has one file, and all prompts on this computer use it. While a user is logged in at a prompt, that prompt
+locks the user's file.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import socket
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from coreto.launcher.folder import FolderLock
+from coreto.prompt.interfaces import Remembered
+from coreto.store.files import make_folder, write_whole
+from coreto.wire.name_codes import TYPED_MAX, code_in
+
+PEOPLE_MAX = 50
+"""Maximum files that are searched for the last user."""
+BYTES_MAX = 1_000_000
+"""Maximum size of a file; larger ones are ignored."""
+
+
+class FileMemory:
+    """A folder with `NAME.json` and `NAME.lock` for each user; NAME is a hash of the user's name."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._here: FolderLock | None = None
+
+    def latest(self) -> str:
+        with suppress(OSError):
+            files = sorted(self._folder.glob("*.json"), key=lambda file: file.stat().st_mtime, reverse=True)
+            for file in files[:PEOPLE_MAX]:
+                person = _read(file)
+                if person is None or FolderLock(file.with_suffix(".lock")).is_held():
+                    continue
+                return "" if person.logged_out else person.user
+        return ""
+
+    def recall(self, user: str) -> Remembered | None:
+        self.close()
+        file = self._file(user)
+        with suppress(OSError):
+            make_folder(self._folder)
+            lock = FolderLock(file.with_suffix(".lock"))
+            self._here = lock if lock.take() else None
+        return _read(file)
+
+    def keep(self, person: Remembered) -> None:
+        with suppress(OSError):  # with a full disk, the user only has to type their name again next time
+            write_whole(self._file(person.user), msgspec.json.encode(person))
+
+    def code_of(self, user: str) -> str:
+        with suppress(OSError), self._code_file(user).open(encoding="ascii", errors="replace") as file:
+            return code_in(file.read(TYPED_MAX))
+        return ""
+
+    def keep_code(self, user: str, code: str) -> None:
+        with suppress(OSError):  # this prompt still has the code, and /protect shows it
+            if code:
+                make_folder(self._folder)
+                write_whole(self._code_file(user), code.encode())
+            else:
+                self._code_file(user).unlink()
+
+    def _code_file(self, user: str) -> Path:
+        # The machines of a lab may share one home folder.
+        return self._file(f"{user}\n{socket.gethostname()}").with_suffix(".code")
+
+    def close(self) -> None:
+        """Release the lock on the user's file."""
+        if self._here is not None:
+            self._here.release()
+            self._here = None
+
+    def _file(self, user: str) -> Path:
+        return self._folder / f"{hashlib.sha256(user.encode()).hexdigest()[:32]}.json"
+
+
+def _read(file: Path) -> Remembered | None:
+    try:
+        if file.stat().st_size > BYTES_MAX:
+            return None
+        return msgspec.json.decode(file.read_bytes(), type=Remembered)
+    except (OSError, msgspec.DecodeError):
+        return None

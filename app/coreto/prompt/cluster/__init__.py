@@ -1,0 +1,1 @@
+"""What the prompt shows of the cluster."""

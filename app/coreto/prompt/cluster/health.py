@@ -1,0 +1,115 @@
+"""Checks whether the cluster works, for /status and `coreto status`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+import msgspec
+
+from coreto.client.cluster_state import SurveyedServer
+from coreto.journal.event_sentences import write_span
+from coreto.output.results import Column, Rows
+from coreto.prompt.cluster.state import PARTS, STANDINGS, ClusterView, Standing
+from coreto.prompt.session import ChatSession
+from coreto.texts import N_, _, plural
+
+COPY_TIMEOUT = 5.0
+"""A server that has not answered the coordinator for this many seconds counts as not copying the log."""
+BEHIND_MAX = 2_000
+"""A server that lacks more log entries than this is reported as a problem."""
+
+
+class ServerHealth(msgspec.Struct, frozen=True):
+    """The state of one voter."""
+
+    name: str
+    state: Standing
+    part: str
+    behind: int | None = None
+    """Log entries that the server's disk lacks, or None if no coordinator reports it."""
+    silent: float | None = None
+    """Seconds since the server last answered the coordinator."""
+
+
+class Health(msgspec.Struct, frozen=True):
+    """The result of a check of the cluster."""
+
+    coordinator: str
+    epoch: int | None
+    servers: tuple[ServerHealth, ...]
+    problems: tuple[str, ...]
+    """Sentences, the worst first."""
+
+
+def check_health(session: ChatSession) -> Health:
+    """Check the cluster; raise a `ClientError` if no server answers."""
+    return health_of(session.seen_cluster(), session.chat.survey())
+
+
+def health_of(view: ClusterView, surveyed: Iterable[SurveyedServer]) -> Health:
+    reports = {report.name: report for report in surveyed}
+    copies = _copies(reports.get(view.coordinator))
+    servers = tuple(_server(view, name, copies) for name in view.voters or ())
+    problems = (view.trouble, *(_problem(server) for server in servers), *view.warnings)
+    return Health(view.coordinator, view.epoch, servers, tuple(filter(None, problems)))
+
+
+def health_table(health: Health) -> Rows:
+    """Return a table with the verdict and one row for each voter."""
+    columns = (
+        Column("name", _("name")),
+        Column("part", _("role")),
+        Column("state", _("state")),
+        Column("behind", _("missing entries")),
+    )
+    rows = tuple(
+        (server.name, _(PARTS[server.part]), _(STANDINGS[server.state]), server.behind) for server in health.servers
+    )
+    return Rows(verdict(health), columns, rows)
+
+
+def verdict(health: Health) -> str:
+    """Describe the problems, or say that there are none."""
+    if health.problems:
+        return " ".join(sentence if sentence.endswith(".") else f"{sentence}." for sentence in health.problems)
+    total = len(health.servers)
+    if behind := [server.name for server in health.servers if server.behind]:
+        sentence = N_(
+            "{count} of {total} servers are working; the newest log entries are still being copied to {names}."
+        )
+        return _(sentence, count=total, total=total, names=", ".join(behind))
+    return plural(
+        total,
+        N_("The only server has the whole log."),
+        N_("{count} of {total} servers have the whole log."),
+        total=total,
+    )
+
+
+def _copies(report: SurveyedServer | None) -> dict[str, tuple[int, float]]:
+    """Return, for each server, how many log entries it lacks, and how many seconds ago it last answered the
+    coordinator."""
+    told: Any = report.status.get("copies") if report else None
+    return {str(name): (behind, silent) for name, behind, silent in told or ()}
+
+
+def _server(view: ClusterView, name: str, copies: dict[str, tuple[int, float]]) -> ServerHealth:
+    if name == view.coordinator:
+        return ServerHealth(name, view.standing(name), "coordinator", 0, 0.0)
+    behind, silent = copies.get(name, (None, None))
+    return ServerHealth(name, view.standing(name), "voter", behind, silent)
+
+
+def _problem(server: ServerHealth) -> str:
+    state = _(STANDINGS[server.state])
+    if server.silent is not None and server.silent >= COPY_TIMEOUT:
+        time = write_span(server.silent)
+        if server.state == "alive":
+            return _("{name} has copied nothing for {time}", name=server.name, time=time)
+        return _("{name} has copied nothing for {time} ({state})", name=server.name, time=time, state=state)
+    if server.state != "alive":
+        return f"{server.name}: {state}"
+    if server.behind is not None and server.behind > BEHIND_MAX:
+        return _("{name} is {count} log entries behind", name=server.name, count=server.behind)
+    return ""

@@ -1,0 +1,194 @@
+"""The state of the cluster as the prompt shows it.
+
+It combines three sources: the status of a server, the reference's list of live servers, and the supervisor of a cluster
+on this computer. The supervisor reports a change immediately, the other two a few seconds later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Literal
+
+import msgspec
+
+from coreto.client.cluster_state import Look
+from coreto.client.refusals import conflict_of
+from coreto.faults.active import FaultsInForce, State
+from coreto.journal.events import Event, StreamTrouble
+from coreto.launcher.notices import notice
+from coreto.texts import N_, _
+
+Standing = Literal["alive", "killed", "down", "paused", "cut_off"]
+"""`down`: stopped by itself, or unreachable; `cut_off`: running, but without heartbeats from the coordinator."""
+
+STANDINGS: dict[Standing, str] = {
+    "alive": N_("alive"),
+    "killed": N_("killed"),
+    "down": N_("down"),
+    "paused": N_("paused"),
+    "cut_off": N_("cut off"),
+}
+
+PARTS = {
+    "coordinator": N_("coordinator"),
+    "candidate": N_("candidate"),
+    "voter": N_("voter"),
+    "learner": N_("learner"),
+    "foreign": N_("external"),
+}
+"""Labels for a server's role in the cluster."""
+
+ABSENT = N_("down, or cannot reach the reference")
+"""The state of a member that is not in the reference's list."""
+
+_OF_ROLE: dict[State, Standing] = {"running": "alive", "paused": "paused", "killed": "killed", "down": "down"}
+_RUNS = ("alive", "cut_off")
+
+
+class ClusterView(msgspec.Struct, frozen=True):
+    """The last known state of the cluster; `trouble` describes a problem, if there is one."""
+
+    coordinator: str = ""
+    epoch: int | None = None
+    voters: dict[str, Standing] | None = None
+    """The state of each voter, or None if it is unknown."""
+    servers: tuple[str, ...] = ()
+    offset: float | None = None
+    """Seconds by which the servers' clock is ahead of this computer's."""
+    trouble: str = ""
+    warnings: tuple[str, ...] = ()
+    """Problems of the computer on which the cluster runs, as sentences."""
+    is_closed: bool = False
+    """Whether only the teacher can write."""
+    cluster: str = ""
+    """The cluster id."""
+    is_unreachable: bool = False
+    """Whether no server answered the latest check."""
+
+    @property
+    def total(self) -> int:
+        """Number of voters."""
+        return len(self.voters or ())
+
+    @property
+    def alive(self) -> int:
+        """Number of running voters."""
+        return sum(standing in _RUNS for standing in (self.voters or {}).values())
+
+    def standing(self, name: str) -> Standing:
+        """Return the state of a voter. For any other server, return `alive`."""
+        return (self.voters or {}).get(name, "alive")
+
+    @property
+    def ailing(self) -> dict[str, Standing]:
+        """The voters whose state is not `alive`, each with its state."""
+        return {name: standing for name, standing in (self.voters or {}).items() if standing != "alive"}
+
+
+def view_of(look: Look, faults: FaultsInForce | None = None, doubted: Collection[str] = ()) -> ClusterView:
+    """Combine the status of the cluster with the report of its supervisor.
+
+    `doubted`: voters that were cut off at the previous check. A voter is shown as cut off only if two checks in a row
+    find it cut off: a single check might happen during an election.
+    """
+    status = look.status
+    names = _voter_names(status.get("voters"))
+    listed = None if look.servers is None else {str(row.get("name")) for row in look.servers}
+    cut_off = {name for name in cut_off_in(look) if name in doubted}
+    states = {role.name: role.state for role in faults.roles} if faults else {}
+    # Without the reference, the voters that have answered are the live ones.
+    voters = _standings(names, look.hearing.keys() or None if listed is None else listed, cut_off, states)
+    coordinator, epoch = str(status.get("coordinator") or ""), status.get("epoch")
+    if voters and voters.get(coordinator, "alive") not in _RUNS:
+        coordinator = ""
+    view = ClusterView(
+        coordinator=coordinator,
+        epoch=epoch if isinstance(epoch, int) else None,
+        voters=voters,
+        servers=tuple(dict.fromkeys((*names, *sorted(listed or ())))),
+        offset=look.offset,
+        warnings=tuple(notice(event) for event in faults.warnings) if faults else (),
+        is_closed=_is_closed(status.get("moderation")),
+        cluster=str(status.get("cluster") or ""),
+    )
+    trouble = _trouble(look, view, states, certain=faults is not None)
+    causes = [notice(event) for event in faults.warnings if _stops_writes(event)] if faults else []
+    if trouble and causes and not view.coordinator and 2 * view.alive > view.total:
+        # The servers would elect a coordinator at once, if they could use the stream.
+        warnings = tuple(warning for warning in view.warnings if warning != causes[0])
+        return msgspec.structs.replace(view, trouble=causes[0], warnings=warnings)
+    return msgspec.structs.replace(view, trouble=trouble)
+
+
+def unreachable_view(before: ClusterView, faults: FaultsInForce | None, trouble: str) -> ClusterView:
+    """Return what is still known while no server answers."""
+    states = {role.name: role.state for role in faults.roles} if faults else {}
+    voters = _standings(tuple(before.voters or ()), None, (), states) or None
+    return msgspec.structs.replace(before, coordinator="", voters=voters, trouble=trouble, is_unreachable=True)
+
+
+def _stops_writes(event: Event) -> bool:
+    return isinstance(event, StreamTrouble) and event.reason != "stream_incomplete"
+
+
+def _is_closed(moderation: object) -> bool:
+    return isinstance(moderation, Mapping) and moderation.get("closed") is True
+
+
+def cut_off_in(look: Look) -> set[str]:
+    """Return the voters that receive no heartbeats from the coordinator, although other voters do."""
+    if look.status.get("quorum") is not True:
+        return set()
+    return {name for name in _voter_names(look.status.get("voters")) if look.hearing.get(name) is False}
+
+
+def _standings(
+    names: tuple[str, ...], listed: Collection[str] | None, cut_off: Collection[str], states: Mapping[str, State]
+) -> dict[str, Standing] | None:
+    """Return the state of each voter, or None if not all states are known.
+
+    The supervisor's report takes precedence over the reference's list.
+    """
+    if listed is None and not set(names) <= states.keys():
+        return None
+    found: dict[str, Standing] = {}
+    for name in names:
+        standing = _OF_ROLE[states.get(name, "running")]
+        if standing == "alive" and name in cut_off:
+            standing = "cut_off"
+        elif standing == "alive" and name not in states and name not in (listed or ()):
+            standing = "down"
+        found[name] = standing
+    return found
+
+
+def _voter_names(value: object) -> tuple[str, ...]:
+    """Return the names of the voters without duplicates. For a while after a server has restarted with an empty disk,
+    the cluster lists it twice."""
+    return tuple(dict.fromkeys(map(str, value))) if isinstance(value, list | tuple) else ()
+
+
+def _trouble(look: Look, view: ClusterView, states: Mapping[str, State], *, certain: bool) -> str:
+    """`certain`: whether the supervisor reported which roles are running. If not, we rely on the reference's list,
+    which is incomplete just after the reference has started."""
+    total = len(_voter_names(look.status.get("voters")))
+    if view.voters and view.alive * 2 <= total and (certain or look.status.get("quorum") is False):
+        return _no_quorum(view.alive, total)
+    if look.status.get("no_quorum") is True:
+        if elsewhere := sum(look.hearing.get(name, False) for name in view.voters or ()):
+            # The servers that form a majority cannot be reached by the broker.
+            return _no_quorum(view.alive - elsewhere, total)
+        return _("no quorum: the servers that can reach each other are not a majority; new messages are refused")
+    if look.status.get("quorum") is False or ("coordinator" in look.status and not view.coordinator):
+        return _("no coordinator: the servers are electing one, and new messages wait for it")
+    if look.entrance or states.get("broker", "running") != "running":
+        return _("the broker does not answer: only Coreto's own clients can write")
+    if states.get("proxy", "running" if look.has_proxy else "down") != "running":
+        return _("the proxy does not answer: only Coreto's own clients get new messages")
+    if look.servers is None:
+        return _("the reference does not answer: the chat works, but no server can join")
+    return conflict_of(look.status)
+
+
+def _no_quorum(alive: int, total: int) -> str:
+    return _("no quorum: {alive} of {total} servers reachable, new messages are refused", alive=alive, total=total)

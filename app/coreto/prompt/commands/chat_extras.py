@@ -1,0 +1,149 @@
+"""The less common commands for chatting."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from coreto.client.errors import RefusedError
+from coreto.output.results import Done, Messages, Sent, Spoken
+from coreto.prompt.chat.export_formats import form_of
+from coreto.prompt.chat.history import all_pages, as_spoken
+from coreto.prompt.chat.open_conversation import join
+from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.command_definition import command
+from coreto.prompt.names.protection import protect
+from coreto.prompt.session import ChatSession
+from coreto.prompt.written_files import write_parts
+from coreto.texts import N_, _, plural
+
+FETCH_SECONDS = 1.0
+"""Time for older windows to fetch the message about a new name; they ask for it under the former name."""
+
+
+@command("/protect", N_("protect your name, or show its code"), "/protect", also="code proteger codigo")
+def _protect(session: ChatSession) -> Done:
+    return protect(session)
+
+
+@command("/channel CHANNEL", N_("create a channel"), "/channel geral", "/channel estudo", also="create canal criar")
+def _channel(session: ChatSession, channel: str) -> Done | Messages:
+    if channel.startswith("@"):  # nobody could enter the channel: all other commands would look for a user
+        raise ChatError(
+            _(
+                "Channel names do not start with @: {name} is a person. To chat with them, type /join {name}.",
+                name=channel,
+            )
+        )
+    if session.home is not None and channel not in session.chat.renamed_channels():
+        return join(session, channel)
+    try:
+        session.chat.create_channel(channel, session.user)
+    except RefusedError as error:
+        if error.rule != "channel_exists":
+            raise
+        done = _("The channel {channel} already exists: type /join {channel} to enter.", channel=channel)
+    else:
+        done = _("The channel {channel} was created: type /join {channel} to enter.", channel=channel)
+    if session.home is not None:
+        return join(session, channel)
+    session.remember(channels=[channel])
+    return Done(done)
+
+
+@command("/topic [TEXT]", N_("show or set the topic of the channel"), "/topic prova na sexta", also="assunto tema")
+def _topic(session: ChatSession, text: str = "") -> Done | Sent:
+    channel = _open_channel(session)
+    if not text:
+        topic = session.chat.channel_topics().get(channel)
+        if topic is None:
+            return Done(_("{channel} has no topic: to set one, type it after /topic.", channel=channel))
+        return Done(_("The topic of {channel} is: {topic}", channel=channel, topic=topic))
+    user = session.require_user()
+    session.arrivals.own_topic = channel, text
+    reply = session.chat.change_channel(user, channel, topic=text)
+    action = " ".join(["*", user, _("changed the topic to: {topic}", topic=text)])
+    if _has_older_forms(session):
+        session.chat.publish(user, channel, action)
+    spoken = Spoken(channel, user, action, time.time(), own=True, index=reply.get("index", 0))
+    return Sent(_("The topic of {channel} is: {topic}", channel=channel, topic=text), spoken, None, follows=False)
+
+
+@command("/rename CHANNEL", N_("rename the open channel"), "/rename estudo", "/rename turma-b", also="renomear")
+def _rename(session: ChatSession, name: str) -> Done | Messages:
+    former, user = _open_channel(session), session.require_user()
+    if name in [*session.chat.channels(), *session.chat.users()]:
+        raise ChatError(_("The name {name} is taken: choose another name.", name=name))
+    if _has_older_forms(session):  # older windows stay with the former name, so they must get this first
+        told = _("renames this channel to {name}: type /join {name}", name=name)
+        session.chat.publish(user, former, f"* {user} {told}")
+        time.sleep(FETCH_SECONDS)
+    session.chat.change_channel(user, former, rename=name)
+    session.chat.unsubscribe(former)
+    session.arrivals.drop(former)
+    return join(session, name)
+
+
+@command(
+    "/delete CHANNEL",
+    N_("remove a channel that you created"),
+    "/delete turma-b",
+    "/delete estudo",
+    also="apagar excluir",
+)
+def _delete(session: ChatSession, channel: str) -> Done:
+    session.chat.change_channel(session.require_user(), channel, remove=True)
+    session.chat.unsubscribe(channel)
+    session.arrivals.drop(channel)
+    return Done(_("The channel {channel} was removed.", channel=channel))
+
+
+def _has_older_forms(session: ChatSession) -> bool:
+    """Whether the cluster serves windows of 048bf916, which learn of a change only through a message."""
+    return session.chat.status().get("older_forms") is True
+
+
+def _open_channel(session: ChatSession) -> str:
+    place = session.require_place()
+    if place.startswith("@"):
+        raise ChatError(_("This is a direct chat: open a channel first, with /join."))
+    return place
+
+
+@command("/read [CHANNEL|@USER]", N_("mark as read"), "/read geral", also="lido lidas")
+def _read(session: ChatSession, place: str = "") -> Done:
+    places = [place] if place else [item.place for item in session.places.unread()]
+    count = sum(session.places.read(name) for name in places)
+    return Done(_("Messages marked as read: {count}.", count=count))
+
+
+@command(
+    "/export FILE [CHANNEL|@USER]",
+    N_("save messages as .txt, .csv, .html or .jsonl"),
+    "/export geral.txt geral",
+    also="save exportar salvar",
+)
+def _export(session: ChatSession, file: str, place: str = "") -> Done:
+    """Save the whole conversation, or nothing. Only one page of it is in memory at a time."""
+    path, place = Path(file).expanduser(), place or session.require_place()
+    form = form_of(path)
+    count = 0
+
+    def parts() -> Iterator[str]:
+        nonlocal count
+        yield form.begin(place)
+        for rows, share in all_pages(session, place):
+            yield form.page(as_spoken(session, place, rows))
+            count += len(rows)
+            session.progress = _("messages exported: {count} ({percent} %)", count=count, percent=int(share * 100))
+
+    told = write_parts(path, filter(None, parts()))
+    saved = plural(
+        count,
+        N_("One message from {place} was saved in {file}."),
+        N_("{count} messages from {place} were saved in {file}."),
+        place=place,
+        file=path,
+    )
+    return Done(" ".join([*told, saved]))

@@ -1,0 +1,203 @@
+"""The commands of the lab: the path of learning, and one command for each fault."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from typing import TypeVar
+
+from coreto.faults.active import tell
+from coreto.faults.fault import Fault, Request
+from coreto.faults.links import LINK_FAULTS, AnyLinkFault, Heal, Inject
+from coreto.faults.roles import BLANK_FLAG, ROLE_FAULTS, AnyRoleFault, Restart, Resume
+from coreto.launcher.requests import ShowPage
+from coreto.output.results import Column, Done, Rows
+from coreto.prompt.commands.prompt import tour
+from coreto.prompt.errors import ChatError, UsageError
+from coreto.prompt.interpreter.command_definition import Argument, Command, Handler, command, register
+from coreto.prompt.session import ChatSession
+from coreto.texts import N_, _, language
+from coreto.texts.quantities import UnreadableError
+
+Wanted = TypeVar("Wanted", bound=Request)
+FIRST_STEPS = ("first-steps", "tour", "0")
+"""The name of the list of what to try first, and its earlier names."""
+ALL = ("all", "todos")
+COORDINATOR = ("coordinator", "coordenador")
+_COORDINATOR = re.compile(rf"(?<![\w-])({'|'.join(COORDINATOR)})(?![\w-])")
+_READERS: dict[str, Callable[..., Request]] = {}
+"""For each command that is a fault: the function from its arguments to its request."""
+
+
+@command(
+    "/learn [STEP]",
+    N_("list or open lessons and failure scenarios"),
+    "/learn coordinator-killed",
+    also="lab aprender guide guia experimento",
+)
+def _lab(session: ChatSession, lesson: str = "") -> Rows | Done:
+    from coreto.prompt.cluster.scenario_player import (  # many files, which only this command needs
+        ScenarioPlayer,
+        lessons,
+    )
+    from coreto.teaching.learning_path import steps
+
+    if lesson.lower() in FIRST_STEPS:
+        return tour(session)
+    if lesson:
+        if lesson not in lessons() and any(step.name == lesson for step in steps(language())):
+            sentence = _(
+                "{name} does not run in this chat. Type /page and open Learn, or run `coreto learn {name}` in a shell.",
+                name=lesson,
+            )
+            return Done(sentence)
+        session.lesson = ScenarioPlayer(lesson)
+    elif session.lesson is None:
+        return _path()
+    part = session.lesson.go_on(session.seen_cluster())
+    if part is None:
+        told, session.lesson = session.lesson.write_page(session.need_journal()), None
+        return Done(" ".join(told))
+    session.typed.extend(part.commands)
+    return Rows(part.title, (Column("text", ""),), tuple((sentence,) for sentence in part.sentences))
+
+
+def _path() -> Rows:
+    from coreto.prompt.cluster.scenario_player import lessons
+    from coreto.teaching.learning_path import KINDS, steps
+
+    numbers = {name: number for number, name in enumerate(lessons(), 1)}
+    columns = (
+        Column("number", "", is_shown=False),
+        Column("name", _("name")),
+        Column("kind", _("kind")),
+        Column("title", _("title")),  # last, because only the last column wraps in a narrow terminal
+    )
+    first = (0, FIRST_STEPS[0], "", _("What to try first, and what to watch"))
+    rows = [(numbers.get(step.name), step.name, _(KINDS[step.kind]), step.title) for step in steps(language())[1:]]
+    title = _("The path. To begin, type /learn first-steps.")
+    return Rows(
+        title, columns, (first, *rows), _("Scenarios run in this chat; lessons and scripts on the page: /page.")
+    )
+
+
+@command("/faults", N_("list the active faults"), "/faults", also="falhas")
+def _faults(session: ChatSession) -> Rows:
+    told = tell(session.need_journal().in_force())
+    columns = Column("where", _("where")), Column("what", _("problem"))
+    title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
+    return Rows(title, columns, tuple(told))
+
+
+def request_of(name: str, arguments: Mapping[str, str]) -> Request | None:
+    """Return what a command would ask of the cluster, or None if it is no fault. Raise `UsageError` if its arguments
+    cannot be read."""
+    return _read(lambda: _READERS[name](**arguments)) if name in _READERS else None
+
+
+def _add(fault: type[Fault], handler: Handler, read: Callable[..., Request], *arguments: Argument) -> None:
+    name, also = fault.command(), tuple(fault.also.split())
+    _READERS[name] = read
+    register(Command(name, fault.help, fault.example, handler, arguments, also, "lab", fault.another))
+
+
+@command(
+    "/page",
+    N_("show the cluster in the browser"),
+    "/page",
+    also="pagina navegador",
+)
+def _page(session: ChatSession) -> Done:
+    told = session.need_control().ask(ShowPage())
+    return Done(_("The page is open in your browser: {address}", address=told.get("address", "")))
+
+
+def _add_of_role(fault: type[AnyRoleFault]) -> None:
+    def read(role: str, amount: str = "", options: str = "") -> AnyRoleFault:
+        return fault.read(role, amount or options)
+
+    def inject(session: ChatSession, role: str, amount: str = "", options: str = "") -> Done:
+        if options == BLANK_FLAG and (role in ALL or "," in role):
+            raise UsageError(_("Blank one disk at a time: without a majority of the disks, the cluster cannot go on."))
+        names = _everybody(session, fault) if role in ALL and role not in session.known.roles else _named(session, role)
+        return Done(_ask(session, lambda: read(names, amount, options)).reply())
+
+    role = Argument("role", "role", N_("ROLE"))
+    if fault.label.startswith("--"):
+        flags = Argument("options", "options", fault.label, optional=True, rest=True, choices=fault.choices)
+        _add(fault, inject, read, role, flags)
+    elif fault.label:
+        _add(fault, inject, read, role, Argument("amount", "amount", fault.label))
+    else:
+        _add(fault, inject, read, role)
+
+
+def _add_of_links(fault: type[AnyLinkFault]) -> None:
+    def inject(session: ChatSession, roles: str) -> Rows:
+        _ask(session, lambda: Inject(fault.read(_named(session, roles))))
+        return _faults(session)
+
+    _add(fault, inject, lambda roles: Inject(fault.read(roles)), Argument("roles", "roles", fault.label, rest=True))
+
+
+def _heal(session: ChatSession, roles: str = "") -> Done | Rows:
+    _ask(session, lambda: Heal.read(_named(session, roles)))
+    if roles:
+        return _faults(session)
+    if stopped := [role.name for role in session.need_control().in_force().roles if role.state != "running"]:
+        return Done(
+            _(
+                "No network fault is active any more. Still not running: {names}. Type /restart all.",
+                names=", ".join(stopped),
+            )
+        )
+    return Done(
+        _("No network fault is active any more.") if "down" in session.cluster.ailing.values() else _(Heal.done)
+    )
+
+
+def _named(session: ChatSession, words: str) -> str:
+    """Replace the word `coordinator` with the name of that server."""
+    found = _COORDINATOR.search(words)
+    if found is None or found[0] in session.known.roles:
+        return words
+    session.need_control()
+    session.refresh()
+    if not session.cluster.coordinator:
+        raise ChatError(_("The servers have no coordinator at the moment."))
+    return _COORDINATOR.sub(lambda _found: session.cluster.coordinator, words)
+
+
+def _everybody(session: ChatSession, fault: type[AnyRoleFault]) -> str:
+    """Return what `all` means: every program that a cure helps, or every server that a fault can still hit."""
+    roles = session.need_control().in_force().roles
+    if fault in (Restart, Resume):
+        states = ("paused",) if fault is Resume else ("paused", "killed", "down")
+        names = [role.name for role in roles if role.state in states]
+    else:
+        servers = session.seen_cluster().servers
+        names = [role.name for role in roles if role.state == "running" and role.name in servers]
+    if not names:
+        raise ChatError(_("There is nothing left to do that to: type /faults to see the state of the programs."))
+    return ",".join(names)
+
+
+def _read(read: Callable[[], Wanted]) -> Wanted:
+    try:
+        return read()
+    except UnreadableError as error:
+        raise UsageError(str(error)) from None
+
+
+def _ask(session: ChatSession, read: Callable[[], Wanted]) -> Wanted:
+    wanted = _read(read)
+    session.need_control().ask(wanted)
+    session.refresh_faults()
+    return wanted
+
+
+for _fault in ROLE_FAULTS:
+    _add_of_role(_fault)
+for _link_fault in LINK_FAULTS:
+    _add_of_links(_link_fault)
+_add(Heal, _heal, lambda roles="": Heal.read(roles), Argument("roles", "role", Heal.label, optional=True, rest=True))

@@ -1,0 +1,195 @@
+"""The teacher's commands."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+
+from coreto.output.results import Done, Fact, Facts
+from coreto.prompt.cluster.invitation import invite
+from coreto.prompt.commands.cluster import index_of
+from coreto.prompt.errors import UsageError, refused
+from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command
+from coreto.prompt.names.protection import renew_code
+from coreto.prompt.session import ChatSession
+from coreto.texts import N_, _
+from coreto.wire.names import clean_name, comparable
+from coreto.wire.refusal import RefusalError
+
+SLOW_SECONDS_MAX = 3_600
+"""Maximum seconds between two messages in slow mode."""
+PORTUGUESE = {
+    "fechar": "close",
+    "abrir": "open",
+    "devagar": "slow",
+    "silenciar": "mute",
+    "liberar": "unmute",
+    "esconder": "hide",
+    "silenciar-autor": "mute-author",
+    "codigo": "code",
+    "desproteger": "free",
+    "desproteger-todos": "free-all",
+}
+"""The Portuguese words of /class."""
+
+
+@command(
+    '/class [close|open|slow NUMBER|mute USER|unmute USER|hide @USER|hide "TEXT"|mute-author "TEXT"|code USER|'
+    "free USER|free-all]",
+    N_("decide who may write; without an argument, show the current rules"),
+    "/class close",
+    "/class mute bia",
+    also="aula turma moderate moderar",
+)
+def _class(session: ChatSession, decision: str = "") -> Done | Facts:
+    typed, _space, rest = decision.partition(" ")
+    rest = rest.strip()
+    match PORTUGUESE.get(comparable(typed), typed.lower()):
+        case "":
+            return _in_force(session)
+        case "close" if not rest:
+            _close(session, is_closed=True)
+            return Done(
+                _("The class is closed: only you can write, and the others can read. To open it, type /class open.")
+            )
+        case "open" if not rest:
+            _close(session, is_closed=False)
+            return Done(_("The class is open: everybody can write."))
+        case "slow" if rest.isascii() and rest.isdecimal() and int(rest[:9]) <= SLOW_SECONDS_MAX:
+            return _slow(session, int(rest))
+        case "mute" if rest:
+            return Done(_mute(session, _name(rest)))
+        case "unmute" if rest:
+            user = _name(rest)
+            session.chat.moderate("unmute", user=user)
+            return Done(_("{user} can write again.", user=user))
+        case "hide" if rest:
+            return _hide(session, rest)
+        case other:
+            return _help_with_names(session, other, rest)
+
+
+def _help_with_names(session: ChatSession, action: str, rest: str) -> Done:
+    match action:
+        case "mute-author" if rest.strip(QUOTES):
+            told = session.chat.moderate("mute_author", number=index_of(session, rest.strip(QUOTES)))
+            return Done(_who_is_muted(session, told["user"], told))
+        case "code" if rest:
+            return renew_code(session, _name(rest))
+        case "free" if rest:
+            user = _name(rest)
+            session.chat.moderate("free", user=user)
+            return Done(_("Anybody can take the name {user} now, but without its private messages.", user=user))
+        case "free-all" if not rest:
+            session.chat.moderate("free_all")
+            return Done(_("All names but yours are free: everybody can log in and protect their name again."))
+        case _:
+            usage = BY_NAME["class"].usage
+            raise UsageError(_("Choose what to do: {usage}. For example: /class slow 10", usage=usage))
+
+
+@command(
+    "/invite [chat|terminal|screen|server|teacher] [ADDRESS]",
+    N_("show how others can join; /invite server shows a secret code"),
+    "/invite",
+    "/invite server",
+    also="convidar convite",
+)
+def _invite(session: ChatSession, what: str = "chat", address: str = "") -> Facts:
+    return invite(session.need_control(), what, address)
+
+
+def _close(session: ChatSession, *, is_closed: bool) -> None:
+    session.chat.moderate("close" if is_closed else "open")
+    session.cluster = msgspec.structs.replace(session.cluster, is_closed=is_closed)  # this prompt needs no notice
+
+
+def _name(typed: str) -> str:
+    try:
+        return clean_name(typed.strip(QUOTES).removeprefix("@").strip(QUOTES))
+    except RefusalError as refusal:
+        raise refused(refusal) from None
+
+
+def _in_force(session: ChatSession) -> Facts:
+    told = session.chat.status().get("moderation") or {}
+    slow, muted = told.get("slow"), told.get("muted") or {}
+    people = [f"{name} ({machine})" if machine else name for name, machine in muted.items()]
+    for name, machines in told.get("muted_authors", {}).items():
+        people.append(_("{machines} (wrote as {user})", machines=", ".join(machines) or "?", user=name))
+    return Facts(
+        _("The class"),
+        (
+            Fact("writing", _("who can write"), _("only the teacher") if told.get("closed") else _("everybody")),
+            Fact("slow", _("slow mode"), _("one message every {seconds} s", seconds=slow) if slow else _("off")),
+            Fact("muted", _("muted"), ", ".join(people) or _("nobody")),
+        ),
+    )
+
+
+def _slow(session: ChatSession, seconds: int) -> Done:
+    session.chat.moderate("slow", number=seconds)
+    if not seconds:
+        return Done(_("Slow mode is off."))
+    return Done(_("Slow mode: one message every {seconds} s from each person, and from each machine.", seconds=seconds))
+
+
+def _mute(session: ChatSession, user: str) -> str:
+    return _who_is_muted(session, user, session.chat.moderate("mute", user=user))
+
+
+def _who_is_muted(session: ChatSession, user: str, told: Mapping[str, Any]) -> str:
+    machine, affected = told.get("machine", ""), ", ".join(told.get("affected", ()))
+    if told.get("name_muted", True):
+        muted = _name_is_muted(session, user, machine)
+    else:
+        muted = _(
+            "Nobody at {machine} can write now. {user} can still write from other machines. To undo this, type /class "
+            "unmute {user}.",
+            user=user,
+            machine=machine,
+        )
+    return " ".join([muted, _("This also affects: {users}.", users=affected)]) if affected else muted
+
+
+def _name_is_muted(session: ChatSession, user: str, machine: str) -> str:
+    if user == session.user:  # muting does not apply to the teacher's own programs
+        return _(
+            "Nobody but you can write as {user} now. To undo this, type /class unmute {user}.",
+            user=user,
+        )
+    if machine:
+        return _(
+            "{user} can no longer write, and neither can anybody else at {machine}. To undo this, type /class "
+            "unmute {user}.",
+            user=user,
+            machine=machine,
+        )
+    return _(
+        "{user} can no longer write. If the same person comes back under another name, mute that name too. To undo "
+        "this, type /class unmute {user}.",
+        user=user,
+    )
+
+
+def _hide(session: ChatSession, what: str) -> Done:
+    if what.startswith("@"):
+        user = _name(what)
+        muted = _mute(session, user)
+        channels = session.chat.moderate("hide", user=user).get("channels")
+        sentences = [_("Messages and topics from {user} are hidden.", user=user), muted]
+        if channels:
+            sentences.append(
+                _(
+                    "{user} created these channels, which you can /rename or /delete: {channels}.",
+                    user=user,
+                    channels=", ".join(channels),
+                )
+            )
+        return Done(" ".join(sentences))
+    session.chat.moderate("hide", number=index_of(session, what.strip(QUOTES)))
+    return Done(
+        _("The message is now hidden in the history. It stays on screens that already show it, until they are closed.")
+    )

@@ -1,0 +1,1 @@
+"""Parses, completes and executes the lines that are typed."""

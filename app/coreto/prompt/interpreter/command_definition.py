@@ -1,0 +1,220 @@
+"""Defines commands: each is a function with a usage line.
+
+    @command("/history [CHANNEL|@USER] [NUMBER]", N_("show earlier messages"), "/history geral 20", also="historico")
+    def _history(session: ChatSession, place: str = "", count: str = "") -> Done | Messages:
+
+Each word of the usage describes one parameter, in the same order. A word in capitals names the kind of value that the
+user types (`KINDS`). A word in lower case is typed as it is, and `a|b` means either of two such words. Words in
+parentheses are one phrase, which is typed without the parentheses.
+
+Each file in `coreto.prompt.commands` is one group of commands. Help and labels are gettext message ids (`N_`).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Literal, TypeVar, get_args, get_type_hints
+
+import msgspec
+
+from coreto.output.results import Result
+from coreto.texts import N_, _
+from coreto.wire.names import comparable
+
+Kind = Literal[
+    "user",
+    "channel",
+    "place",
+    "server",
+    "role",
+    "roles",
+    "text",
+    "moment",
+    "number",
+    "amount",
+    "options",
+    "file",
+    "command",
+    "lesson",
+    "address",
+    "choice",
+    "phrase",
+]
+"""`place` is a channel, or a user with @ in front; `roles` are several roles (for example `s1,s2`); `amount` is a time
+or a rate; `options` are flags such as `--at CUT`; `choice` is one of the argument's own words, and `phrase` one of its
+phrases."""
+
+KINDS: dict[str, Kind] = {
+    N_("USER"): "user",
+    N_("CHANNEL"): "channel",
+    N_("CHANNEL|@USER"): "place",
+    N_("SERVER"): "server",
+    N_("ROLE"): "role",
+    N_("NUMBER"): "number",
+    N_("FILE"): "file",
+    N_("FILE.svg"): "file",
+    N_("COMMAND"): "command",
+    N_("STEP"): "lesson",
+    N_("ADDRESS"): "address",
+    N_("TEXT"): "text",
+    N_("TIME"): "moment",
+}
+"""The words in capitals in a usage, and the kind of value that each one names."""
+
+MEANINGS: dict[Kind, str] = {
+    "user": N_('a person, in "double quotes" if the name has spaces'),
+    "channel": N_("a channel (to see all, type /channels)"),
+    "place": N_("a channel, or a person with @ in front"),
+    "server": N_("a server (to see all, type /servers)"),
+    "role": N_("a server, `coordinator`, `reference`, `broker` or `proxy`; several with commas, or `all`"),
+    "number": N_("a number from 1 to 500"),
+    "file": N_("a new file"),
+    "address": N_("one of the addresses of this machine"),
+    "command": N_("a command, or a group of commands"),
+    "lesson": N_("a step of the path (to see all, type /learn)"),
+    "text": N_("any text, to the end of the line"),
+    "moment": N_("12:00:00, 2025-03-01T12:00:00 or `now`"),
+    "roles": N_(
+        "names of servers, or `reference`, `broker` or `proxy`; KIND is a type of message (for example: append)"
+    ),
+    "amount": N_("a number with its unit: 50ms, +5s, 300ppm"),
+}
+"""Explanations of the kinds of arguments."""
+
+GROUPS = {
+    "chat": N_("chat"),
+    "more": N_("more chat commands"),
+    "teach": N_("for the teacher"),
+    "cluster": N_("cluster"),
+    "lab": N_("faults"),
+    "prompt": N_("this prompt"),
+}
+"""The groups of commands, in the order of /help."""
+
+GROUP_OF_MODULE = {"faults_and_learning": "lab", "chat_extras": "more", "teacher": "teach"}
+"""The groups whose name in `/help GROUP` is not that of their file."""
+
+Handler = Callable[..., Result]
+"""Called with the session, and with the typed arguments as keyword arguments."""
+AnyHandler = TypeVar("AnyHandler", bound=Handler)
+
+QUOTES = '"“”„'
+"""The quotes around a name with spaces, or around words to search for."""
+_WORDS = re.compile(r"\[([^\]]+)\]|\(([^)]+)\)|(\S+)")
+"""An optional word, a phrase, or any other word of a usage."""
+
+
+class Argument(msgspec.Struct, frozen=True):
+    """One argument; `rest`: whether it takes the rest of the line, including spaces."""
+
+    name: str
+    kind: Kind
+    label: str
+    """The word for the argument in the help text; a gettext message id."""
+    optional: bool = False
+    rest: bool = False
+    choices: tuple[str, ...] = ()
+    """The allowed values. If there are none, any value is allowed."""
+
+
+class Command(msgspec.Struct, frozen=True):
+    """One command; `help` is a gettext message id."""
+
+    name: str
+    help: str
+    example: str
+    handler: Handler
+    arguments: tuple[Argument, ...] = ()
+    aliases: tuple[str, ...] = ()
+    """Other names of the command, such as the Portuguese one."""
+    group: str = "chat"
+    another: str = ""
+    """A second example, for a command without optional arguments."""
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """All names of the command, the main one first."""
+        return (self.name, *self.aliases)
+
+    @property
+    def result(self) -> tuple[type[Result], ...]:
+        """The types of the command's results, from the return annotation of its function."""
+        returned = get_type_hints(self.handler)["return"]
+        return get_args(returned) or (returned,)
+
+    @property
+    def usage(self) -> str:
+        """How to type the command, such as `/publish CHANNEL TEXT`."""
+        return " ".join([f"/{self.name}", *map(placeholder, self.arguments)])
+
+    @property
+    def brief(self) -> str:
+        """The command's usage, shortened: `…` stands for all optional arguments."""
+        needed = [placeholder(argument) for argument in self.arguments if not argument.optional]
+        return " ".join([f"/{self.name}", *needed, *(["[…]"] if len(needed) < len(self.arguments) else [])])
+
+    @property
+    def examples(self) -> tuple[str, ...]:
+        """Two examples of the command."""
+        needed = sum(not argument.optional for argument in self.arguments)
+        shorter = self.example if needed == len(self.arguments) else " ".join(self.example.split()[: needed + 1])
+        return tuple(dict.fromkeys([self.example, self.another or shorter]))
+
+
+COMMANDS: list[Command] = []
+"""All commands, in the order of /help."""
+BY_NAME: dict[str, Command] = {}
+"""All commands, by each of their names."""
+
+
+def command(
+    usage: str, explained: str, example: str, another: str = "", *, also: str = ""
+) -> Callable[[AnyHandler], AnyHandler]:
+    """Register the decorated function as a command with this usage; `also` lists its other names, separated by
+    spaces."""
+
+    def add(handler: AnyHandler) -> AnyHandler:
+        name, _space, words = usage[1:].partition(" ")
+        parameters = handler.__code__.co_varnames[1 : handler.__code__.co_argcount]
+        arguments = arguments_of(words, parameters)
+        module = handler.__module__.rpartition(".")[2]
+        group = GROUP_OF_MODULE.get(module, module)
+        register(Command(name, explained, example, handler, arguments, tuple(also.split()), group, another))
+        return handler
+
+    return add
+
+
+def register(made: Command) -> None:
+    """Add a command to the list of all commands."""
+    COMMANDS.append(made)
+    BY_NAME.update(dict.fromkeys(made.names, made))
+
+
+def command_named(typed: str) -> Command | None:
+    """Look up a command by any of its names, ignoring case and accents."""
+    return BY_NAME.get(comparable(typed))
+
+
+def arguments_of(words: str, names: tuple[str, ...]) -> tuple[Argument, ...]:
+    """Parse the arguments in a usage line, such as `CHANNEL [NUMBER]`. `names`: the parameter names of the command's
+    function."""
+    return tuple(
+        _argument(name, left_out or phrase or word, optional=bool(left_out), last=name == names[-1])
+        for name, (left_out, phrase, word) in zip(names, _WORDS.findall(words), strict=True)
+    )
+
+
+def _argument(name: str, label: str, *, optional: bool, last: bool) -> Argument:
+    kind = KINDS.get(label) or ("choice" if label.islower() and " " not in label else "phrase")
+    choices = tuple(label.split("|")) if kind in ("choice", "phrase") else ()
+    return Argument(name, kind, label, optional, rest=last and kind in ("text", "phrase", "moment"), choices=choices)
+
+
+def placeholder(argument: Argument) -> str:
+    """Return an argument as it is written in the help text, such as `CHANNEL` or `[NUMBER]`."""
+    label = _(argument.label)
+    if argument.kind in ("choice", "phrase"):
+        label = re.sub("[A-Z]{2,}", lambda word: _(word[0]), argument.label)
+    return f"[{label}]" if argument.optional else label

@@ -1,0 +1,160 @@
+"""Executes a line: parses it, calls its command, and explains errors."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from coreto.client.chat import NO_REFERENCE
+from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnreachableError
+from coreto.client.refusals import explained
+from coreto.output.results import Done, Messages, Result
+from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.name_suggestions import nearest
+from coreto.prompt.interpreter.parse import Parsed, is_command, parse
+from coreto.prompt.names.dialogue import CodeError, without_codes
+from coreto.prompt.names.protection import YES, answer_banner, login_line, offer
+from coreto.prompt.session import ChatSession
+from coreto.texts import _
+from coreto.wire.names import comparable
+
+FORGOTTEN_SLASH = ("help", "ajuda", "exit", "quit", "sair")
+"""Words that a newcomer types for the prompt, and not for the channel."""
+OUTAGES = ("no_quorum", "no_coordinator", "silence", "unknown")
+"""Error codes of a cluster that cannot serve at the moment."""
+READING = ("history", "search", "users", "channels", "export", "status", "members", "election")
+"""Commands that store nothing, so their failure must not speak of storing."""
+SENDING = ("", "publish", "me")
+"""Commands that say themselves what may have become of their message."""
+
+
+def execute(session: ChatSession, line: str) -> Result:
+    """Execute a line and return the result; raise one of `FAILURES` if it fails."""
+    session.sharing.act()
+    session.arrivals.follow_changes()
+    question, session.question = session.question, ""
+    if question and comparable(line) in YES:
+        line = question
+    answered = answer_banner(session, line)
+    if isinstance(answered, Done):
+        return answered
+    line = answered
+    parsed = _understood(session, parse(line))
+    word = comparable(line.strip())
+    if session.is_watched and not parsed.command.name and word in FORGOTTEN_SLASH and line != question:
+        session.question = line
+        return Done(_("Commands begin with a slash: /{word}. To send the word itself, type it again.", word=word))
+    if parsed.command.name == "invite" and session.control is not None and offer(session, postponed=line):
+        return Done(_("The people whom you invite can write under any name that is not protected."))
+    try:
+        result = _call(session, parsed)
+    except RefusedError as error:
+        if error.rule != "channel_unknown" or parsed.command.name or not _follow_rename(session):
+            raise _explained(error, session, parsed.arguments) from None
+        return execute(session, line)
+    except UnreachableError as error:
+        if error.rule != NO_REFERENCE or session.control is None:
+            raise
+        # This prompt got the address from the cluster itself.
+        sentence = _("The reference does not answer: type /why down reference, or try again in a moment.")
+        raise UnreachableError(sentence, error.code, error.rule) from None
+    if isinstance(result, Messages):
+        session.seen.extend(result.messages)
+    return result
+
+
+def _call(session: ChatSession, parsed: Parsed) -> Result:
+    """Run a command. If the cluster cannot serve it, say what that means for this command."""
+    name = parsed.command.name
+    try:
+        return parsed.command.handler(session, **parsed.arguments)
+    except ClientError as error:
+        if (error.code not in OUTAGES and error.rule != NO_REFERENCE) or isinstance(error, GivenUpError):
+            raise
+        if name == "login" and session.is_watched and not session.user and "user" in parsed.arguments:
+            session.postponed_login = parsed.arguments["user"]
+            cause = _("The cluster cannot store anything yet.") if isinstance(error, RefusedError) else str(error)
+            raise _outage(error, " ".join([cause, _("You will be logged in as soon as it works.")])) from None
+        if session.is_watched and session.cluster.is_unreachable and name not in SENDING:
+            doubt = (
+                _("The command may still be carried out.") if error.code == "unknown" and name not in READING else ""
+            )
+            raise _outage(error, f"{session.cluster.trouble.removesuffix('.')}. {doubt}".strip()) from None
+        if name in READING and isinstance(error, RefusedError):
+            raise _outage(
+                error,
+                _("The servers cannot answer: they have no coordinator. Type /status to see which are missing."),
+            ) from None
+        raise
+
+
+def _outage(error: ClientError, sentence: str) -> ClientError:
+    """Return an error with a final sentence, and with the code and the exit status of `error`."""
+    made = ClientError(sentence, error.code, error.rule)
+    made.status = error.status
+    return made
+
+
+def unsent(line: str, error: Exception) -> list[str]:
+    """Return a warning that a message was not sent, or may not have been sent.
+
+    Return an empty list if the line was a command or a code.
+    """
+    if is_command(line) or not line.strip() or isinstance(error, CodeError) or without_codes(line) != line:
+        return []
+    text = line.strip()
+    is_unknown = isinstance(error, ClientError) and error.code == "unknown"
+    return [
+        _("This message may not have been sent: {text}", text=text) if is_unknown else _("Not sent: {text}", text=text)
+    ]
+
+
+def _follow_rename(session: ChatSession) -> bool:
+    former, new = session.place, session.chat.renamed_channels().get(session.place)
+    if new is None:
+        return False
+    session.arrivals.follow_rename(former, new)
+    return session.place != former
+
+
+def _understood(session: ChatSession, parsed: Parsed) -> Parsed:
+    """Guess what the user meant by a line that cannot be sent as a message: a command without its slash, or a user
+    name."""
+    if parsed.command.name or (session.user and session.place):
+        return parsed
+    text = parsed.arguments["text"]
+    with suppress(ChatError):
+        command = parse(f"/{text}")
+        if command.command.name:
+            return command
+    if session.user or not session.asks_name:
+        return parsed
+    session.home = session.home or ""
+    return parse(login_line(text))
+
+
+def _explained(error: RefusedError, session: ChatSession, arguments: dict[str, str]) -> RefusedError:
+    """Return a server's error in the user's language. If a name was mistyped, suggest the right one."""
+    place = arguments.get("channel") or arguments.get("place", "")
+    typed = arguments.get("user") or arguments.get("server") or (place or session.place).removeprefix("@")
+    name = session.user if error.rule == "sender_unknown" else typed
+    ours = explained(error, name)
+    if error.rule == "channel_unknown":
+        ours = RefusedError(
+            _("There is no channel '{name}': type /channels to see all channels.", name=name), error.code, error.rule
+        )
+    if error.rule == "user_unknown":
+        ours = RefusedError(
+            _("There is no user '{name}': type /users to see all users.", name=name), error.code, error.rule
+        )
+    known = {"channel_unknown": session.known.channels, "user_unknown": session.known.users}
+    if error.code == "no_quorum":
+        sentence = _(
+            "The servers that can reach each other are not a majority, so nothing was stored. Type /status to see "
+            "which are missing."
+        )
+        ours = RefusedError(sentence, error.code, error.rule)
+    # We may still know the refused name, if somebody else has just renamed or deleted that channel.
+    near = nearest(typed, (one for one in known.get(error.rule, ()) if one != typed))
+    if not near:
+        return ours
+    return RefusedError(_("{error} Did you mean {near}?", error=ours, near=near), error.code, error.rule)

@@ -1,0 +1,209 @@
+"""Parses a line into a command and its arguments."""
+
+from __future__ import annotations
+
+import re
+from itertools import zip_longest
+from textwrap import shorten
+from typing import Literal
+
+import msgspec
+
+from coreto.prompt.commands import BY_NAME, PLAIN_TEXT, command_named
+from coreto.prompt.errors import ChatError, UsageError, refused
+from coreto.prompt.interpreter.command_definition import QUOTES, Argument, Command
+from coreto.prompt.interpreter.name_suggestions import nearest
+from coreto.texts import _
+from coreto.texts.user_text import HIDDEN, bare, join_surrogates, with_hyphens
+from coreto.wire.limits import HISTORY_ROWS_MAX
+from coreto.wire.names import clean_channel, clean_name, clean_text, printable
+from coreto.wire.refusal import RefusalError
+
+_WORD = re.compile(r'(@?)["“”„]([^"“”„]*)["“”](?=\s|$)|(\S+)')
+"""A word, or a name with spaces in double quotes of any shape; @ may come before the quotes."""
+
+
+_CLEARING = ("clear", "cls", "limpar", "limpa")
+REST_SHOWN = 40
+"""Maximum letters of the wrong input that an error repeats."""
+
+
+Lane = Literal["chat", "cluster", "here", "leave"]
+"""The lane of a command (see `lanes`): `chat` needs a majority of the servers, `cluster` any server, `here` none;
+`leave` ends the prompt."""
+_LANES: dict[str, Lane] = {
+    **dict.fromkeys(("who", "unread", "read", "log"), "here"),
+    "invite": "cluster",
+    "quit": "leave",
+}
+"""The lanes of some commands. For all other commands, the group decides."""
+_LANES_OF_GROUPS: dict[str, Lane] = {"chat": "chat", "more": "chat", "teach": "chat", "cluster": "cluster"}
+
+
+class Parsed(msgspec.Struct, frozen=True):
+    """A command and its arguments."""
+
+    command: Command
+    arguments: dict[str, str]
+
+
+def is_command(line: str) -> bool:
+    """Whether a line is a command. Lines such as `//` and `/home/ana` are messages."""
+    first = bare(line).split(maxsplit=1)[:1]
+    return bool(first) and first[0].startswith("/") and "/" not in first[0][1:]
+
+
+def separate(typed: str) -> list[str]:
+    """Split pasted input into lines if several of them are commands. Otherwise return the input as a single item."""
+    first, *others = typed.strip().splitlines() or [""]
+    return [first, *others] if is_command(first) and any(map(is_command, others)) else [typed]
+
+
+def lane_of(line: str) -> Lane:
+    """Return the lane that executes a line (see the module `lanes`)."""
+    command = command_named(bare(line).split(maxsplit=1)[0][1:]) if is_command(line) else PLAIN_TEXT
+    if command is None:
+        return "here"
+    return _LANES.get(command.name) or _LANES_OF_GROUPS.get(command.group, "here")
+
+
+def parse(line: str) -> Parsed:
+    line = join_surrogates(line)
+    line = bare(line) if is_command(line) else line.strip()
+    if not is_command(line):
+        text = line[1:] if line.startswith("//") else line
+        return Parsed(PLAIN_TEXT, {"text": _cleaned(PLAIN_TEXT.arguments[0], text)})
+    name, _space, rest = _split(line[1:])
+    command = command_named(name)
+    if command is None:
+        raise _unknown(printable(name))
+    if command.name == "quit" and name.lower() != "quit" and rest:  # `/sair geral`, `/exit geral`
+        command = BY_NAME["leave"]
+    return Parsed(command, arguments_in(command, rest))
+
+
+def _split(line: str) -> tuple[str, str, str]:
+    """Like `str.partition`, but at any white space."""
+    found = re.search(r"\s+", line)
+    return (line, "", "") if found is None else (line[: found.start()], found.group(), line[found.end() :])
+
+
+def arguments_in(command: Command, rest: str) -> dict[str, str]:
+    arguments = {}
+    for argument, following in zip_longest(command.arguments, command.arguments[1:]):
+        if following is not None and _is_left_out(argument, following, rest):
+            continue
+        if argument.rest or (following is None and _is_whole_name(argument, rest)):
+            value, rest = rest, ""
+        else:
+            value, rest = _word(rest)
+        if value:
+            arguments[argument.name] = _cleaned(argument, value)
+        elif not argument.optional:
+            raise UsageError(
+                _("Something is missing: {usage}. For example: {example}", usage=command.usage, example=command.example)
+            )
+    if rest and not command.arguments:
+        raise UsageError(_("{usage} takes no arguments.", usage=command.usage))
+    if rest:
+        raise UsageError(
+            _(
+                "Leave out '{rest}': the command is {usage}. A name with spaces goes in \"double quotes\".",
+                rest=shorten(printable(rest), REST_SHOWN, placeholder="…"),
+                usage=command.usage,
+            )
+        )
+    return arguments
+
+
+def _is_left_out(argument: Argument, following: Argument, rest: str) -> bool:
+    """Whether the user omitted an optional argument, and typed the one after it."""
+    if not argument.optional:
+        return False
+    if following.kind == "address":
+        return rest[:1].isdecimal()
+    if argument.kind == "number":
+        return following.kind == "choice" and rest.lower() in following.choices
+    return argument.kind == "place" and following.kind == "number" and rest.isascii() and rest.isdecimal()
+
+
+def _is_whole_name(argument: Argument, rest: str) -> bool:
+    """Whether the rest of the line is one user name without quotes, perhaps with spaces."""
+    is_person = argument.kind == "user" or (argument.kind == "place" and rest.startswith("@"))
+    return is_person and _WORD.match(rest) is not None and not any(quote in rest for quote in QUOTES)
+
+
+def _word(rest: str) -> tuple[str, str]:
+    found = _WORD.match(rest)
+    if found is None:
+        return "", rest
+    at, quoted, bare = found.groups()
+    return (bare or at + quoted).strip(HIDDEN), rest[found.end() :].lstrip()
+
+
+def _cleaned(argument: Argument, value: str) -> str:
+    """Return the canonical form of a value. The servers compare names exactly."""
+    try:
+        match argument.kind:
+            case "text" | "phrase" | "moment":
+                return clean_text(value)
+            case "user":
+                return clean_name(value.removeprefix("@"))
+            case "server":
+                return clean_name(value)
+            case "channel":
+                return clean_channel(value)
+            case "place":
+                return f"@{clean_name(value[1:])}" if value.startswith("@") else clean_channel(value)
+            case "number":
+                return _number(value)
+            case "choice":
+                return _choice(argument, value)
+            case "roles" | "amount" | "options":
+                return with_hyphens(value)
+            case _:
+                return value
+    except RefusalError as refusal:
+        raise refused(refusal) from None
+
+
+def _number(value: str) -> str:
+    if not value.isdecimal() or not value.isascii() or not 1 <= int(value[:9]) <= HISTORY_ROWS_MAX:
+        raise UsageError(
+            _(
+                "Type a number from 1 to {limit}, not '{value}'.",
+                value=shorten(value, REST_SHOWN, placeholder="…"),
+                limit=HISTORY_ROWS_MAX,
+            )
+        )
+    return value
+
+
+def _choice(argument: Argument, value: str) -> str:
+    if value.lower() in argument.choices:
+        return value.lower()
+    raise UsageError(
+        _("'{value}' is not one of these: {choices}.", value=printable(value), choices=", ".join(argument.choices))
+    )
+
+
+def _unknown(name: str) -> ChatError:
+    if name.lower() in _CLEARING:
+        return UsageError(_("There is no command /{name}: to clear the screen, press Ctrl-L.", name=name))
+    near = BY_NAME.get(nearest(name, BY_NAME))
+    if near is not None:
+        return UsageError(
+            _(
+                "There is no command /{name}. Did you mean /{near}? For example: {example}",
+                name=name,
+                near=near.name,
+                example=near.example,
+            )
+        )
+    return UsageError(
+        _(
+            "There is no command /{name}: type /help for the list, or begin with // to send a message that starts with "
+            "a slash.",
+            name=name,
+        )
+    )

@@ -1,0 +1,1 @@
+"""Protected names at the prompt."""

@@ -1,0 +1,201 @@
+"""Protected names at the prompt: logging in with a code, the question whether to protect, and showing a code."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from coreto.client.errors import ClientError, RefusedError
+from coreto.net.security import is_open
+from coreto.output.results import Done
+from coreto.prompt.interpreter.command_definition import BY_NAME, command_named
+from coreto.prompt.names.dialogue import CodeError, without_codes
+from coreto.prompt.session import ChatSession
+from coreto.texts import SENTENCES, _
+from coreto.wire.name_codes import CODE, code_in
+from coreto.wire.names import comparable
+
+YES = ("yes", "y", "sim", "s")
+"""Answers with which the user confirms a command."""
+NO = ("no", "n", "nao")
+
+
+def answer_banner(session: ChatSession, line: str) -> str | Done:
+    """Close the banner. Return the line to execute, without any code, or the result if the line was only an answer."""
+    names, typed = session.names, line.strip()
+    banner, awaited, is_offering, postponed = names.banner, names.awaited, names.is_offering, names.postponed
+    names.close()
+    if typed != names.warned:
+        names.warned = ""
+    if is_offering and comparable(typed) in ("", *YES, *NO):
+        done = Done(_stays_open()) if comparable(typed) in NO else protect(session)
+        session.typed.extend([postponed] if postponed else [])
+        return done
+    if is_offering:
+        session.notices.add(_stays_open())
+    if banner and not typed:
+        return Done(_("You can choose another name with /login.") if awaited else _("The code is no longer shown."))
+    if awaited and not typed.startswith("/"):
+        if not code_in(typed):
+            names.ask_code(awaited)
+            raise CodeError(_(SENTENCES["name_code_form"]))
+        names.typed_code = code_in(typed)
+        return login_line(awaited)
+    return _take_code(session, typed) if without_codes(typed) != typed else line
+
+
+def login_line(user: str) -> str:
+    return f'/login "{user}"' if '"' not in user else f"/login {user}"
+
+
+def _take_code(session: ChatSession, line: str) -> str:
+    first, *others = line.split()
+    if first.startswith("/") and command_named(first[1:]) is BY_NAME["login"] and len(others) > 1:
+        if not code_in(line):
+            raise CodeError(_(SENTENCES["name_code_form"]))
+        session.names.typed_code = code_in(line)
+        return CODE.sub("", line)
+    if code_in(line):
+        raise CodeError(
+            _(
+                "This looks like the code of a name, so it was not sent: enter the name first, and the code when you "
+                "are asked for it."
+            )
+        )
+    return line
+
+
+def _stays_open() -> str:
+    return _("Your name is not protected: anybody can use it. To protect it later, type /protect.")
+
+
+def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
+    """Log in with the typed or remembered code, if there is one. If the name needs another, ask for it."""
+    chat, memory = session.chat, session.memory
+    typed, session.names.typed_code = session.names.typed_code, ""
+    if code := typed or chat.codes.of(user) or (memory.code_of(user) if memory else ""):
+        try:
+            _keep(session, user, chat.protect(user, code))  # the teacher may have freed the name
+        except RefusedError as refusal:
+            if refusal.code not in ("refused", "bad_request"):
+                raise
+            chat.codes.forget(user)  # the login says whether the name can be used without it
+    try:
+        return chat.login(user)
+    except RefusedError as refusal:
+        if refusal.rule == "name_protected":
+            session.names.ask_code(user)
+        raise
+
+
+def _keep(session: ChatSession, user: str, code: str) -> None:
+    if session.memory is not None:
+        session.memory.keep_code(user, code)
+
+
+def about_name(session: ChatSession, *, is_first: bool) -> str:
+    """Return what the greeting says about the user's name. In a cluster that others reach, offer to protect it."""
+    user = session.user
+    if session.chat.codes.of(user):
+        return _("Your name is protected; on a shared machine, leave with /logout.")
+    with suppress(ClientError):
+        protected = session.chat.protected_names()
+        if user in protected or (
+            session.names.is_with_person and (protected or _is_reachable(session)) and offer(session)
+        ):
+            return ""
+    if not is_first:
+        return ""
+    return _("There is no password: anybody who logs in as {user} sees {user}'s messages.", user=user)
+
+
+def _is_reachable(session: ChatSession) -> bool:
+    return is_open(str(session.control.info()["broker"]) if session.control else session.chat.address)
+
+
+def offer(session: ChatSession, postponed: str = "") -> bool:
+    """Ask a person once whether to protect their name; return whether the question is asked now."""
+    names, user = session.names, session.user
+    if not names.is_with_person or not user or user in names.offered:
+        return False
+    try:
+        if session.chat.is_protected(user):
+            return False
+    except ClientError:
+        return False  # an invitation must not depend on a majority
+    names.offered.add(user)
+    names.is_offering, names.postponed = True, postponed
+    names.banner = _("Protect the name {user}, so that only you can use it? Enter for yes, n for no.", user=user)
+    return True
+
+
+def protect(session: ChatSession) -> Done:
+    """Protect the user's name. If it is protected already, show its code."""
+    user, chat = session.require_user(), session.chat
+    was_protected = user in chat.protected_names()
+    try:
+        code = chat.protect(user)
+    except RefusedError as refusal:
+        if refusal.rule != "name_protected" or session.control is None:
+            raise
+        return Done(_("{user} was protected in another window. For a new code, type /class code {user}.", user=user))
+    _keep(session, user, code)
+    if was_protected or not session.names.is_with_person:
+        return _warning(session, "/protect") or _show(session, user, code)
+    return Done(
+        _(
+            "The name {user} is protected. For another device, /protect shows its code. On a shared machine, leave "
+            "with /logout.",
+            user=user,
+        )
+    )
+
+
+def renew_code(session: ChatSession, user: str) -> Done:
+    if warning := _warning(session, f'/class code "{user}"'):
+        return warning
+    code = session.chat.renew_code(user)
+    if user == session.user:
+        session.chat.codes.keep(user, code)
+        _keep(session, user, code)
+    return _show(session, user, code)
+
+
+def forget_code(session: ChatSession, user: str) -> None:
+    """Remove a code from this machine. Show it one last time, unless this window may be on a projector."""
+    code = session.chat.codes.of(user)
+    session.chat.codes.forget(user)
+    _keep(session, user, "")
+    if code and session.names.is_with_person and session.control is None:
+        session.names.banner = _(
+            "Note down your code, which this machine has forgotten: {code} (Enter hides it)", code=code
+        )
+
+
+def _warning(session: ChatSession, line: str) -> Done | None:
+    """In the teacher's window, ask before `line` shows a code."""
+    names = session.names
+    if session.control is None or not (names.is_with_person or session.interactive) or names.warned == line:
+        names.warned = ""
+        return None
+    session.question = names.warned = line
+    return Done(_("Anybody who sees the code can use the name. Turn off the projector, then answer yes."))
+
+
+def _show(session: ChatSession, user: str, code: str) -> Done:
+    if not session.names.is_with_person:
+        return Done(_("The code of {user} is {code}", user=user, code=code))
+    session.names.banner = _("The code of {user} is {code} (Enter hides it)", user=user, code=code)
+    return Done(_("On the other device, log in as {user}, and then type this code.", user=user))
+
+
+def privacy_of(session: ChatSession, peer: str) -> str:
+    """Say whether a direct message to `peer` is private. Say nothing to a script, or if nobody protects a name."""
+    try:
+        protected = session.chat.protected_names() if session.names.is_with_person else ()
+    except ClientError:
+        return ""
+    if peer in protected:
+        return _("Messages to {user} are private.", user=peer)
+    return _("Messages to {user} are not private, because that name is not protected.", user=peer) if protected else ""

@@ -1,0 +1,1 @@
+"""The prompt's input and output: a full terminal, or plain lines."""

@@ -1,0 +1,40 @@
+"""Collects the output of the rest of the program while a prompt is using the terminal.
+
+With prompt-toolkit's own `patch_stdout`, the output could land in the middle of the line that is being typed.
+"""
+
+from __future__ import annotations
+
+import io
+import threading
+from collections import deque
+
+KEPT_MAX = 1_000
+"""Maximum lines kept between two repaints; the oldest are dropped first."""
+
+
+class CapturedOutput(io.TextIOBase):
+    """Replaces standard output and standard error; any thread may write to it."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._lock = threading.Lock()
+        self._rest = ""
+        self._lines: deque[str] = deque(maxlen=KEPT_MAX)
+
+    def write(self, text: str) -> int:
+        with self._lock:
+            *lines, self._rest = (self._rest + text).split("\n")
+            self._lines.extend(lines)
+        return len(text)
+
+    def isatty(self) -> bool:
+        """Return True, because the text will be written to a terminal."""
+        return True
+
+    def take(self) -> list[str]:
+        """Return the complete lines printed since the last call."""
+        with self._lock:
+            lines = list(self._lines)
+            self._lines.clear()
+            return lines

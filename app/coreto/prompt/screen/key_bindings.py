@@ -1,0 +1,136 @@
+"""The key bindings of the prompt: completion, history, Ctrl-C."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from prompt_toolkit.auto_suggest import AutoSuggest, Suggestion
+from prompt_toolkit.buffer import Buffer
+from prompt_toolkit.completion import CompleteEvent, Completer, Completion
+from prompt_toolkit.document import Document
+from prompt_toolkit.history import FileHistory, History, InMemoryHistory
+from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
+from prompt_toolkit.search import stop_search
+
+from coreto.prompt.interpreter.completion import suggest
+from coreto.prompt.session import ChatSession
+from coreto.store.files import OWNER_ONLY_FILE, make_folder
+from coreto.texts import _
+
+SUGGESTED_FROM = 500
+"""Number of earlier lines that are searched for a suggestion."""
+
+
+class EarlierCommands(AutoSuggest):
+    """Suggests the rest of the latest command that begins with the typed text."""
+
+    def get_suggestion(self, buffer: Buffer, document: Document) -> Suggestion | None:
+        if not document.text.startswith("/"):
+            return None
+        lines = reversed(buffer.history.get_strings()[-SUGGESTED_FROM:])
+        return next((Suggestion(line[len(document.text) :]) for line in lines if line.startswith(document.text)), None)
+
+
+class NameCompleter(Completer):
+    """Passes the suggestions of `completion` to prompt-toolkit."""
+
+    def __init__(self, session: ChatSession) -> None:
+        self._session = session
+
+    def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
+        for suggestion in suggest(document.text_before_cursor, self._session.known, self._session.cluster.servers):
+            yield Completion(suggestion.insert, -suggestion.replaces, display_meta=suggestion.note)
+
+
+class _StoredHistory(FileHistory):
+    """Typed lines in a file. While the file cannot be written, they are only remembered until the prompt closes."""
+
+    def __init__(self, path: Path, warn: Callable[[str], None]) -> None:
+        super().__init__(path)
+        self._path = path
+        self._warn = warn
+        self._has_warned = False
+
+    def load_history_strings(self) -> Iterable[str]:
+        try:
+            return super().load_history_strings()
+        except OSError:
+            return ()
+
+    def store_string(self, string: str) -> None:
+        try:
+            _create(self._path)
+            super().store_string(string)
+        except OSError as error:
+            if not self._has_warned:
+                self._has_warned = True
+                self._warn(
+                    _(
+                        "What you type cannot be saved in {file} ({error}). The chat works without that.",
+                        file=self._path,
+                        error=error.strerror,
+                    )
+                )
+
+
+def _create(path: Path) -> None:
+    make_folder(path.parent)
+    path.touch(OWNER_ONLY_FILE)  # it holds private messages
+
+
+def typed_history(path: Path | None, warn: Callable[[str], None]) -> History:
+    """Return the history of typed lines. If `path` is None, the history is not stored."""
+    if path is None:
+        return InMemoryHistory()
+    with suppress(OSError):  # the first typed line reports it
+        _create(path)
+    return _StoredHistory(path, warn)
+
+
+class WithoutSecrets(History):
+    """Keeps some lines out of another history."""
+
+    def __init__(self, history: History, is_secret: Callable[[str], bool]) -> None:
+        super().__init__()
+        self._history = history
+        self._is_secret = is_secret
+
+    def load_history_strings(self) -> Iterable[str]:
+        return self._history.load_history_strings()
+
+    def append_string(self, string: str) -> None:
+        if not self._is_secret(string):
+            super().append_string(string)
+
+    def store_string(self, string: str) -> None:
+        self._history.store_string(string)
+
+
+def key_bindings(on_empty_cancel: Callable[[], None]) -> KeyBindings:
+    """Return the key bindings of the prompt.
+
+    Ctrl-C ends a search through earlier lines. Otherwise it clears the line, or calls `on_empty_cancel` if the line is
+    empty.
+    """
+    bindings = KeyBindings()
+
+    @bindings.add("c-c")
+    def _clear(event: KeyPressEvent) -> None:
+        if event.app.layout.is_searching:
+            stop_search()
+        elif event.current_buffer.text:
+            event.current_buffer.reset()
+        else:
+            on_empty_cancel()
+
+    @bindings.add("escape", "enter")
+    def _begin_line(event: KeyPressEvent) -> None:
+        event.current_buffer.insert_text("\n")
+
+    @bindings.add("c-z")
+    def _ignore(_event: KeyPressEvent) -> None:
+        """Ignore a key that would insert an invisible character."""
+
+    return bindings

@@ -1,0 +1,219 @@
+"""Line mode executes commands from one stream, and writes the results to another.
+
+Received messages are written after each command. If a user types the commands at a terminal, received messages are also
+written while the prompt waits for input.
+
+The next line is read when the current command has finished, or has waited too long for the servers: the next line might
+be the /heal that reconnects them.
+"""
+
+from __future__ import annotations
+
+import io
+import math
+import threading
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future
+from functools import partial
+from typing import Any, TextIO
+from weakref import WeakSet
+
+from coreto.output.control_characters import visible, write_lines
+from coreto.output.json_data import as_json, data_of, error_data, message_data
+from coreto.output.render import Days, paint, paint_burst, plain, render_error
+from coreto.output.results import Drawing, Facts, Leave, Result, Rows
+from coreto.output.tables import spoken_lines
+from coreto.prompt.chat.read_position_sync import SHARE_SECONDS
+from coreto.prompt.errors import FAILURES
+from coreto.prompt.interpreter.execute import execute, unsent
+from coreto.prompt.interpreter.execution_lanes import WAITING_SECONDS, Lanes
+from coreto.prompt.session import ChatSession
+from coreto.texts.user_text import bare, encoding_of, script_lines
+
+LIVE_SECONDS = 1.0
+"""Seconds between two outputs on a plain terminal."""
+LOOK_SECONDS = 3.0
+"""Seconds between two checks of the cluster."""
+SCRIPT_WAITING_SECONDS = 2.0
+"""Seconds that a script waits for a reply before it continues. This is usually enough for an election."""
+LINES_MAX = 1_000
+"""Maximum lines read while the first of them waits for the servers."""
+BURST_MESSAGES_MAX = 20
+"""Maximum messages shown in one output."""
+
+_prepared: WeakSet[io.TextIOWrapper] = WeakSet()
+
+
+class LineMode:
+    """Executes lines; `status` is the exit status of the first command that failed."""
+
+    def __init__(
+        self,
+        session: ChatSession,
+        stdout: TextIO,
+        stderr: TextIO,
+        *,
+        as_data: bool = False,
+        is_spoken: bool = False,
+    ) -> None:
+        """If `as_data` is true, write results as JSON. If `is_spoken` is true, write tables as sentences, for a screen
+        reader."""
+        self._session = session
+        self._stdout = stdout
+        self._stderr = stderr
+        self._as_data = as_data
+        self._is_spoken = is_spoken
+        patience = WAITING_SECONDS if is_spoken else SCRIPT_WAITING_SECONDS
+        self._lanes = Lanes(math.inf if as_data else patience)
+        self._running: deque[Future[None]] = deque()
+        self.left: Leave | None = None
+        """How the user left, or None before that."""
+        self._days = Days()
+        self._writing = threading.Lock()
+        self._over = threading.Event()
+        self.status = 0
+        self.has_read = False
+        """Whether there was any line to read."""
+
+    def run(self, source: TextIO, *, live: bool = False) -> int:
+        """Execute lines until the end of the stream or /quit. Blank lines and comments (#) are skipped.
+
+        `live`: whether a user types the lines.
+        """
+        session = self._session
+        helpers = [(LIVE_SECONDS, self._show_news), (LOOK_SECONDS, session.refresh), (SHARE_SECONDS, session.share)]
+        threads = [threading.Thread(target=self._repeat, args=helper, name="prompt-helper") for helper in helpers]
+        session.is_watched = live
+        try:
+            for thread in threads if live else ():
+                thread.start()
+            for line in lines_to_execute(self._noticed(prepared(source)), live=live):
+                self.submit(line)
+                self._follow()
+                if self.left is not None:
+                    break
+                session.asks_name = live  # in a script only the first line can be a name
+            if live and self.left is None:
+                self.submit("/quit")
+            while self._running:
+                self._running.popleft().result()
+            self._show_received()
+            session.stop_sharing()
+        finally:  # also after a request to stop, which must not wait for an answer
+            self._over.set()
+            session.chat.stop_looking()
+            session.chat.give_up(for_good=True)
+            self._lanes.close()
+            for thread in threads if live else ():
+                thread.join()
+        return self.status
+
+    def _noticed(self, source: TextIO) -> Iterator[str]:
+        for line in source:
+            self.has_read = True
+            if self._session.names.banner and not bare(line):  # Enter is an answer
+                self.submit("")
+            yield line
+
+    def submit(self, line: str) -> None:
+        """Execute a line after all earlier lines."""
+        self._running.append(self._lanes.submit(line, partial(self._execute, line)))
+
+    def _follow(self) -> None:
+        """Wait until it is time to read the next line. If an earlier line failed with an unexpected error, raise that
+        error."""
+        self._lanes.give_way()
+        while self._running and (self._running[0].done() or len(self._running) > LINES_MAX):
+            self._running.popleft().result()
+
+    def _execute(self, line: str) -> None:
+        """Execute a line. Called in a separate thread (see the module `lanes`)."""
+        try:
+            result = execute(self._session, line)
+            self._show(result)
+            if isinstance(result, Leave):
+                self.left = result
+        except FAILURES as error:
+            with self._writing:
+                write_failure(error, self._stdout, self._stderr, as_data=self._as_data, before=unsent(line, error))
+            self.status = self.status or error.status
+        self._session.progress = ""
+        if self._session.is_watched:  # after the next command, a notice might no longer be true
+            self._show_notices()
+        if banner := self._session.names.banner:
+            with self._writing:
+                write_lines(self._stderr, [visible(banner)])
+        self._show_received()
+        while self._session.typed:
+            self.submit(self._session.typed.popleft())
+
+    def _show(self, result: Result) -> None:
+        with self._writing:
+            if self._as_data:
+                lines = [as_json(data_of(result))]
+            elif self._is_spoken and isinstance(result, Rows | Facts | Drawing):
+                lines = spoken_lines(result)
+            else:
+                lines = plain(paint(result, days=self._days))
+            write_lines(self._stdout, lines)
+
+    def _show_received(self, most: int | None = None) -> None:
+        with self._writing:
+            messages = self._session.take_received()
+            if self._session.view.bell and any((said.mention or said.direct) and not said.own for said in messages):
+                self._stdout.write("\a")
+            if self._as_data:
+                write_lines(self._stdout, [as_json({"message": message_data(spoken)}) for spoken in messages])
+            else:
+                count = len(messages) if most is None else most
+                burst = paint_burst(messages, count, self._session.view, days=self._days)
+                write_lines(self._stdout, plain(burst))
+
+    def _repeat(self, seconds: float, work: Callable[[], None]) -> None:
+        while not self._over.wait(seconds):
+            work()
+
+    def _show_news(self) -> None:
+        if login := self._session.take_postponed_login():
+            self.submit(login)
+        self._show_received(BURST_MESSAGES_MAX)
+        self._show_notices()
+
+    def _show_notices(self) -> None:
+        with self._writing:
+            write_lines(self._stderr, map(visible, self._session.notices.take_news()))
+
+
+def lines_to_execute(lines: Iterable[str], *, live: bool) -> Iterator[str]:
+    """Skip blank lines and comments. `live`: whether a user types the lines; a script may be copied from a page."""
+    return (line for line in (lines if live else script_lines(lines)) if bare(line) and not bare(line).startswith("#"))
+
+
+def write_failure(
+    error: Any,  # noqa: ANN401 -- one of FAILURES, which all have a status
+    stdout: TextIO,
+    stderr: TextIO,
+    *,
+    as_data: bool,
+    before: Iterable[str] = (),
+    columns: int = 0,
+) -> None:
+    """Write why a line has failed: as JSON among the results, else as sentences after `before`."""
+    if as_data:
+        write_lines(stdout, [as_json(error_data(error, error.status))])
+    else:
+        write_lines(stderr, [*map(visible, before), *render_error(error, columns)])
+
+
+def prepared(source: TextIO) -> TextIO:
+    """Make a stream accept invalid bytes, and UTF-16 from Windows."""
+    if not isinstance(source, io.TextIOWrapper) or source in _prepared:
+        return source  # a prompt before /up has read from it, and its encoding can no longer be changed
+    _prepared.add(source)
+    source.reconfigure(errors="surrogateescape")
+    if not source.isatty() and isinstance(source.buffer, io.BufferedReader):
+        encoding = encoding_of(source.buffer.peek(4))
+        if encoding != "utf-8":
+            source.reconfigure(encoding=encoding, errors="surrogateescape")
+    return source

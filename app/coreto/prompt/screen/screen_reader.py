@@ -1,0 +1,61 @@
+"""Offers line mode when Coreto starts for the first time, if a screen reader is on."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from pathlib import Path
+from typing import TextIO
+
+from coreto.output.control_characters import write_lines
+from coreto.texts import _
+
+ANSWER_SECONDS = 1.0
+"""Maximum wait for the system's answer."""
+_ASK = {
+    "linux": ("gsettings", "get", "org.gnome.desktop.a11y.applications", "screen-reader-enabled"),
+    "darwin": ("defaults", "read", "com.apple.universalaccess", "voiceOverOnOffKey"),
+}
+"""The command that reports whether a screen reader is on, for each system."""
+_GET_SCREEN_READER = 0x46
+"""SPI_GETSCREENREADER of the Windows API."""
+
+
+def prefers_plain(file: Path | None, history: Path | None, stdin: TextIO, stderr: TextIO) -> bool:
+    """Return whether the user prefers line mode. If a screen reader is on and there is no `history` yet, ask the user.
+
+    The file `file` exists if the user has chosen line mode.
+    """
+    if file is None or file.exists():
+        return file is not None
+    if (history and history.exists()) or not is_screen_reader_on():
+        return False
+    write_lines(
+        stderr, [_("A screen reader is on. Should Coreto print plain lines, and turn tables into sentences? (y/n)")]
+    )
+    if not stdin.readline().strip().lower().startswith(("y", "s")):  # yes, sim
+        return False
+    with suppress(OSError):  # the question is asked again next time
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    return True
+
+
+def is_screen_reader_on() -> bool:
+    """Whether the system reports that a screen reader is on."""
+    if sys.platform == "win32":
+        import ctypes
+
+        found = ctypes.c_int(0)
+        ctypes.windll.user32.SystemParametersInfoW(_GET_SCREEN_READER, 0, ctypes.byref(found), 0)
+        return bool(found.value)
+    import subprocess
+
+    command = _ASK.get(sys.platform)
+    if command is None:
+        return False
+    try:
+        done = subprocess.run(command, capture_output=True, text=True, timeout=ANSWER_SECONDS, check=False)
+    except (OSError, subprocess.SubprocessError):
+        return False
+    return done.stdout.strip() in ("true", "1")

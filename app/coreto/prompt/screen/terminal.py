@@ -1,0 +1,376 @@
+"""The prompt in a terminal: messages appear above the input line, and nothing blocks typing.
+
+Theory of operation. The event loop of prompt-toolkit only handles the terminal. Commands are executed in separate
+threads (see the module `lanes`). Another thread checks the cluster regularly, and one more synchronizes the read
+positions with other prompts.
+
+At most ten times a second, the input line is removed, the new messages are written, and the input line is drawn again
+below them. The terminal remains in raw mode, so that no keystroke is lost.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+from collections.abc import Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, redirect_stderr, redirect_stdout
+from functools import lru_cache, partial
+from itertools import groupby
+from operator import itemgetter
+from pathlib import Path
+from typing import Any
+
+from prompt_toolkit import PromptSession
+from prompt_toolkit.application import Application, create_app_session
+from prompt_toolkit.data_structures import Point
+from prompt_toolkit.filters import Condition
+from prompt_toolkit.formatted_text import ANSI, FormattedText, StyleAndTextTuples, to_formatted_text
+from prompt_toolkit.input import Input
+from prompt_toolkit.output import ColorDepth, Output
+from prompt_toolkit.renderer import print_formatted_text
+from prompt_toolkit.styles import Style
+
+from coreto.output.control_characters import visible
+from coreto.output.line_wrapping import INDENT, Line, fold_line
+from coreto.output.render import Days, paint, paint_burst, paint_error, paint_sentence, paint_spoken
+from coreto.output.results import Leave, Result, Sent
+from coreto.output.styles import STYLES
+from coreto.output.tables import folded
+from coreto.prompt.chat.read_position_sync import SHARE_SECONDS
+from coreto.prompt.errors import FAILURES
+from coreto.prompt.interpreter.completion import is_offered
+from coreto.prompt.interpreter.execute import execute, unsent
+from coreto.prompt.interpreter.execution_lanes import Lanes
+from coreto.prompt.interpreter.parse import is_command, separate
+from coreto.prompt.names.dialogue import without_codes
+from coreto.prompt.screen.captured_output import CapturedOutput
+from coreto.prompt.screen.key_bindings import (
+    EarlierCommands,
+    NameCompleter,
+    WithoutSecrets,
+    key_bindings,
+    typed_history,
+)
+from coreto.prompt.screen.status_line import status_line
+from coreto.prompt.session import ChatSession
+from coreto.texts import _
+from coreto.texts.user_text import HIDDEN, bare
+
+REPAINT_SECONDS = 0.1
+"""Seconds between two repaints."""
+
+BURST_MESSAGES_MAX = 20
+"""Maximum messages shown at each repaint."""
+
+ARRIVALS_MAX = 2_000
+"""Maximum messages processed for one repaint; the others wait for the next repaint."""
+
+REFRESH_SECONDS = 2.0
+"""Seconds between two checks of the cluster."""
+
+NAMES_EVERY = 15
+"""Number of checks between two requests for the names of users and channels."""
+
+HELPERS = ("look", "places")
+"""Names of the threads that do not execute commands."""
+
+
+class TerminalPrompt:
+    """Reads lines from a terminal and executes them until the user leaves."""
+
+    def __init__(
+        self,
+        session: ChatSession,
+        *,
+        terminal_input: Input,
+        terminal_output: Output,
+        history_file: Path | None = None,
+        no_color: bool = False,
+    ) -> None:
+        self._session = session
+        self._input = terminal_input
+        self._output = terminal_output
+        self._history_file = history_file
+        self._color_depth = ColorDepth.DEPTH_1_BIT if no_color else None
+        self._style = Style.from_dict(STYLES)
+        self._printed = CapturedOutput()
+        self._days = Days()
+        self.left: Leave | None = None
+        """How the user left the prompt; None if the prompt is still running."""
+        self._lanes = Lanes()
+        self._drawn = FormattedText()
+        """The status line and the question, as they are on the screen."""
+
+    def run(self, first_lines: list[str], first_commands: list[str]) -> int:
+        """Run the prompt until the user leaves, and return the exit status.
+
+        `first_lines` are shown first, then `first_commands` are executed.
+        """
+        session = create_app_session(input=self._input, output=self._output)
+        # Without raw mode, the terminal would echo what the user types between two prompts.
+        printed = self._printed
+        with session, redirect_stdout(printed), redirect_stderr(printed), self._input.raw_mode():
+            asyncio.run(self._live(first_lines, first_commands))
+        sys.stderr.writelines(f"{line}\n" for line in printed.take())
+        return 0
+
+    async def _live(self, first_lines: list[str], first_commands: list[str]) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._loop.set_exception_handler(_report_error)
+        self._prompt = self._make_prompt()
+        self._say("", *first_lines)
+        with ExitStack() as stack:
+            threads = {name: stack.enter_context(ThreadPoolExecutor(1, f"prompt-{name}")) for name in HELPERS}
+            try:
+                async with asyncio.TaskGroup() as self._tasks:
+                    self._lines: set[asyncio.Task[None]] = set()
+                    for command in first_commands:
+                        self._submit(command, is_shown=False)
+                    helpers = [self._paint_all(), self._look_around(threads["look"]), self._share(threads["places"])]
+                    running = [self._tasks.create_task(helper) for helper in helpers]
+                    await self._read_all()
+                    while self._lines:
+                        await asyncio.wait(self._lines)
+                    await asyncio.to_thread(self._session.stop_sharing)
+                    for helper in running:
+                        helper.cancel()
+            finally:  # also if the program is stopped, which must not wait for a reply
+                if self.left is None or self.left.follow != "plain":
+                    self._session.chat.stop_looking()
+                    self._session.chat.give_up(for_good=True)
+                self._lanes.close()
+        self._paint()
+
+    # Reading.
+
+    async def _read_all(self) -> None:
+        while self.left is None:
+            try:
+                # Signals are handled outside the prompt; Ctrl-C arrives here as a key.
+                line = await self._prompt.prompt_async(handle_sigint=False)
+            except EOFError:
+                if self.left is None and not self._lanes.is_busy("leave"):
+                    self._submit("/quit", is_shown=False)
+                    continue
+                if self._lanes.is_busy("chat"):  # Ctrl-D again: the user does not want to wait
+                    self._cancel_commands()
+                return
+            for part in separate(line):
+                if bare(part) or (self._session.names.banner):
+                    self._submit(part)
+
+    def _submit(self, line: str, *, is_shown: bool = True) -> None:
+        async def end() -> None:
+            await asyncio.wrap_future(executed)
+
+        executed = self._lanes.submit(line, partial(self._execute, line, is_shown=is_shown))
+        task = self._tasks.create_task(end())
+        self._lines.add(task)
+        task.add_done_callback(self._lines.discard)
+
+    def _cancel_commands(self) -> None:
+        """Handle Ctrl-C on an empty line: cancel the current command and the commands that wait for it."""
+        if not self._lanes.is_busy("chat") and not self._lanes.is_busy("cluster"):
+            self._say("note", _("Press Ctrl-D or type /quit to leave."))
+            return
+        forgotten = self._lanes.cancel("chat") + self._lanes.cancel("cluster")
+        self._session.chat.give_up()
+        if forgotten:
+            self._say("warning", _("Commands not carried out: {count}.", count=forgotten))
+
+    # Executing.
+
+    def _execute(self, line: str, *, is_shown: bool) -> None:
+        """Execute a line. Called in a separate thread, not in the event loop."""
+        if is_shown:
+            self._loop.call_soon_threadsafe(self._echo, line)
+        outcome: Result | Exception
+        try:
+            outcome = execute(self._session, line)
+        except FAILURES as error:
+            outcome = error
+        self._loop.call_soon_threadsafe(self._show, line, outcome)
+
+    def _echo(self, line: str) -> None:
+        """Keep a command visible above the input."""
+        if is_command(line):
+            self._say("typed", f"{visible(self._session.user)}> {without_codes(line).strip(HIDDEN)}")
+
+    def _show(self, line: str, outcome: Result | Exception) -> None:
+        self._session.progress = ""
+        while self._session.typed:
+            self._submit(self._session.typed.popleft())
+        self._paint()  # earlier messages must appear above the result
+        if isinstance(outcome, Exception):
+            self._say("error", *unsent(line, outcome))
+            self._write(paint_error(outcome, self._columns()))
+            return
+        self._write(self._painted(outcome))
+        if isinstance(outcome, Leave):
+            self.left = outcome
+            if self._prompt.app.is_running:
+                self._prompt.app.exit(exception=EOFError)
+
+    def _painted(self, outcome: Result) -> list[Line]:
+        view, place, columns = self._session.view, self._session.place, self._columns()
+        if isinstance(outcome, Sent) and outcome.spoken.direct and not outcome.follows:
+            return paint_spoken(outcome.spoken, view, place, columns)  # it does not arrive through the subscription
+        return paint(outcome, view, place, columns, self._days)
+
+    # Received messages.
+
+    async def _paint_all(self) -> None:
+        waiting = 0
+        while True:
+            await asyncio.sleep(REPAINT_SECONDS)
+            self._paint()
+            if waiting != (waiting := self._lanes.waiting()):  # the status line shows it
+                self._prompt.app.invalidate()
+
+    def _paint(self) -> None:
+        session = self._session
+        received = session.take_received(ARRIVALS_MAX)
+        if session.view.bell and any((spoken.mention or spoken.direct) and not spoken.own for spoken in received):
+            self._output.bell()
+        news, printed_lines = session.notices.take_news(), self._printed.take()
+        if not (received or news or printed_lines):
+            return
+        columns = self._columns()
+        self._write(paint_burst(received, BURST_MESSAGES_MAX, session.view, session.place, columns, self._days))
+        self._say("warning", *news)
+        printed = [part for line in printed_lines for part in fold_line(_coloured(line), columns, INDENT)]
+        self._write_fragments([fragment for line in printed for fragment in (*line, ("", "\n"))])
+
+    async def _look_around(self, eye: ThreadPoolExecutor) -> None:
+        loop = asyncio.get_running_loop()
+        looks = 0
+        while True:
+            await loop.run_in_executor(eye, self._session.refresh)
+            if looks % NAMES_EVERY == 0:
+                await loop.run_in_executor(eye, self._session.refresh_names)
+            looks += 1
+            if login := self._session.take_postponed_login():
+                self._submit(login, is_shown=False)
+            if self._drawn != self._status():  # drawing costs more than anything else that an idle prompt does
+                self._prompt.app.invalidate()
+            await asyncio.sleep(REFRESH_SECONDS)
+
+    async def _share(self, aside: ThreadPoolExecutor) -> None:
+        while True:
+            await asyncio.sleep(SHARE_SECONDS)
+            await asyncio.get_running_loop().run_in_executor(aside, self._session.share)
+
+    # Painting.
+
+    def _say(self, style: str, *sentences: str) -> None:
+        columns = self._columns()
+        self._write([line for sentence in sentences for line in paint_sentence(style, sentence, columns)])
+
+    def _write(self, lines: Iterable[Line]) -> None:
+        fragments: StyleAndTextTuples = []
+        for line in lines:
+            fragments += [(f"class:{style}" if style else "", text) for style, text in line]
+            fragments.append(("", "\n"))
+        self._write_fragments(fragments)
+
+    def _write_fragments(self, fragments: StyleAndTextTuples) -> None:
+        if not fragments:
+            return
+        app = self._prompt.app
+        if app.is_running:
+            app.renderer.erase()
+        print_formatted_text(self._output, FormattedText(fragments), self._style, color_depth=self._color_depth)
+        self._output.flush()
+        if app.is_running:
+            app.renderer.request_absolute_cursor_position()
+            app.invalidate()
+
+    def _make_prompt(self) -> PromptSession[str]:
+        session: PromptSession[str] = PromptSession(
+            self._message,
+            completer=NameCompleter(self._session),
+            auto_suggest=EarlierCommands(),
+            complete_while_typing=Condition(lambda: is_offered(session.default_buffer.document.text_before_cursor)),
+            history=WithoutSecrets(
+                typed_history(self._history_file, self._session.notices.add), self._session.names.hides
+            ),
+            is_password=Condition(lambda: self._session.names.hides(session.default_buffer.text)),
+            key_bindings=key_bindings(self._cancel_commands),
+            color_depth=self._color_depth,
+            style=self._style,
+            erase_when_done=True,
+        )
+        if folds_when_narrowed(os.environ):
+            _find_folded_rows(session.app)
+        return session
+
+    def _message(self) -> FormattedText:
+        self._drawn = self._status()
+        return self._drawn
+
+    def _status(self) -> FormattedText:
+        cluster = self._session.cluster
+        style = "class:status.trouble" if cluster.trouble or cluster.warnings or cluster.ailing else "class:status"
+        columns = self._columns()
+        text = status_line(self._session, columns - 1, waiting=self._lanes.waiting())
+        bars = _bars(text, columns)
+        banner = self._session.names.banner
+        asked = [("class:warning", f"{line}\n") for line in folded(visible(banner), columns)] if banner else []
+        return FormattedText([*((style, f"{bar}\n") for bar in bars), *asked, ("class:question", self._question())])
+
+    def _question(self) -> str:
+        if self._session.names.awaited:
+            return _("Code?") + " "
+        if self._session.asks_name and not self._session.user and not self._lanes.is_busy("chat"):
+            return _("Your name?") + " "
+        return f"{visible(self._session.user)}> "
+
+    def _columns(self) -> int:
+        """Return the width for text. The last column stays free, because some terminals wrap after it."""
+        return self._output.get_size().columns - 1
+
+
+@lru_cache(maxsize=1)  # prompt-toolkit asks several times for each drawing
+def _bars(text: str, columns: int) -> tuple[str, ...]:
+    return tuple(f" {line}".ljust(columns) for line in folded(text, columns - 1))
+
+
+def folds_when_narrowed(environ: Mapping[str, str]) -> bool:
+    """Whether the terminal wraps long rows when its window gets narrower."""
+    if "TMUX" in environ:
+        return True
+    is_older = environ.get("TERM", "").startswith(("linux", "rxvt", "screen"))
+    return not is_older and "XTERM_VERSION" not in environ
+
+
+def _find_folded_rows(app: Application[str]) -> None:
+    """Help the renderer find its first row again after the window got narrower and the terminal wrapped the rows."""
+    renderer = app.renderer
+    erase = renderer.erase
+
+    def count(_app: object = None) -> None:
+        drawn, cursor, columns = renderer.last_rendered_screen, renderer._cursor_pos, app.output.get_size().columns
+        if drawn is not None and columns > 0:
+            widths = [max(drawn.data_buffer[row], default=0) for row in range(cursor.y)]
+            more = sum(width // columns for width in [*widths, cursor.x])
+            renderer._cursor_pos = Point(cursor.x, cursor.y + more)
+
+    def erase_all(leave_alternate_screen: bool = True) -> None:
+        count()
+        erase(leave_alternate_screen)
+
+    app.before_render += count
+    renderer.erase = erase_all  # type: ignore[method-assign]
+
+
+def _coloured(line: str) -> Line:
+    characters = [(style, text) for style, text, *_mouse in to_formatted_text(ANSI(line))]
+    return [(style, "".join(text for _style, text in same)) for style, same in groupby(characters, itemgetter(0))]
+
+
+def _report_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """Report an error in the event loop, unless it is the `KeyboardInterrupt` that stops the program."""
+    if not isinstance(context.get("exception"), KeyboardInterrupt):
+        loop.default_exception_handler(context)

@@ -1,0 +1,1 @@
+"""The prompt of a project that runs under the tap."""

@@ -1,0 +1,280 @@
+"""The commands for somebody's project that runs under the tap, typed at its prompt or sent by its page.
+
+The faults are those of our own cluster, with the same words. There is no chat, and nothing is asked of the programs:
+every answer comes from what the tap has seen.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from coreto.faults.active import BY_CODE, tell
+from coreto.faults.fault import Fault
+from coreto.faults.links import Drop, Heal, Partition
+from coreto.faults.roles import Kill, Pause, Restart, Resume, RoleFault
+from coreto.journal.event import Event
+from coreto.journal.event_sentences import in_words
+from coreto.journal.events import CoordinatorNamed, Found, Sent
+from coreto.journal.tapped_sentences import ROLE_NAMES
+from coreto.output.results import Column, Done, Leave, Result, Rows
+from coreto.prompt.errors import ChatError, UsageError
+from coreto.prompt.interpreter.command_definition import Argument, Command, Handler
+from coreto.prompt.interpreter.name_suggestions import nearest
+from coreto.prompt.interpreter.parse import arguments_in
+from coreto.texts import N_, _
+from coreto.texts.quantities import UnreadableError, read_duration
+from coreto.texts.user_text import bare, with_hyphens, without_quotes
+from coreto.tools.capture.coverage_sentences import describe_examined, describe_no_finding
+from coreto.tools.capture.summary import Summary
+from coreto.tools.compose.run import Run
+from coreto.views.event_descriptions import say
+from coreto.wire.names import comparable
+
+ROWS, ROWS_MAX = 20, 200
+"""Lines or messages that a command shows without a number, and at most."""
+MESSAGES_KEPT, NEWS_MAX = 5_000, 100
+SLICE_SECONDS = 0.25
+STATES = {
+    "created": N_("not started"),
+    "running": N_("running"),
+    "paused": N_("paused"),
+    "killed": N_("killed"),
+    "down": N_("exited"),
+}
+COORDINATOR = ("coordinator", "coordenador")
+"""These words stand for the container that was last announced, unless one has that name."""
+
+
+class Project:
+    """What the prompt and the page know of a running project. May be used from any thread."""
+
+    def __init__(self, run: Run, summary: Callable[[], Summary]) -> None:
+        """`summary` is called under the run's lock."""
+        self.run = run
+        self._summary = summary
+        self.save: Callable[[Path], list[str]] = lambda path: []
+        """Writes the run to a file, and returns sentences about that."""
+        self.show_page: Callable[[], str] | None = None
+        """Opens the page in the browser, and returns its address."""
+        self._messages: deque[Sent] = deque(maxlen=MESSAGES_KEPT)
+        self._news: deque[Event] = deque(maxlen=NEWS_MAX)
+        self._reported: set[str] = set()
+        self._coordinator = ""
+
+    def record(self, event: Event) -> None:
+        """Take note of an event; called under the run's lock."""
+        if isinstance(event, Sent) and not event.forwarded:
+            self._messages.append(event)
+        elif isinstance(event, Found) and event.key not in self._reported:
+            self._reported.add(event.key)
+            self._news.append(event)
+        elif isinstance(event, CoordinatorNamed) and event.coordinator != self._coordinator:
+            self._coordinator = event.coordinator
+            self._news.append(event)
+
+    def take_news(self) -> list[str]:
+        """Return a sentence for each new finding and each change of coordinator."""
+        return [say(self._news.popleft()) for _waiting in range(len(self._news))]
+
+    def summary(self) -> Summary:
+        with self.run.lock:
+            return self._summary()
+
+    def execute(self, line: str, *, only_faults: bool = False) -> Result:
+        """Execute a line, with or without its slash; raise `ExplainedError` if it fails."""
+        typed, *rest = bare(line).removeprefix("/").split(maxsplit=1) or [""]
+        command = BY_NAME.get(comparable(typed))
+        if command is None and comparable(typed) in {name for fault in BY_CODE.values() for name in _names(fault)}:
+            raise UsageError(_("/{name} does not work on containers: type /help for what does.", name=typed))
+        if command is None:
+            near = nearest(typed, BY_NAME)
+            error = _("There is no command /{name} here: type /help for the list.", name=typed)
+            raise UsageError(_("{error} Did you mean {near}?", error=error, near=f"/{near}") if near else error)
+        if only_faults and command not in FAULT_COMMANDS:
+            raise ChatError(_("You cannot use /{name} on this page.", name=typed))
+        try:
+            return command.handler(self, **arguments_in(command, "".join(rest)))
+        except UnreadableError as error:
+            raise UsageError(str(error)) from None
+
+    # The commands.
+
+    def status(self) -> Rows:
+        summary = self.summary()
+        hosts = {host.name: host for host in summary.hosts}
+        labels = {
+            "name": _("container"), "state": _("state"), "role": _("role"), "sent": _("sent"), "received": _("received")
+        }  # fmt: skip
+        rows = []
+        for name in sorted(self.run.containers):
+            host = hosts.get(name)
+            role = in_words(ROLE_NAMES, host.role if host else "unknown")
+            role = _("{role}, coordinator", role=role) if name == summary.coordinator else role
+            sign = "≈ " if host and host.role != "unknown" and not host.corrected else ""
+            counts = (host.sent, host.received) if host else (0, 0)
+            rows.append((name, _(STATES[self.run.state(name)]), sign + role, *counts))
+        running = sum(self.run.state(name) == "running" for name in self.run.containers)
+        title = _("Containers: {running} of {total} running", running=running, total=len(rows))
+        footer = " ".join([_("≈ is inferred from the traffic."), *summary.problems])
+        return Rows(title, tuple(Column(*column) for column in labels.items()), tuple(rows), footer)
+
+    def election(self) -> Done | Rows:
+        announced = self.summary().announcements[-ROWS:]
+        if not announced:
+            return Done(_("Coordinator: unknown (no announcement was seen)"))
+        title = _("Coordinator: {name} (by the latest announcement)", name=f"≈ {announced[-1].coordinator}")
+        columns = _time_column(), Column("from", _("from")), Column("coordinator", _("coordinator"))
+        return Rows(title, columns, tuple((one.time, one.sender, one.coordinator) for one in announced))
+
+    def findings(self) -> Done | Rows:
+        summary = self.summary()
+        found, coverage = summary.findings, [*describe_examined(summary), *summary.unexamined, *summary.problems]
+        if not found:
+            return Done(" ".join([describe_no_finding(summary), *coverage]))
+        rows = tuple((one.time, f"{'≈ ' * one.inferred}{one.text}", one.cure) for one in found)
+        columns = _time_column(), Column("text", _("what happened")), Column("cure", _("what to do"))
+        return Rows(_("Findings: {count}", count=len(rows)), columns, rows, " ".join(coverage))
+
+    def logs(self, name: str, count: str = "") -> Rows:
+        name, most = self._name_and_count(f"{name} {count}")
+        lines = self.run.log(name)[-most:]
+        return Rows(_("The last lines of {name}:", name=name), (Column("text", ""),), tuple((line,) for line in lines))
+
+    def messages(self, name: str = "", count: str = "") -> Rows:
+        name, most = self._name_and_count(f"{name} {count}")
+        with self.run.lock:
+            chosen = [one for one in self._messages if name in ("", one.lane, one.peer)][-most:]
+        columns = _time_column(), Column("from", _("from")), Column("to", _("to")), Column("payload", _("message"))
+        rows = tuple((one.time, one.lane, one.peer, f"{one.topic} {one.payload}".strip()) for one in chosen)
+        return Rows(_("The last messages: {count}", count=len(rows)), columns, rows)
+
+    def faults(self) -> Rows:
+        told = tell(self.run.faults())
+        title = _("Active faults: {count}", count=len(told)) if told else _("No faults are active.")
+        return Rows(title, (Column("where", _("where")), Column("what", _("problem"))), tuple(told))
+
+    def strike(self, fault: type[Kill | Restart | Pause | Resume], rest: str) -> Done:
+        name, *options = rest.split()
+        if options:
+            raise UsageError(_("A container takes no option here: write only its name."))
+        wanted: RoleFault = fault(self._named(name))
+        {Kill: self.run.kill, Restart: self.run.restart, Pause: self.run.pause, Resume: self.run.resume}[fault](
+            wanted.name
+        )
+        return Done(wanted.reply())
+
+    def cut(self, fault: type[Partition | Drop], rest: str) -> Rows:
+        self.run.inject(fault.read(with_hyphens(rest)))
+        return self.faults()
+
+    def heal(self, rest: str = "") -> Done | Rows:
+        self.run.heal(Heal.read(rest).ways)
+        return self.faults() if rest else Done(_(Heal.done))
+
+    def write(self, rest: str) -> Done:
+        return Done(" ".join(self.save(Path(without_quotes(rest).strip("\"'")).expanduser())))
+
+    def page(self) -> Done:
+        if self.show_page is None:
+            raise ChatError(_("There is no page, because the tap was started with --no-page."))
+        return Done(_("The page is open in your browser: {address}", address=self.show_page()))
+
+    def wait(self, rest: str) -> Done:
+        wait(self.run, read_duration(rest))
+        return Done("")
+
+    def _named(self, name: str) -> str:
+        if name in self.run.containers or comparable(name) not in COORDINATOR:
+            return name
+        if not self._coordinator:
+            raise ChatError(_("Coordinator: unknown (no announcement was seen)"))
+        return self._coordinator
+
+    def _name_and_count(self, rest: str) -> tuple[str, int]:
+        words, count = rest.split(), ROWS
+        if words and words[-1].isascii() and words[-1].isdecimal() and words[-1] not in self.run.containers:
+            count = int(words.pop()[:9])
+        if len(words) > 1 or not 0 < count <= ROWS_MAX:
+            raise UsageError(_("Give the name of a container, and a number from 1 to {limit}.", limit=ROWS_MAX))
+        name = self._named(words[0]) if words else ""
+        if name:
+            self.run.state(name)
+        return name, count
+
+
+def wait(run: Run, seconds: float) -> None:
+    """Wait in slices, because Windows delivers no signal during a wait. Return early if the run ends."""
+    deadline = time.monotonic() + seconds
+    while (left := deadline - time.monotonic()) > 0 and not run.ended.wait(min(left, SLICE_SECONDS)):
+        pass
+
+
+def _time_column() -> Column:
+    return Column("time", _("time"), moment=True)
+
+
+def _help(_project: Project) -> Rows:
+    columns = Column("command", _("command")), Column("help", _("what it does"))
+    rows = tuple((command.usage, _(command.help)) for command in COMMANDS)
+    return Rows("", columns, rows, _("As a container's name, `coordinator` means the one that was announced last."))
+
+
+def _names(fault: type[Fault]) -> tuple[str, ...]:
+    return fault.command(), *fault.also.split()
+
+
+def _command(
+    names: Sequence[str], explained: str, handler: Handler, *arguments: Argument, example: str = ""
+) -> Command:
+    return Command(names[0], explained, f"/{names[0]} {example}", handler, arguments, tuple(names[1:]))
+
+
+def _rest(label: str, *, optional: bool = False) -> Argument:
+    """The rest of the line, as it was typed."""
+    return Argument("rest", "file", label, optional, rest=True)
+
+
+def _of_container(fault: type[Kill | Restart | Pause | Resume], explained: str) -> Command:
+    return _command(
+        _names(fault), explained, lambda project, rest: project.strike(fault, rest), _rest(N_("CONTAINER")),
+        example="server-1",
+    )  # fmt: skip
+
+
+def _of_links(fault: type[Partition | Drop], explained: str, label: str, example: str) -> Command:
+    return _command(
+        _names(fault), explained, lambda project, rest: project.cut(fault, rest), _rest(label), example=example
+    )
+
+
+_CONTAINER, _COUNT = Argument("name", "role", N_("CONTAINER")), Argument("count", "role", N_("NUMBER"), optional=True)
+FAULT_COMMANDS = (
+    _of_container(Kill, N_("kill a container")),
+    _of_container(Restart, N_("start a container again, with the files that it had")),
+    _of_container(Pause, Pause.help),
+    _of_container(Resume, Resume.help),
+    _of_links(Partition, Partition.help, N_("A | B,C"), "server-1 | server-2,server-3"),
+    _of_links(Drop, N_("drop some of the packets; TCP sends them again, later"), N_("A B PERCENT"), "bot broker 30%"),
+    _command(_names(Heal), Heal.help, Project.heal, _rest(N_("A B"), optional=True)),
+    _command(("faults", "falhas"), N_("list the active faults"), Project.faults),
+)
+COMMANDS = (
+    _command(("status", "estado", "servers", "servidores"), N_("list the containers and their roles"), Project.status),
+    _command(("election", "eleicao", *COORDINATOR), N_("list the announcements of a coordinator"), Project.election),
+    _command(("findings", "achados"), N_("list what stands out"), Project.findings),
+    _command(("logs", "log"), N_("show what a container has printed"), Project.logs, _CONTAINER, _COUNT,
+             example="server-1 50"),
+    _command(("messages", "mensagens", "trace"), N_("show the last messages, decoded"), Project.messages,
+             Argument("name", "role", N_("CONTAINER"), optional=True), _COUNT),
+    *FAULT_COMMANDS,
+    _command(("save", "salvar"), N_("save the run: FILE.html for a report, else a journal"), Project.write,
+             _rest(N_("FILE")), example="run.html"),
+    _command(("page", "pagina"), N_("show the project in the browser"), Project.page),
+    _command(("wait", "esperar"), N_("let time pass, in a script"), Project.wait, _rest(N_("DURATION")), example="10s"),
+    _command(("help", "ajuda", "?"), N_("list the commands"), _help),
+    _command(("quit", "sair", "exit"), N_("stop the project and remove its containers"), lambda project: Leave()),
+)  # fmt: skip
+BY_NAME = {name: command for command in COMMANDS for name in command.names}

@@ -1,0 +1,101 @@
+"""Reads the commands for a tapped project, from a person at a terminal or from a script."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+
+from coreto.launcher.signals import resume_waker
+from coreto.output.control_characters import DUMB_TERMINALS, visible, write_lines
+from coreto.output.json_data import as_json, data_of
+from coreto.output.render import render
+from coreto.output.results import Done, Leave
+from coreto.prompt.screen.line_mode import lines_to_execute, prepared, write_failure
+from coreto.prompt.tap.project_commands import COMMANDS, Project
+from coreto.texts import ExplainedError
+
+NEWS_SECONDS = 0.25
+"""Seconds between two looks for news."""
+
+
+def run_project_prompt(project: Project, *, as_data: bool, is_plain: bool) -> int:
+    """Execute lines until /quit or the end of the input. For a script, return the status of its first failure."""
+    is_person = sys.stdin.isatty() and sys.stdout.isatty()
+    is_plain = is_plain or as_data or not is_person or os.environ.get("TERM", "").lower() in DUMB_TERMINALS
+    columns = shutil.get_terminal_size().columns - 1 if is_person else 0
+    status = 0
+    with nullcontext(prepared(sys.stdin)) if is_plain else _typed(project) as lines, telling_news(project):
+        for line in lines_to_execute(lines, live=is_person):
+            try:
+                result = project.execute(line)
+            except ExplainedError as error:
+                status = status or error.status
+                write_failure(error, sys.stdout, sys.stderr, as_data=as_data, columns=columns)
+                continue
+            if isinstance(result, Leave):
+                break
+            if result != Done(""):
+                write_lines(sys.stdout, [as_json(data_of(result))] if as_data else render(result, columns))
+    return 0 if is_person else status
+
+
+@contextmanager
+def telling_news(project: Project) -> Iterator[None]:
+    """Print findings and changes of coordinator as they come, and why the run has ended."""
+    over = threading.Event()
+
+    def tell() -> None:
+        has_ended = is_last = False
+        while not is_last:
+            is_last = over.wait(NEWS_SECONDS)
+            news = project.take_news()
+            if project.run.ended.is_set() and not has_ended:
+                has_ended = True
+                news.append(project.run.end_reason)
+            try:
+                write_lines(sys.stderr, [f"· {visible(sentence)}" for sentence in news])
+            except OSError:  # the terminal was closed
+                return
+
+    thread = threading.Thread(target=tell, name="coreto-news", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+
+
+@contextmanager
+def _typed(project: Project) -> Iterator[Iterator[str]]:
+    from prompt_toolkit import PromptSession
+    from prompt_toolkit.completion import WordCompleter
+    from prompt_toolkit.patch_stdout import patch_stdout
+
+    words = [*(f"/{command.name}" for command in COMMANDS), *project.run.containers]
+    session: PromptSession[str] = PromptSession("tap> ", completer=WordCompleter(words, WORD=True))
+    session.output.enable_cpr = False  # type: ignore[attr-defined]
+
+    def lines() -> Iterator[str]:
+        while True:
+            try:
+                typed = session.prompt(handle_sigint=False)
+                resume_waker()
+                yield from typed.splitlines()
+            except EOFError:
+                return
+            except _Cleared:
+                if not session.default_buffer.text:
+                    return
+
+    session.interrupt_exception = _Cleared
+    with patch_stdout():
+        yield lines()
+
+
+class _Cleared(Exception):  # noqa: N818 -- it is no error
+    """Raised by Ctrl-C, which clears the line; on an empty line it stops the project, as in `docker compose up`."""

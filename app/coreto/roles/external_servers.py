@@ -1,0 +1,56 @@
+"""The broker's socket for external servers: plain REP servers that are not part of Coreto."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import zmq
+
+from coreto.core.broker.external_servers import ForeignDispatch, SendForeign
+from coreto.core.effects import ReplyTo, Route
+from coreto.net.request_frames import DELIMITER
+from coreto.net.sockets import Context, bound_socket, send
+from coreto.net.worker import Worker
+from coreto.roles.role import DRAIN_MAX
+from coreto.wire.limits import FRAMES_PER_MESSAGE
+
+LOOK_AGAIN = 0.1
+"""Seconds between two attempts to send a request while no server is connected."""
+DIGITS_MAX = 20
+"""Maximum digits in the id of a request."""
+
+
+class ForeignServers:
+    """Distributes requests among the external servers, round-robin."""
+
+    def __init__(self, worker: Worker, context: Context, addresses: Sequence[str], machine: ForeignDispatch) -> None:
+        """Bind the addresses; raise `AddressError` if that fails."""
+        self._worker = worker
+        self._machine = machine
+        backend = bound_socket(context, zmq.DEALER, addresses, "--foreign-backend", guard=worker.guard)
+        self._socket = worker.listen(backend)
+
+    def take(self, route: Route, raw: bytes, now: float) -> bool:
+        """Accept a request for external servers; return False for any other request."""
+        if not self._machine.takes(route, raw, is_reachable=bool(self._socket.poll(0, zmq.POLLOUT))):
+            return False
+        self._machine.on_request(route, raw, now)
+        return True
+
+    def answers(self, now: float) -> Iterator[ReplyTo]:
+        """Send the waiting requests, and yield the replies for clients."""
+        for frames in self._worker.receive(self._socket, DRAIN_MAX):
+            if 3 <= len(frames) <= FRAMES_PER_MESSAGE and frames[0].isdigit() and len(frames[0]) <= DIGITS_MAX:
+                self._machine.on_answer(int(frames[0]), *frames[2:])
+        self._machine.tick(now)
+        for effect in self._machine.flush():
+            match effect:
+                case ReplyTo():
+                    yield effect
+                case SendForeign(number, raw):
+                    if send(self._socket, (str(number).encode(), DELIMITER, raw)):
+                        self._machine.on_sent(number)
+
+    def deadline(self, now: float) -> float:
+        """Return the time of the next timer or of the next attempt to send, whichever is earlier."""
+        return min(self._machine.deadline(), now + LOOK_AGAIN)

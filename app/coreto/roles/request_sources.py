@@ -1,0 +1,46 @@
+"""Finds out who sent a request to an entrance: the teacher, or which computer (`source` of `Incoming`)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from coreto.net.own_address import LOOPBACK, has_address
+from coreto.net.security import WINDOW, OwnerSecret, is_open
+from coreto.net.sockets import Socket
+from coreto.net.worker import Worker
+from coreto.wire.services import TEACHER
+
+WINDOWS_MAX = 1_024
+"""Maximum routing ids whose proof is remembered."""
+
+
+class Sources:
+    """The sources of the connections to one ROUTER."""
+
+    def __init__(
+        self, worker: Worker, socket: Socket, addresses: Iterable[str], rate: float, owner: OwnerSecret | None
+    ) -> None:
+        """`addresses`: where the socket is bound. `rate`: the limit for one client, or 0. `owner`: the secret of the
+        user who runs the cluster, or None if nobody is the teacher here."""
+        # Where everybody is at 127.0.0.1, muting that address for one user would mute them all.
+        self._machines = worker.machines(socket, "" if rate or any(map(is_open, addresses)) else LOOPBACK)
+        self._owner = owner
+        self._windows: dict[bytes, str] = {}
+
+    def of(self, connection: bytes) -> str:
+        """Return the source of the requests on a connection. A client that knows the owner's secret states its source
+        in its routing id."""
+        if not connection.startswith(WINDOW):
+            return self._machines.of(connection)
+        if connection not in self._windows:
+            if len(self._windows) >= WINDOWS_MAX:
+                self._windows.clear()
+            self._windows[connection] = self._verify(connection)
+        return self._windows[connection]
+
+    def _verify(self, connection: bytes) -> str:
+        sender = self._machines.of(connection)
+        # Students who use the teacher's account on other computers know the secret too. So the secret is accepted only
+        # from this computer.
+        machine = self._owner.machine_of(connection) if self._owner and has_address(sender) else None
+        return sender if machine is None else machine or TEACHER

@@ -1,0 +1,436 @@
+"""The phases of a server.
+
+A server with an empty data folder forms a new cluster (`Founding`) or joins a running one (`Joining`). A server with a
+damaged log repairs it with entries from other servers (`Repairing`). Then the server runs as a `Node` (`Serving`).
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from coreto.core.chat.replies import error_data
+from coreto.core.consensus.bootstrap import GENESIS_TOPIC, Genesis, Introduction, Newcomer
+from coreto.core.consensus.repair import Repair
+from coreto.core.effects import (
+    AppendStream,
+    AskReference,
+    AskServer,
+    Connect,
+    Effect,
+    Halt,
+    Persist,
+    Publish,
+    ReplyTo,
+    Report,
+    SendBroker,
+    SendPeer,
+)
+from coreto.core.lamport import Lamport
+from coreto.core.server.node import Node
+from coreto.journal.recorder import Recorder
+from coreto.journal.wall_clock import wall_time
+from coreto.net.own_address import host_of
+from coreto.net.role_commands import Follow
+from coreto.net.sockets import Socket
+from coreto.recording.traffic import ServerTraffic
+from coreto.roles.server_client_port import ServerClients
+from coreto.roles.server_sockets import Asked, ServerSockets
+from coreto.roles.storage_faults import StorageFaults
+from coreto.store.database import StoreError
+from coreto.store.server import Birth, ServerStore
+from coreto.texts import Catalogue, Sentence, _
+from coreto.wire.codec import MALFORMED
+from coreto.wire.envelope import read, write
+from coreto.wire.peer import AnyPeerMessage, Leave, PeerMessage, write_peer
+from coreto.wire.services import ListServers
+
+if TYPE_CHECKING:
+    from coreto.roles.nats_stream import StreamLink
+
+FILES_SECONDS = 0.15
+"""Minimum seconds between two checks that the files of a server are still in place."""
+SCRUB_SECONDS = 1.0
+"""Minimum seconds between two steps of the scrub (see `StoredLog.scrub`)."""
+SCRUB_ROWS = 32
+"""Rows of the log that one step verifies."""
+
+
+class WithoutCluster:
+    """The base of `Founding` and `Joining`. Both phases end when the server has an identity (`birth`)."""
+
+    def __init__(self, name: str, replica: str, lines: ServerSockets, catalogue: Catalogue) -> None:
+        self._name = name
+        self._replica = replica
+        self._lines = lines
+        self._catalogue = catalogue
+        self.lamport = Lamport()
+        """The Lamport clock of the server until the server runs as a `Node`."""
+        self.birth: Birth | None = None
+        self.addresses: tuple[str, ...] = ()
+        """Replica id and address of each peer, alternating."""
+
+    def status(self, _now: float) -> dict[str, Any]:
+        return {}
+
+    def _stamps(self) -> tuple[int, float]:
+        return self.lamport.send(), time.time()
+
+    def _refuse_requests(self) -> None:
+        for item in self._lines.from_anybody():
+            if isinstance(item, tuple):
+                self._refuse(item)
+        for asked in self._lines.from_clients():
+            self._refuse(asked)
+
+    def _refuse(self, asked: Asked) -> None:
+        route, raw = asked
+        incoming = read(raw)
+        data = error_data("no_coordinator", "no_coordinator", self._catalogue)
+        self._lines.reply(route, write(incoming.shape, incoming.service, data, *self._stamps()))
+
+
+class Founding(WithoutCluster):
+    """Waits for the other servers of a new cluster (replication.md M0)."""
+
+    def __init__(self, name: str, replica: str, count: int, lines: ServerSockets, catalogue: Catalogue) -> None:
+        """`count`: number of servers in the new cluster."""
+        super().__init__(name, replica, lines, catalogue)
+        self._count = count
+        self._genesis = Genesis(name, replica, count, lines.address)
+
+    def status(self, _now: float) -> dict[str, Any]:
+        """Return the number of servers that have arrived, and how many are expected."""
+        return {"present": self._genesis.present, "genesis": self._count}
+
+    def deadline(self) -> float:
+        return self._genesis.deadline()
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        """Ask the reference which servers form the new cluster. Raise `StoreError` if this server is not one of
+        them."""
+        genesis = self._genesis
+        self._refuse_requests()
+        for data in self._lines.from_reference():
+            genesis.on_answer(data)
+        if genesis.is_gathering:
+            self._receive_introductions()
+        if genesis.excluded:
+            raise StoreError(
+                _(
+                    "A cluster without {name} is already running here: start {name} without --genesis to join it, or "
+                    "add --base-port to form a new cluster on other ports.",
+                    name=self._name,
+                )
+            )
+        if genesis.config is not None:
+            self.birth = Birth(self._name, self._replica, genesis.cluster, genesis.config, genesis.rank)
+            self.addresses = genesis.addresses
+            return
+        request = genesis.due(now)
+        if request is not None:
+            self._lines.to_reference(request, *self._stamps())
+            if genesis.is_gathering:
+                self._lines.publish(GENESIS_TOPIC, msgspec.msgpack.encode(genesis.introduce()))
+
+    def _receive_introductions(self) -> None:
+        for raw in self._lines.heard(GENESIS_TOPIC):
+            try:
+                self._genesis.on_introduction(msgspec.msgpack.decode(raw, type=Introduction))
+            except MALFORMED:
+                continue
+
+
+class Joining(WithoutCluster):
+    """Searches for a running cluster to join (replication.md M1)."""
+
+    def __init__(self, name: str, replica: str, reference: str, lines: ServerSockets, catalogue: Catalogue) -> None:
+        super().__init__(name, replica, lines, catalogue)
+        self._reference = reference
+        self._newcomer = Newcomer(time.monotonic())
+        self._question = 0
+
+    def status(self, _now: float) -> dict[str, Any]:
+        """While the reference does not answer, return what `Founding` returns then."""
+        return {"present": 0} if self._newcomer.waits_for_reference else {}
+
+    def deadline(self) -> float:
+        return self._newcomer.deadline()
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        """Ask the servers on the reference's list for the id and the initial voters of their cluster. Raise
+        `StoreError` if no cluster is found, or if this server cannot join it."""
+        newcomer = self._newcomer
+        self._refuse_requests()
+        for data in self._lines.from_reference():
+            if isinstance(data.get("list"), list):
+                newcomer.on_list(data["list"])
+        for _number, data in self._lines.from_strangers(ready):
+            newcomer.on_members(data)
+        if newcomer.genesis is not None:
+            self.birth = Birth(self._name, self._replica, newcomer.cluster, newcomer.genesis, 0)
+        elif newcomer.is_refused:
+            raise StoreError(Sentence("other_version"))
+        elif newcomer.is_late(now) and newcomer.questions():
+            raise StoreError(
+                _(
+                    "The reference answers, but this machine cannot reach the servers at {addresses}. If that is not "
+                    "the room's network (a VPN, for example), type /invite server {host} on the first machine. "
+                    "Otherwise check its firewall with `coreto doctor`.",
+                    addresses=", ".join(address for address, _request in newcomer.questions()),
+                    host=host_of(self._reference),
+                )
+            )
+        elif newcomer.is_late(now):
+            raise StoreError(
+                _(
+                    "No cluster was found through the reference {address}. Check that the cluster is running, that "
+                    "this machine can connect to {connected}, and that the join code is from that cluster. "
+                    "Only the first servers of a new cluster need --genesis N.",
+                    address=self._reference,
+                    connected=self._lines.reference_address,
+                )
+            )
+        elif newcomer.due(now, reaches_broker=self._lines.reaches_broker()):
+            self._lines.to_reference(ListServers(), *self._stamps())
+            for address, request in newcomer.questions():
+                self._question += 1
+                self._lines.to_member(address, self._question, request, *self._stamps())
+
+
+class Repairing:
+    """Repairs a server's log. `done` is true when the repair is complete. `turn` may raise `DiskError`."""
+
+    def __init__(self, repair: Repair, lines: ServerSockets, store: ServerStore, recorder: Recorder) -> None:
+        self._repair = repair
+        self._lines = lines
+        self._store = store
+        self._recorder = recorder
+
+    @property
+    def done(self) -> bool:
+        return self._repair.done
+
+    def status(self, _now: float) -> dict[str, Any]:
+        return {}
+
+    def deadline(self) -> float:
+        return self._repair.deadline()
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        """Request missing log entries from other servers, and write them to the disk."""
+        for item in self._lines.from_anybody():
+            if isinstance(item, PeerMessage):
+                self._repair.on_peer(item, now)
+        for data in self._lines.from_reference():
+            if isinstance(data.get("list"), list):
+                self._repair.on_list(data["list"])
+        self._repair.tick(now)
+        effects = list(self._repair.take(now))
+        while effects:
+            for effect in effects:
+                self._perform(effect, now)
+            effects = list(self._repair.take(now))
+
+    def _perform(self, effect: Effect, now: float) -> None:
+        match effect:
+            case SendPeer(to, message):
+                self._lines.peers.send(to, write_peer(message))
+            case AskReference(request, clock, timestamp):
+                self._lines.to_reference(request, clock, timestamp)
+            case Connect(replica, name, address):
+                self._lines.meet(replica, name, address)
+            case Persist(number):
+                self._store.persist(effect)
+                self._repair.persisted(number, now)
+            case Report(event):
+                self._recorder.note(event)
+            case _:
+                raise AssertionError(f"a repair asks for {effect!r}")
+
+
+class Serving:
+    """The normal operation of a server. `turn` may raise `DiskError`, or `DamageError` if the log is damaged."""
+
+    def __init__(
+        self,
+        node: Node,
+        lines: ServerSockets,
+        store: ServerStore,
+        storage_faults: StorageFaults,
+        recorder: Recorder,
+        halt: Callable[[Sentence], None],
+        stream: StreamLink | None = None,
+    ) -> None:
+        """`halt(reason)` stops the role. `stream`: the connection to NATS, if the log is stored there."""
+        self.node = node
+        self._lines = lines
+        lines.peers.kept = lambda: node.log.voters
+        self._store = store
+        self._storage_faults = storage_faults
+        self._recorder = recorder
+        self._traffic: ServerTraffic | None = None
+        if recorder.detailed:
+            self.record_messages()
+        self._halt = halt
+        self._stream = stream
+        self._clients = ServerClients(node, lines)
+        self._next_look = self._next_scrub = 0.0
+
+    def deadline(self) -> float:
+        return min(self.node.deadline(), self._clients.deadline())
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        """Pass the received messages and the expired timers to the node, and perform the node's effects."""
+        node, lines = self.node, self._lines
+        has_rare_input = lines.has_rare_input(ready)
+        heard = [*lines.from_anybody(), *lines.from_clients()]
+        foreign_clocks = list(lines.from_strangers(ready)) if has_rare_input else ()
+        # All messages with clock readings have arrived, so their error is at most half a round trip (Berkeley).
+        now = time.monotonic()
+        node.wake(now, wall_time(now))
+        for replica in lines.peers.broken(ready) if has_rare_input else ():
+            node.on_disconnected(replica, now)
+        self._receive_usual(heard, now)
+        if has_rare_input:
+            self._receive_rare(now)
+        if now >= self._clients.deadline():
+            self._clients.tick(now)
+        if self._stream is not None and not node.is_applying:  # messages read too early would fill the memory
+            self._read_stream(self._stream, now)
+        for number, data in foreign_clocks:
+            node.berkeley.on_answer(number, data, now)
+        node.tick(now)
+        node.flush(now)
+        self._perform_all(now)
+        if now >= self._next_look:
+            self._look_at_disk(now)
+
+    def _look_at_disk(self, now: float) -> None:
+        self._next_look = now + FILES_SECONDS
+        if now >= self._next_scrub:
+            self._next_scrub = now + SCRUB_SECONDS
+            self._store.scrub(SCRUB_ROWS)
+        else:
+            self._store.check_files()
+
+    def status(self, now: float) -> dict[str, Any]:
+        """Return the data for a reply to `status`, including how many committed entries are missing from this server's
+        log."""
+        return {**self.node.status(now), "missing": self.node.replica.missing}
+
+    def follow(self, order: Follow) -> None:
+        self.node.roles = order.roles
+        self._clients.limit(order.client_rate)
+
+    def record_messages(self) -> None:
+        self._traffic = self._traffic or ServerTraffic(self.node, self._recorder)
+
+    def leave(self, now: float) -> None:
+        """Send the messages that announce a normal shutdown."""
+        self.node.leave()
+        for effect in self.node.take(now):
+            if isinstance(effect, SendPeer) and isinstance(effect.message, Leave):
+                self._lines.peers.send_last(effect.to, write_peer(effect.message))
+
+    def _receive_usual(self, heard: list[AnyPeerMessage | Asked], now: float) -> None:
+        for item in heard:
+            if isinstance(item, PeerMessage):
+                taken = self.node.on_peer(item, now)
+                if self._traffic:
+                    self._traffic.from_peer(item, taken=taken)
+            else:
+                self._clients.take(item, now)
+                if self._traffic:
+                    self._traffic.from_anybody(item[1])
+        for message in self._lines.from_broker():
+            self.node.on_backend(message, now)
+            if self._traffic:
+                self._traffic.from_broker(message)
+
+    def _receive_rare(self, now: float) -> None:
+        for route, raw in self._lines.from_foreign_broker():
+            self.node.on_request(route, raw, now, trusted=False, source="")
+            if self._traffic:
+                self._traffic.from_anybody(raw)
+        for data in self._lines.from_reference():
+            self.node.on_reference(data, now)
+            if self._traffic:
+                self._traffic.from_reference(data)
+        for announcement in self._lines.announcements():
+            self.node.on_announcement(announcement)
+            if self._traffic:
+                self._traffic.announced(announcement)
+
+    def _read_stream(self, stream: StreamLink, now: float) -> None:
+        for item in stream.messages():
+            if not isinstance(item, tuple):
+                self.node.on_stream_trouble(item, now)
+                continue
+            place, batches = item
+            self.node.on_stream(place, batches, now)
+            if self._traffic:
+                self._traffic.from_stream(batches)
+
+    def _perform_all(self, now: float) -> None:
+        """Perform the node's effects, and all further effects that result from them."""
+        node = self.node
+        while True:
+            if node.has_effects:
+                for effect in node.take(now):
+                    self._perform(effect, now)
+            elif node.unfinished:
+                node.flush(now)
+            else:
+                break
+        if self._traffic:
+            self._traffic.report_publications()
+
+    def _perform(self, effect: Effect, now: float) -> None:
+        if self._traffic:
+            self._traffic.performed(effect)
+        if isinstance(effect, Publish):  # several times as fast as `match`
+            self._lines.publish(effect.topic, effect.body)
+        elif isinstance(effect, ReplyTo):
+            self._lines.reply(effect.route, effect.body)
+        elif isinstance(effect, SendPeer):
+            self._send_peer(effect.to, effect.message)
+            self._storage_faults.after_send()
+        elif isinstance(effect, SendBroker):
+            self._lines.to_broker(effect.message)
+            self._storage_faults.after_send()
+        elif isinstance(effect, Persist):
+            self._persist(effect, now)
+        else:
+            self._perform_rare(effect)
+
+    def _perform_rare(self, effect: Effect) -> None:
+        match effect:
+            case AppendStream(after, batches):
+                assert self._stream is not None
+                self._stream.append(after, batches)
+            case Report(event):
+                self._recorder.note(event)
+            case Halt(reason):
+                self._halt(reason)
+            case AskReference(request, clock, timestamp):
+                self._lines.to_reference(request, clock, timestamp)
+            case AskServer(address, number, request, clock, timestamp):
+                self._lines.to_stranger(address, number, request, clock, timestamp)
+            case Connect(replica, name, address):
+                self._lines.meet(replica, name, address)
+
+    def _send_peer(self, to: str, message: PeerMessage) -> None:
+        raw = write_peer(message)
+        if self._traffic:  # record before sending, or the arrival might be recorded first
+            self._traffic.to_peer(to, message, len(raw))
+        self._lines.peers.send(to, raw)
+
+    def _persist(self, effect: Persist, now: float) -> None:
+        self._storage_faults.before_persist(effect)
+        self._store.persist(effect)
+        self._storage_faults.after_persist(effect)
+        self.node.persisted(effect.number, now)

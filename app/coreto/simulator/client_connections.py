@@ -1,0 +1,107 @@
+"""The connections of a virtual client that behaves like ours. It is to the simulator what `client.connections` is."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from coreto.core.client.endpoint_choice import EndpointChoice, Entrance, Through
+from coreto.core.effects import Route
+from coreto.core.settings import DEFAULTS
+from coreto.simulator.cluster import BROKER, HINT_DELAY, Cluster
+from coreto.wire.envelope import read_reply, write_request
+from coreto.wire.server_list import ENTRANCES
+
+_GREETING = b"hello"
+
+
+class Lines:
+    """Sends a client's requests to its current entrance."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        name: str,
+        source: str,
+        through: Through,
+        on_reply: Callable[[bytes, dict[str, Any], bool], None],
+        step: Callable[[], None],
+    ) -> None:
+        """`on_reply` gets the token of a request, the data of its reply, and whether that came without the broker.
+        `step` is called after every input."""
+        self._cluster = cluster
+        self._name = name.encode()
+        self._on_reply = on_reply
+        self._step = step
+        self.entrances = EndpointChoice(DEFAULTS, through)
+        self.entrances.on_handshake()
+        self._breaks = 0
+        """How often the connection to the broker broke."""
+        self._used = self._connection()
+        self._stays = through == "broker"
+        cluster.join(name, self, source)
+        if not self._stays:
+            cluster.watchers.append(self._on_role)
+
+    @property
+    def is_direct(self) -> bool:
+        return self.entrances.current == "server"
+
+    def steer(self, *, is_idle: bool) -> bool:
+        """Return whether the entrance has changed."""
+        self.entrances.tick(self._cluster.world.now, is_idle=is_idle)
+        for entrance, service in self.entrances.greetings():
+            self._send(entrance, _GREETING, service, {ENTRANCES: True})
+        before, self._used = self._used, self._connection()
+        return self._used != before
+
+    def send(self, token: bytes, service: str, data: dict[str, Any]) -> None:
+        if entrance := self.entrances.current:
+            self._send(entrance, token, service, data | self.entrances.on_request(self._cluster.world.now))
+
+    def on_answer(self, route: Route, body: bytes) -> None:
+        is_direct, data, now = len(route) > 2, read_reply(body)[1], self._cluster.world.now
+        if is_direct and int(route[2]) != self.entrances.connections:
+            return  # that connection is closed
+        entrance: Entrance = "server" if is_direct else "broker"
+        if route[1] == _GREETING:
+            self.entrances.on_greeting(entrance, data, now)
+        else:
+            self.entrances.on_reply(entrance, data, now)
+            self._on_reply(route[1], data, is_direct)
+        self._step()
+
+    def on_broken(self) -> None:
+        """Handle a broken connection to the broker. If the broker runs, the network has broken both connections."""
+        self._breaks += 1
+        if not self._stays:  # else its requests wait for the next broker
+            now, broker = self._cluster.world.now, self._cluster.broker
+            self.entrances.on_lost("broker", now)
+            if broker is not None and broker.is_up:
+                self.entrances.on_lost("server", now)
+                self._cluster.world.after(HINT_DELAY, self._reconnect)
+        self._step()
+
+    def _on_role(self, name: str, is_up: bool) -> None:
+        cluster = self._cluster
+        if name == BROKER and is_up:
+            cluster.world.after(HINT_DELAY, self._reconnect)
+        elif not is_up and name == self.entrances.server and cluster.is_noticed():
+            self.entrances.on_lost("server", cluster.world.now)
+            self._step()
+
+    def _reconnect(self) -> None:
+        if self._cluster.broker is not None and self._cluster.broker.is_up:
+            self.entrances.on_handshake()
+            self._step()
+
+    def _connection(self) -> tuple[Entrance | None, int]:
+        return self.entrances.current, self.entrances.connections if self.is_direct else self._breaks
+
+    def _send(self, entrance: Entrance, token: bytes, service: str, data: dict[str, Any]) -> None:
+        raw = write_request(service, data, 1, self._cluster.world.now)
+        if entrance == "broker":
+            self._cluster.request((self._name, token), raw)
+        else:
+            route = self._name, token, str(self.entrances.connections).encode()
+            self._cluster.request_at(self.entrances.address, route, raw)

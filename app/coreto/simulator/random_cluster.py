@@ -1,0 +1,134 @@
+"""A virtual cluster with random faults: messages are late, lost, duplicated or reordered, and disks are slow."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+import msgspec
+
+from coreto.core.effects import Halt, Persist, Publish
+from coreto.core.interfaces import DamageError
+from coreto.journal.events import Event
+from coreto.journal.sink import Sink
+from coreto.simulator.broker import Broker
+from coreto.simulator.checkers import Checkers, StreamCheckers
+from coreto.simulator.clients import Subscriber
+from coreto.simulator.cluster import CLUSTER, REPLICA_PREFIX, Cluster, Server, Synced
+from coreto.simulator.fault_profile import Profile, calmed, draw_profile
+from coreto.simulator.reference import Reference
+from coreto.simulator.virtual_time import World
+from coreto.wire.broker_messages import BackendMessage, Work
+from coreto.wire.log import Config, Voter
+
+STRAGGLE_MAX = 2.0
+"""Maximum delay of a very late message, in seconds."""
+TURN_DELAY = 0.0001
+"""Seconds until a role handles its input."""
+
+
+class SeededCluster(Cluster):
+    """The cluster of one run."""
+
+    def __init__(
+        self,
+        seed: int,
+        servers: int,
+        without: tuple[str, ...] = (),
+        profile: Profile | None = None,
+        sink: Sink | None = None,
+    ) -> None:
+        """`without` names the kinds of faults to disable (fields of `Profile`). If `profile` is given, it replaces the
+        profile that is drawn from the seed."""
+        world = World(seed)
+        drawn = profile or draw_profile(world.stream("profile"))
+        super().__init__(world, msgspec.structs.replace(drawn, **dict.fromkeys(without, 0.0)), sink)
+        self.born = servers
+        """Number of servers at the start."""
+        self.subscribers: list[Subscriber] = []
+        self.has_proxy = True
+        self._copied: set[tuple[str, int]] = set()
+        self.resent = 0
+        """Number of retries."""
+        names = [f"s{number}" for number in range(1, servers + 1)]
+        self._genesis = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
+        streamed = StreamCheckers(world, self._genesis, self.stream)
+        self.checkers = streamed if drawn.is_streamed else Checkers(world, self._genesis)
+        self.broker = Broker(self)
+        self.reference = Reference(self)
+        for _ in names:
+            self.add_server()
+
+    def start(self) -> None:
+        """Start the servers one after another."""
+        for place, server in enumerate(self.servers.values()):
+            self.world.after(0.01 * place, server.start)
+
+    def add_server(self) -> Server:
+        """Add a server. If the cluster has already started, the new server is a learner."""
+        name = f"s{len(self.servers) + 1}"
+        server = self.servers[name] = Server(self, self.blank_disk(name, CLUSTER, self._genesis), self.checkers)
+        return server
+
+    def replace_disk(self, server: Server) -> None:
+        """Give a server an empty disk. The server returns as a new replica, but keeps its name (replication.md M5)."""
+        server.insert(self.blank_disk(server.name, CLUSTER, self._genesis))
+
+    def calm(self) -> None:
+        """Start the calm phase, in which no message is lost or late."""
+        self.profile = calmed(self.profile)
+        self.heal()
+
+    def set_proxy(self, *, is_up: bool) -> None:
+        """Start or stop the proxy."""
+        if is_up != self.has_proxy:
+            self.has_proxy = is_up
+            for subscriber in self.subscribers:
+                subscriber.on_proxy(is_up=is_up)
+
+    # Timing.
+
+    def carry(self, source: str, target: str, message: msgspec.Struct, arrive: Callable[[], None]) -> None:
+        """Deliver a message after a random delay. The message is lost if the link is cut when it is sent or when it
+        should arrive."""
+        if (source, target) in self._cuts or self.happens(self.profile.loss):
+            return
+        copies = 2 if self.happens(self.profile.duplication) else 1
+        for _ in range(copies):
+            delay = self._random.uniform(0, STRAGGLE_MAX) if self.happens(self.profile.straggle) else self._delay()
+            self.world.after(delay, partial(self._arrive_unless_cut, source, target, arrive))
+
+    def _arrive_unless_cut(self, source: str, target: str, arrive: Callable[[], None]) -> None:
+        if (source, target) not in self._cuts:
+            arrive()
+
+    def carry_reliably(self, arrive: Callable[[], None]) -> None:
+        self.world.after(self._delay(), arrive)
+
+    def soon(self, turn: Callable[[], None]) -> None:
+        self.world.after(TURN_DELAY, turn)
+
+    def schedule_sync(self, moment: float, sync: Callable[[], None]) -> None:
+        self.world.at(moment, sync)
+
+    def publish(self, source: str, publication: Publish) -> None:
+        for subscriber in self.subscribers if self.has_proxy else ():
+            if not self.happens(self.profile.publication_loss):
+                self.carry_reliably(partial(subscriber.on_publication, publication.topic, publication.body))
+
+    def _delay(self) -> float:
+        return self._random.uniform(self.profile.delay_low, self.profile.delay_high)
+
+    def show(self, name: str, what: str | Persist | Synced | Halt | DamageError | Event) -> None:
+        """Do nothing: random runs print nothing."""
+
+    def send_server(self, link: bytes, message: BackendMessage) -> None:
+        """Send a message from the broker to a server, and count the repeated requests in the message."""
+        if isinstance(message, Work):
+            for item in message.items:
+                self.resent += (message.broker, item.number) in self._copied
+                self._copied.add((message.broker, item.number))
+        if self.server_at(link) is None and self.is_noticed() and self.broker is not None:
+            self.broker.on_unsent(link, message)
+        else:
+            super().send_server(link, message)

@@ -1,0 +1,383 @@
+"""Removes one rule of the protocol at a time, to show which problem it prevents (replication.md §15).
+
+Only `coreto play` and tests do this, with virtual servers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from typing import Any
+
+import msgspec
+
+from coreto.core.broker.dispatch import Dispatch
+from coreto.core.chat.chat import Chat, Outcome
+from coreto.core.client.inbox import Inbox
+from coreto.core.consensus import candidacy, election, membership, replica, tenure
+from coreto.core.consensus.audit import Audit
+from coreto.core.consensus.candidacy import Candidacy
+from coreto.core.consensus.election import Election
+from coreto.core.consensus.handover import Asker, Giver
+from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.membership import Membership
+from coreto.core.consensus.outbox import Outbox
+from coreto.core.consensus.peer_memory import PeerMemory, Remembered
+from coreto.core.consensus.repair import Repair
+from coreto.core.consensus.replica import Replica, Role
+from coreto.core.consensus.tenure import Tenure
+from coreto.core.server import publisher
+from coreto.core.server.node import Node
+from coreto.core.server.requests import Requests, State
+from coreto.core.server.teacher_decisions import Decisions
+from coreto.simulator.cluster import Server
+from coreto.simulator.disk import Disk
+from coreto.simulator.virtual_time import CLOCK_START
+from coreto.wire.log import Batch, Config, Epoch, Voter
+from coreto.wire.peer import Ack, Hello, Promise
+
+RULES: dict[str, list[tuple[Any, str, Callable[[Any], Any]]]] = {}
+"""The replacements that remove each rule: a class or module, a name in it, and a function from the old value to the new
+one."""
+
+
+def replace(rule: str, owner: Any, name: str, new: Any) -> None:
+    """When `rule` is removed, replace `owner.name` with `new`."""
+    RULES.setdefault(rule, []).append((owner, name, lambda _original: new))
+
+
+def instead(rule: str, owner: Any, name: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    """When `rule` is removed, replace `owner.name` with the decorated function. Its first argument is the original."""
+
+    def register(function: Callable[..., Any]) -> Callable[..., Any]:
+        def new(original: Any) -> Callable[..., Any]:
+            return lambda *arguments: function(original, *arguments)
+
+        RULES.setdefault(rule, []).append((owner, name, new))
+        return function
+
+    return register
+
+
+@contextmanager
+def without(rule: str) -> Iterator[None]:
+    """Run the block without this rule."""
+    with ExitStack() as stack:
+        for owner, name, new in RULES[rule]:
+            original = vars(owner)[name]
+            stack.callback(setattr, owner, name, original)
+            setattr(owner, name, new(original))
+        yield
+
+
+# Writes that must be on disk before a message is sent.
+
+
+def _send_at_once(kind: type[Any]) -> Callable[..., None]:
+    def send(original: Any, outbox: Outbox, to: str, message: Any) -> None:
+        if isinstance(message, kind):
+            outbox.send(to, message)
+        else:
+            original(outbox, to, message)
+
+    return send
+
+
+instead("D1 for promises", Outbox, "send_after_persist")(_send_at_once(Promise))
+instead("D1 for acks", Outbox, "send_after_persist")(_send_at_once(Ack))
+
+
+@instead("D2 by length", MachineLog, "truncate")
+def _count_removed_entries(original: Any, log: MachineLog, index: int, commit: int) -> None:
+    """Count entries as durable even after they have been removed from the log and replaced."""
+    durable = log.durable
+    original(log, index, commit)
+    log.durable = durable
+
+
+@instead("D3 an epoch is used by one life", Node, "start")
+def _resume_own_epoch(original: Any, node: Node, now: float) -> None:
+    original(node, now)
+    if node.replica.promised.replica == node.identity.replica:
+        node.replica._become_establishing(now)
+
+
+@instead("D4 a failed sync is fatal", Server, "sync")
+def _retry_failed_sync(original: Any, server: Server) -> None:
+    """Retry a failed fsync. The second one succeeds, because it has nothing left to write."""
+    if not server.disk_fails or server.node is None:
+        original(server)
+        return
+    server.disk_fails = False
+    _, persist = server._unsynced.popleft()
+    server.node.persisted(persist.number, server._world.now)
+    server._finish_turn(server.node)
+
+
+@instead("D5 damage is not the end of the log", Disk, "damages")
+def _forget_from_the_damage_on(_original: Any, disk: Disk) -> tuple[()]:
+    if disk.damaged:
+        first = min(disk.damaged)
+        disk.batches = [batch for batch in disk.batches if batch.first < first]
+        disk.damaged.clear()
+        disk.tables.clear()
+        disk.meta = {key: value for key, value in disk.meta.items() if key not in ("commit", "checkpoint")}
+    return ()
+
+
+@instead("D5 only what is proved", Repair, "_take")
+def _mend_with_anything(original: Any, repair: Repair, batches: Sequence[Batch], _commit: int) -> bool:
+    """Accept entries for a damaged range even if they are not committed."""
+    return bool(original(repair, batches, 1 << 60))
+
+
+# Accept every HELLO, even from a server with an old disk.
+replace("D6 peer memory", PeerMemory, "_is_older", lambda self, hello, known: False)
+
+
+@instead("D6 acknowledged entries", PeerMemory, "_is_older")
+def _compare_promises_only(_original: Any, _memory: PeerMemory, hello: Hello, known: Remembered) -> bool:
+    return hello.incarnation <= known.incarnation or hello.promised < known.promised
+
+
+@instead("D6 compares within an epoch", PeerMemory, "_is_older")
+def _compare_lengths(original: Any, memory: PeerMemory, hello: Hello, known: Remembered) -> bool:
+    """Reject every server whose log has become shorter, even if a newer epoch removed the entries."""
+    return original(memory, hello, known) or hello.last < known.match
+
+
+# Elections and epochs.
+
+replace("epoch without id", replica, "Epoch", lambda counter, _replica: Epoch(counter, ""))
+replace("P3 best log", Candidacy, "_largest", lambda self: self._own())
+# Use the candidate's own configuration to count the promises.
+replace("P3 config of the best log", Candidacy, "_config_of", lambda self, promise: self._log.config)
+
+
+@instead("compare by length only", Candidacy, "_largest")
+def _longest_log(_original: Any, candidate: Any) -> Promise:
+    found: list[Promise] = [candidate._own(), *candidate._promises.values()]
+    return max(found, key=lambda promise: promise.last.index)
+
+
+for _module in (candidacy, tenure):
+    replace("majority of who seems alive", _module, "majority", lambda members, config: bool(members and config.voters))
+
+
+@instead("E2 pre-vote", Election, "_end_round")
+def _run_without_asking(_original: Any, election: Election, now: float) -> None:
+    """Become a candidate after every bully round, even if other servers hear from a coordinator."""
+    election._calling = False
+    election.wants_candidacy = True
+    election._next_call = now + election._draw_patience(now)
+
+
+# Yield to a server of higher rank for as long as that server answers.
+replace("E3 yield twice at most", election, "YIELDS_MAX", 1 << 30)
+# Do not extend the timers by the time in which this process did not run.
+replace("E6 suspended time does not count", Node, "wake", lambda self, now, wall=None: None)
+
+
+@instead("timers by the monotonic clock", Replica, "tick")
+def _timers_by_wall_clock(original: Any, replica: Replica, now: float) -> None:
+    original(replica, replica._clock.read(now) - CLOCK_START)
+
+
+# Ask for a handover as soon as the coordinator has a lower rank.
+replace("H1 stable", Asker, "wants", lambda self, now: True)
+
+
+@instead("H1 higher rank", Replica, "_outranks_coordinator")
+def _ask_whatever_the_rank(_original: Any, replica: Replica) -> bool:
+    return bool(replica.coordinator) and replica.role is Role.FOLLOWER
+
+
+# During a handover, accept no commands until the other server has taken over, however long that takes.
+replace("H2 yield", Giver, "tick", lambda self, now: None)
+# Do not store on disk how long a log must keep up before a handover.
+replace("H4 on disk", Replica, "_remember_stable", lambda self: None)
+# Do not increase the required time after a failed handover.
+replace("H4 for askers in vain", Asker, "failed", lambda self: None)
+
+
+# The log and its commit index.
+
+
+@instead("A2 fencing", Replica, "on_append")
+def _accept_old_epochs(original: Any, replica: Replica, message: Any, now: float) -> None:
+    promised = replica.promised
+    replica.promised = min(promised, message.epoch)
+    original(replica, message, now)
+    replica.promised = max(promised, replica.promised)
+
+
+@instead("A4 truncate always", replica, "adopt_batch")
+def _truncate_always(_original: Any, log: MachineLog, batch: Batch, _commit: int) -> int:
+    if batch.first <= log.last.index:
+        log.truncate(batch.first, 0)
+    log.append_batch(log.part(batch, batch.first))
+    return batch.last
+
+
+@instead("A4 compare epochs", replica, "adopt_batch")
+def _skip_by_index(_original: Any, log: MachineLog, batch: Batch, _commit: int) -> int:
+    """Treat two entries as equal if they have the same index."""
+    at = max(batch.first, log.last.index + 1)
+    if at <= batch.last:
+        log.append_batch(log.part(batch, at))
+    return batch.last
+
+
+replace("A4 compare epochs", MachineLog, "holds", lambda self, position: position.index <= self.last.index)
+
+
+@instead("C1", Tenure, "count")
+def _count_old_epochs(_original: Any, tenure: Tenure) -> None:
+    holds = tenure.matches() | {tenure._me: tenure._log.durable}
+    marks = sorted(holds.get(voter.replica, 0) for voter in tenure._log.config.voters)
+    tenure.commit = max(tenure.commit, marks[(len(marks) - 1) // 2])
+
+
+replace("C1", Tenure, "established", property(lambda self: True))
+
+
+@instead("C1 a majority, not all", Tenure, "count")
+def _wait_for_all(_original: Any, tenure: Tenure) -> None:
+    holds = tenure.matches() | {tenure._me: tenure._log.durable}
+    _commit_up_to(tenure, min(holds.get(voter.replica, 0) for voter in tenure._log.config.voters))
+
+
+@instead("M1 learners are not counted", Tenure, "count")
+def _count_learners(_original: Any, tenure: Tenure) -> None:
+    marks = sorted([*tenure.matches().values(), tenure._log.durable], reverse=True)
+    _commit_up_to(tenure, marks[len(tenure._log.config.voters) // 2])
+
+
+def _commit_up_to(tenure: Tenure, held: int) -> None:
+    if held >= tenure.noop and held > tenure.commit:
+        tenure.commit = held
+
+
+# Remain the coordinator without replies from a majority.
+replace("C3 check-quorum", Tenure, "has_quorum", lambda self, now: True)
+# Answer a linearizable read from the local state, without asking a majority.
+replace("linear reads by ReadIndex", Tenure, "confirmed", property(lambda self: 1 << 60))
+# Ignore differences between the states of servers.
+replace("states are compared", Audit, "contradicts", lambda self, mark: False)
+
+
+# Requests from clients.
+
+
+@instead("dedupe", Chat, "_execute_once")
+def _execute_again(_original: Any, chat: Chat, index: int, entry: Any, command: Any) -> Outcome:
+    return chat._execute(index, entry, command)
+
+
+@instead("dedupe", Chat, "_command")
+@instead("no broker key", Chat, "_command")
+def _ignore_the_key(original: Any, chat: Chat, index: int, entry: Any, command: Any) -> Outcome:
+    run: Callable[..., Outcome] = original if command.kind == "open" else Chat._execute_once
+    return run(chat, index, entry, command)
+
+
+@instead("definite refusal taken from one copy", Dispatch, "_after_loss")
+def _first_refusal(original: Any, dispatch: Dispatch, request: Any, settled: bool, now: float) -> None:
+    if request.code and request.number in dispatch._writes:
+        dispatch._finish(request, request.body, 0)
+    else:
+        original(dispatch, request, settled, now)
+
+
+@instead("new clients are shown what was there at the start", Dispatch, "on_opened")
+def _show_anything_at_first(original: Any, dispatch: Dispatch, link: bytes, message: Any, now: float) -> None:
+    before = dispatch._shown
+    original(dispatch, link, message, now)
+    dispatch._shown = max(before, 1)
+
+
+@instead("no floor", Chat, "_raise_floor")
+def _no_floor(_original: Any, chat: Chat, start: int, _old: int, _new: int, index: int) -> None:
+    chat._put("starts", (start,), (0, index))
+
+
+@instead("every copy carries the key", Dispatch, "_send_copy")
+def _key_for_the_first_copy_only(original: Any, dispatch: Dispatch, request: Any, server: Any, now: float) -> None:
+    original(dispatch, request, server, now)
+    if len(request.copies) > 1:
+        items = dispatch._turn[server.link, server.ready.incarnation]
+        items[-1] = msgspec.structs.replace(items[-1], key=None)
+
+
+@instead("unknown once a copy was sent", Dispatch, "_fail")
+def _claim_it_was_not_logged(original: Any, dispatch: Dispatch, request: Any, code: str, now: float) -> None:
+    original(dispatch, request, "no_coordinator" if code == "unknown" else code, now)
+
+
+@instead("a lost forward is in doubt", Requests, "_doubt_lost_forwards")
+def _forget_lost_forwards(_original: Any, requests: Requests, now: float) -> None:
+    """If a write was forwarded to a coordinator that is then lost, treat the write as never sent."""
+    current = requests._coordinator()
+    for item in [item for item in requests._forwarded.values() if item.sent_to != current]:
+        assert item.state is State.FORWARDED
+        requests._hold(item, now)
+
+
+@instead("tail poll", Inbox, "tick")
+def _never_ask_for_the_tail(original: Any, inbox: Inbox, now: float) -> None:
+    """Fetch missing messages only when a later one arrives."""
+    for topic in inbox._topics.values():
+        topic.heard_at = now
+    original(inbox, now)
+
+
+# Members, and messages for other servers.
+
+
+@instead("cluster id", Node, "on_peer")
+def _accept_other_clusters(original: Any, node: Node, message: Any, now: float) -> bool:
+    return bool(original(node, msgspec.structs.replace(message, cluster=node.identity.cluster), now))
+
+
+@instead("a message is for one replica", Node, "on_peer")
+def _accept_what_is_meant_for_others(original: Any, node: Node, message: Any, now: float) -> bool:
+    return bool(original(node, msgspec.structs.replace(message, receiver=""), now))
+
+
+def _may_change_before_the_noop(members: Membership) -> bool:
+    """Change the voters before the noop is committed: the error in Ongaro's thesis of 2014."""
+    return members._replica.tenure is not None and not members._log.config_above(members._replica.commit)[0]
+
+
+replace("M2 our own epoch first", Membership, "_may_change", property(_may_change_before_the_noop))
+# Change the voters while an earlier change is not committed.
+replace(
+    "M2 one change at a time",
+    Membership,
+    "_may_change",
+    property(lambda self: self._replica.role is Role.COORDINATOR),
+)
+
+
+@instead("M2 one voter at a time", Membership, "_with")
+def _add_all_learners(_original: Any, members: Membership, _replica: str) -> Config:
+    learners = [Voter(replica, learner.name, learner.address) for replica, learner in members.learners.items()]
+    return Config((*members._log.config.voters, *learners))
+
+
+# Promote a learner that has not caught up.
+replace("M1 catch up first", membership, "LAG_MAX", 1 << 30)
+# Treat a removed voter like a new learner.
+replace("M3 removed is removed", MachineLog, "was_voter", lambda self, replica: False)
+# Replace a voter as soon as it does not answer.
+replace("M3 ten minutes", membership, "REPLACE_AFTER", 1.0)
+
+
+# The teacher's decisions.
+
+# Judge a write at once, although the log has decisions that are not applied.
+replace("decisions are applied first", Decisions, "are_applied", lambda self: True)
+# Wait for the coordinator's own decisions, but not for those of its predecessors.
+replace("inherited decisions are applied first", Decisions, "_latest_unapplied", lambda self: 0)
+# Publish the text of a message although the teacher has hidden it since.
+replace("hidden is not published", publisher, "shown_text", lambda tables, index, user, text, catalogue: text)

@@ -1,0 +1,1 @@
+"""The teaching material: lessons, scenarios, the tour, and the manual."""

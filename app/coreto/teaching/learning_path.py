@@ -1,0 +1,48 @@
+"""The one path of learning: the tour, then each lesson with the scenarios and scripts that go with it.
+
+A *lesson* is 50 minutes of cards. A *scenario* runs on a real cluster, and ends with a verdict. A *script* plays the
+protocol message by message. A lesson's plan names what goes with it, so `coreto learn`, `/learn` and the page agree.
+"""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple
+
+from coreto.simulator.script_player import read_lessons
+from coreto.teaching.lesson_file import lessons
+from coreto.teaching.manual import documents
+from coreto.teaching.scenarios.reading import built_in
+from coreto.texts import N_, _
+
+Kind = Literal["tour", "lesson", "scenario", "script"]
+KINDS: dict[Kind, str] = {
+    "tour": N_("tour"),
+    "lesson": N_("lesson"),
+    "scenario": N_("scenario"),
+    "script": N_("script"),
+}
+
+
+class Step(NamedTuple):
+    """One step of the path."""
+
+    kind: Kind
+    name: str
+    title: str
+    part: str
+    """The heading above it: the title of its lesson, if it has one."""
+
+
+def steps(language: str) -> list[Step]:
+    """Return the path. The headings are in the active language."""
+    left: dict[str, Step] = {}
+    for name, scenario in built_in().items():
+        left[name] = Step("scenario", name, scenario.title.in_language(language), _("To go further"))
+    for script in read_lessons():
+        if script.is_lesson:
+            left[script.name] = Step("script", script.name, script.title.in_language(language), _("To go further"))
+    path = [Step("tour", "tour", _("Everything in three minutes"), _("First look"))]
+    for lesson in lessons(documents(), language):
+        path.append(Step("lesson", lesson.name, lesson.title, lesson.title))
+        path += [left.pop(name)._replace(part=lesson.title) for name in lesson.further if name in left]
+    return [*path, *left.values()]

@@ -1,0 +1,530 @@
+"""Reads a lesson: one Markdown file that is the teacher's plan, the presenter's cards and the students' sheet.
+
+Teachers write such files too, so this is a stored format. docs/en/lessons/README.md describes it. A card is:
+
+    ### One sentence, or a question
+
+    - A: a choice, if the class votes
+    - B: another one
+
+    ```
+    > /kill {coordinator}        the action: what is typed at the prompt
+    > oi
+    ```
+
+    ```check
+    A: refused                   what the cluster does if this choice is right
+    B: stored
+    ```
+
+    **Answer B · Log.** What the class sees afterwards, in this lens.
+
+A block marked `sandbox` has the moves of the lens's sandbox, and one marked `script` a chapter of a protocol script.
+Any other block with a language is shown on the card. Everything else is a note for the teacher.
+
+Format 2 added the roles in braces and the block `check`. In a file of format 1 they stay text and code to show.
+"""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from typing import Literal, NamedTuple
+
+import msgspec
+
+from coreto.teaching.lesson_roles import USUAL_CAST, roles_in, with_names
+from coreto.teaching.manual import chapters
+from coreto.texts import _
+from coreto.texts.user_text import UnreadableError, as_typed, excerpt
+from coreto.wire.names import comparable
+
+FORMAT = 2
+"""The newest format. A file may name its own in a line `<!-- lesson format 2 -->`; without one it has format 1."""
+CARDS_MAX = 60
+LINES_MAX, LINE_CHARACTERS_MAX = 10, 200
+"""Maximum lines in the action of a card, and characters in each."""
+MOVES_MAX = 100
+"""Maximum moves in a sandbox, as on the page."""
+FACTS_MAX = 20
+"""Maximum lines in the check of a card."""
+LETTERS = "ABCDE"
+LENSES = {
+    "overview": ("Overview", "Início", "Visão geral"),
+    "log": ("Log",),
+    "log-at-commit": ("Log at the commit", "Log na confirmação"),
+    "election": ("Election", "Eleição"),
+    "election-bully": ("Bully",),
+    "clocks": ("Clocks", "Relógios"),
+    "lamport": ("Lamport",),
+    "lamport-by-course": ("Lamport by the course's rule", "Lamport pela regra da disciplina"),
+    "lamport-by-vectors": ("Vector clocks", "Relógios vetoriais"),
+    "network": ("Network", "Rede"),
+    "chat": ("Chat",),
+    "chat-by-clock": ("Chat by wall clock", "Chat por hora"),
+    "learn": ("Learn", "Aprender"),
+}
+"""What a card can show, and how a lesson names it. A key begins with the name of a tab of the page."""
+
+_FORMAT = re.compile(r"<!--\s*lesson format (\S+?)\s*-->", re.IGNORECASE)
+_FENCE = re.compile(r"\s*(`{3,}|~{3,})\s*([\w+#-]*)")
+_HEADING = re.compile(r"(#{1,6})(?:\s+|(?<=##))([^#\s].*)")
+_CHOICE = re.compile(r"(?:[-*+•\u2010-\u2015]\s*([A-Za-z])[:).]|([A-Ea-e])[:)])\s+(.*)")
+_NUMBERED = re.compile(r"\d{1,3}[.)]\s+(.*)")
+_BULLET = re.compile(r"[-*+•\u2010-\u2015]\s+(.*)")
+_QUESTIONS_HEADING = re.compile(r"\b(?:question|pergunta|quest[õoãa]|exerc)", re.IGNORECASE)
+_TERMS_HEADING = re.compile(r"(?:terms|termos)\b", re.IGNORECASE)
+_CODE_LINK = re.compile(r"\s*\[[^]]+\]\([./]*app/coreto/([\w/.-]+)\)$")
+_FACT = re.compile(r"(?:([A-Za-z])\s*[:)]\s*)?(\S+)\s*(.*)")
+_NAMES = r"[^\s,]+(?:\s*,\s*[^\s,]+)*"
+FACTS_ABOUT_SERVERS = ("has", "lacks", "coordinator", "corrected")
+_FACT_VALUES = {
+    **dict.fromkeys(("stored", "refused", "waiting"), ""),
+    **dict.fromkeys(FACTS_ABOUT_SERVERS, _NAMES),
+    "disks": r"[0-9]{1,3}",
+    "ahead": r"[+-]?[0-9]{1,6} ?s",
+}
+"""The kinds of facts, and the pattern of what follows each. `page/files/model/facts.js` judges them."""
+_BOLD = re.compile(r"\*\*(.+?)\*\*(?!\*)[.:]?\s*(.*)")
+_ANSWER = re.compile(r"(?:answer|resposta):?\s+([a-z])\b[\s·•,.:|\u2010-\u2015-]*(.*)", re.IGNORECASE)
+_LINKS = re.compile(r"(?:\[[^]]+\]\([^)]*\)[ ·]*)+")
+_FURTHER = re.compile(r"`coreto learn ([a-z][\w-]*)`")
+_REMARK = re.compile(r" {3}|\t")
+"""Where the remark after a line of an action begins."""
+_PEOPLE = "(ana|bia|caio)"
+_LAMPORT_MOVE = re.compile(rf"event {_PEOPLE}|(?:send|deliver) {_PEOPLE} (?!\2){_PEOPLE}")
+_BULLY_MOVE = re.compile(r"(?:kill|restart|cut|call) s[123]|heal")
+
+Check = Callable[[Literal["action", "script"], str], str]
+"""Returns why a line of an action, or the line that names a script, cannot be played; or an empty string."""
+
+
+class Fact(msgspec.Struct, frozen=True):
+    """One line of a card's check: something that can be observed on the cluster."""
+
+    kind: str
+    value: str = ""
+    choice: int | None = None
+    """The choice that claims this; None if the card claims it whatever its answer."""
+
+
+class Term(msgspec.Struct, frozen=True):
+    """A term of the textbooks."""
+
+    name: str
+    meaning: str
+    code: str = ""
+    """The file that implements it, as a path in the package."""
+
+
+class Card(msgspec.Struct, frozen=True):
+    """One sentence, one lens and one action."""
+
+    sentence: str
+    choices: tuple[str, ...]
+    answer: int | None
+    """The position of the right choice; None without a vote."""
+    action: tuple[str, ...]
+    """Lines for the prompt: commands and messages."""
+    lens: str
+    result: str
+    shown: str
+    """Code to show on the card."""
+    moves: tuple[str, ...] = ()
+    """What happens in the sandbox of the lens, from its start."""
+    script: str = ""
+    """The name of a protocol script and the number of a chapter, which the lens shows instead of the cluster."""
+    facts: tuple[Fact, ...] = ()
+
+
+class Lesson(msgspec.Struct, frozen=True):
+    """A lesson in one language."""
+
+    name: str
+    title: str
+    goal: str
+    cards: tuple[Card, ...]
+    sheet: tuple[tuple[str, str], ...]
+    """Questions with their answers."""
+    further: tuple[str, ...] = ()
+    """The scenarios and scripts that the plan names as `coreto learn NAME`."""
+    terms: tuple[Term, ...] = ()
+    format: int = 1
+
+
+class Plan(NamedTuple):
+    """A lesson, and parts of its file with the numbers of their lines."""
+
+    lesson: Lesson
+    actions: list[tuple[int, str]]
+    facts: list[tuple[int, Fact]]
+    notes: list[tuple[int, str]]
+    """Everything that the class does not see, except headings and comments."""
+
+
+class _Block(NamedTuple):
+    """A heading, a paragraph, an item of a list, or the lines between two fences."""
+
+    line: int
+    kind: str
+    """`#` to `######`, `text`, `choice`, `numbered`, `bullet` or `code`."""
+    text: str
+    mark: str = ""
+    """The letter of a choice, or the language of code."""
+
+
+def plans(pages: Mapping[str, bytes], language: str) -> list[Plan]:
+    """Return our lessons, in the order of the course. `pages`: see `guide.documents`."""
+    found = [chapter for chapter in chapters(pages, language) if re.search("/lessons/(?!README)", chapter.path)]
+    return [read_plan(chapter.name, pages[chapter.path].decode()) for chapter in found]
+
+
+def lessons(pages: Mapping[str, bytes], language: str) -> list[Lesson]:
+    return [plan.lesson for plan in plans(pages, language)]
+
+
+def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> Plan:
+    """Raise `UnreadableError`, with the line, at the first mistake."""
+    text = textwrap.dedent(as_typed(text))
+    version = _format_of(text)
+    lines, unclosed = _without_comments(text)
+    blocks = list(_blocks(lines))
+    sections = _sections(blocks)
+    cards = [section for section in sections if section[0].kind == "###"]
+    goal = [block for block in sections[0] if block.kind == "text" and not _LINKS.fullmatch(block.text)][:1]
+    terms = {block: term for section in sections for block in section if (term := _term(block, section[0]))}
+    sheet = {block: pair for section in sections for block in section if (pair := _question(block, section[0]))}
+    further = [name for block in blocks if block.kind in ("text", "bullet") for name in _FURTHER.findall(block.text)]
+    on_cards = [block for section in cards for block in section if _is_part_of_card(block)]
+    around_cards = [blocks[0], *goal, *terms, *sheet]
+    if version > 1:
+        _check_roles(on_cards, around_cards)
+    lesson = Lesson(
+        name,
+        blocks[0].text,
+        goal[0].text if goal else "",
+        tuple(_card(section, version, check) for section in cards),
+        tuple(sheet.values()),
+        tuple(dict.fromkeys(further)),
+        tuple(terms.values()),
+        version,
+    )
+    used = {*on_cards, *around_cards}
+    return Plan(
+        lesson,
+        [(number, line[2:]) for number, line in _marked(on_cards, "")],
+        [(number, _fact(number, line)) for number, line in _marked(on_cards, "check") if version > 1],
+        [(block.line, block.text) for block in blocks if block not in used and block.kind != "##"] + unclosed,
+    )
+
+
+def _sections(blocks: list[_Block]) -> list[list[_Block]]:
+    """Return the blocks in groups that each begin with a heading."""
+    if not blocks or blocks[0].kind != "#":
+        raise UnreadableError(
+            _("a lesson begins with its title, such as `# Elections`"), blocks[0].line if blocks else 1
+        )
+    sections: list[list[_Block]] = []
+    for block in blocks:
+        if block.kind in ("#", "##", "###"):
+            sections.append([])
+        sections[-1].append(block)
+    cards = [section for section in sections if section[0].kind == "###"]
+    for block in (block for section in sections if section[0].kind != "###" for block in section):
+        if block.kind == "text" and _result(block) is not None:
+            raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), block.line)
+    if not cards:
+        raise UnreadableError(_("the lesson has no card: begin one with `### ` and a sentence"), blocks[-1].line)
+    if len(cards) > CARDS_MAX:
+        raise UnreadableError(_("a lesson has at most {limit} cards", limit=CARDS_MAX), cards[CARDS_MAX][0].line)
+    return sections
+
+
+def _question(block: _Block, heading: _Block) -> tuple[str, str] | None:
+    """Return the question and the answer, if the block belongs to the sheet."""
+    is_under_questions = heading.kind == "##" and bool(_QUESTIONS_HEADING.search(heading.text))
+    is_item = block.kind in ("numbered", "bullet")
+    if not (is_item or (is_under_questions and block.kind == "text")):
+        return None
+    if bold := _BOLD.fullmatch(block.text):
+        is_question = block.kind == "numbered" or "?" in bold[1] or (is_item and is_under_questions)
+        return (bold[1], bold[2]) if is_question else None
+    if not (is_item and is_under_questions):
+        return None
+    question, mark, answer = block.text.rpartition("?")
+    return (question + mark, answer.strip()) if mark else (block.text, "")
+
+
+def _term(block: _Block, heading: _Block) -> Term | None:
+    bold = _BOLD.fullmatch(block.text)
+    if not (bold and block.kind == "bullet" and _TERMS_HEADING.match(heading.text)):
+        return None
+    link = _CODE_LINK.search(bold[2])
+    return Term(bold[1].rstrip(":."), _CODE_LINK.sub("", bold[2]), link[1] if link else "")
+
+
+def _check_roles(on_cards: list[_Block], around_cards: list[_Block]) -> None:
+    texts = [(block.line, block.text) for block in on_cards if block.kind != "code"]
+    for number, text in sorted([*texts, *_marked(on_cards, ""), *_marked(on_cards, "check")]):
+        if unknown := [role for role in roles_in(text) if role not in USUAL_CAST]:
+            reason = _("there is no role {name}; the roles are {names}", name=unknown[0], names=", ".join(USUAL_CAST))
+            raise UnreadableError(reason, number)
+    for block in around_cards:
+        if any(role in USUAL_CAST for role in roles_in(block.text)):
+            raise UnreadableError(_("a role in braces gets its names only on a card"), block.line)
+
+
+# Markdown.
+
+
+def _format_of(plan: str) -> int:
+    found = _FORMAT.search(plan)
+    if found is None:
+        return 1
+    if found[1] not in map(str, range(1, FORMAT + 1)):
+        reason = _(
+            "the lesson has format {number}, and this Coreto reads format {known}: use a newer Coreto",
+            number=excerpt(found[1]),
+            known=FORMAT,
+        )
+        raise UnreadableError(reason, plan.count("\n", 0, found.start()) + 1)
+    return int(found[1])
+
+
+def _without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
+    """Return the lines of a plan, with an empty one for each line of a comment. Also return the lines of a comment
+    that is never closed, with their numbers: it hides the rest of the file, which is rarely meant."""
+
+    def blank(comment: re.Match[str]) -> str:
+        return "\n" * comment[0].count("\n") if comment[1] else comment[0]
+
+    lines = re.sub(r"(?ms)^<!--.*?(-->|\Z)", blank, plan).split("\n")
+    opened = (place for place, line in enumerate(lines) if line.startswith("<!--") and "-->" not in line)
+    end = next(opened, len(lines))
+    return lines[:end], [(number, line) for number, line in enumerate(lines[end:], end + 1) if line.strip()]
+
+
+def _blocks(lines: list[str]) -> Iterator[_Block]:
+    opened: _Block | None = None
+    """The paragraph or item that the next line may continue."""
+    heading = ""
+    numbered = enumerate(lines, 1)
+    for number, line in numbered:
+        block = _code(number, line, numbered) or _begun(number, " ".join(line.split()))
+        heading = block.kind if block.kind in ("#", "##", "###") else heading
+        if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, opened, line):
+            block = _Block(number, "bullet", item[1])
+        if opened and block.kind == "text" and block.text and not block.text.startswith(">") and not _result(block):
+            opened = opened._replace(text=f"{opened.text} {block.text}")
+            continue
+        if opened:
+            yield opened
+        opened = block if block.kind in ("text", "choice", "numbered", "bullet") and block.text else None
+        if opened is None and block.kind != "text":
+            yield block
+    if opened:
+        yield opened
+
+
+def _begins_item(heading: str, opened: _Block | None, line: str) -> bool:
+    """A line with a dash is no item of its own if it is part of the goal, of a card's text, or of a sheet's answer."""
+    if opened is None:
+        return heading != "#"
+    if opened.kind == "bullet":
+        return not line[0].isspace() or "?" in line or "**" in line
+    return heading == "##" and (opened.kind == "text" or "?" in line)
+
+
+def _begun(number: int, line: str) -> _Block:
+    if found := _HEADING.fullmatch(line):
+        return _Block(number, found[1], found[2])
+    if found := _CHOICE.fullmatch(line):
+        return _Block(number, "choice", found[3], (found[1] or found[2]).upper())
+    if found := _NUMBERED.fullmatch(line):
+        return _Block(number, "numbered", found[1])
+    return _Block(number, "text", line)
+
+
+def _code(number: int, line: str, following: Iterator[tuple[int, str]]) -> _Block | None:
+    """If this line is a fence, take the lines up to the next one."""
+    fence = _FENCE.fullmatch(line.rstrip())
+    if fence is None:
+        return None
+    lines: list[str] = []
+    for _number, inside in following:
+        if inside.strip() == fence[1]:
+            return _Block(number, "code", "\n".join(lines), fence[2].lower())
+        lines.append(inside.rstrip())
+    raise UnreadableError(_("this block is never closed with {fence}", fence=fence[1]), number)
+
+
+def _lines(block: _Block) -> Iterator[tuple[int, str]]:
+    """Yield the lines of code that are not empty, each with its number and without its remark."""
+    for number, line in enumerate(block.text.split("\n"), block.line + 1):
+        if line.strip():
+            yield number, _REMARK.split(re.sub(r"^>\s*", "> ", line.strip()))[0].strip()
+
+
+def _marked(blocks: list[_Block], mark: str) -> list[tuple[int, str]]:
+    """Return the lines of all blocks of code that have this mark."""
+    return [line for block in blocks if block.kind == "code" and block.mark == mark for line in _lines(block)]
+
+
+# A card.
+
+
+class _Result(NamedTuple):
+    """The paragraph that ends a card."""
+
+    letter: str
+    lens: str
+    """Empty if the paragraph has an answer, but no lens that exists."""
+    text: str
+
+
+def _result(block: _Block) -> _Result | None:
+    bold = _BOLD.fullmatch(block.text)
+    if bold is None:
+        return None
+    answer = _ANSWER.fullmatch(bold[1].strip())
+    wanted = comparable((answer[2] if answer else bold[1]).strip(" .:").replace("\u2019", "'"))
+    lens = next((lens for lens, names in LENSES.items() if wanted in map(comparable, names)), "")
+    return _Result(answer[1].upper() if answer else "", lens, bold[2]) if answer or lens else None
+
+
+def _is_part_of_card(block: _Block) -> bool:
+    return block.kind in ("###", "choice", "code") or (block.kind == "text" and _result(block) is not None)
+
+
+def _card(section: list[_Block], version: int, check: Check) -> Card:
+    line, result = _ending(section)
+    choices = [block for block in section if block.kind == "choice"]
+    for place, choice in enumerate(choices):
+        if choice.mark != LETTERS[place : place + 1]:
+            raise UnreadableError(_("the choices are A, B, C, D and E, in this order"), choice.line)
+    if len(choices) == 1:
+        raise UnreadableError(_("a vote needs at least two choices"), choices[0].line)
+    if choices and not result.letter:
+        raise UnreadableError(_("the card has choices, so name the right one, as in `**Answer B · Log.**`"), line)
+    if result.letter and result.letter not in LETTERS[: len(choices)]:
+        raise UnreadableError(_("the card has no choice {letter}", letter=result.letter), line)
+    played = ("", "sandbox", "script", "check") if version > 1 else ("", "sandbox", "script")
+    card = Card(
+        section[0].text,
+        tuple(choice.text for choice in choices),
+        LETTERS.index(result.letter) if result.letter else None,
+        _action(_marked(section, ""), version, check),
+        result.lens,
+        result.text,
+        "\n\n".join(block.text for block in section if block.kind == "code" and block.mark not in played),
+        _moves(_marked(section, "sandbox"), result.lens),
+        _script(_marked(section, "script"), result.lens, check),
+    )
+    return msgspec.structs.replace(card, facts=_facts(_marked(section, "check"), card)) if version > 1 else card
+
+
+def _ending(section: list[_Block]) -> tuple[int, _Result]:
+    texts = [block for block in section if block.kind == "text"]
+    for block in texts:
+        if block.text.startswith(">"):
+            raise UnreadableError(_("put the lines of an action between two lines of ```"), block.line)
+    found = [(block.line, result) for block in texts if (result := _result(block))]
+    if len(found) > 1:
+        raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), found[1][0])
+    if found and found[0][1].lens:
+        return found[0]
+    bold = [block.line for block in texts if block.text.startswith("**")]
+    reason = _(
+        "a card ends with its lens in bold, as in `**Log.**`; the lenses are Log, Election, Clocks, Lamport and "
+        "Network, and `coreto guide lessons` has more names"
+    )
+    raise UnreadableError(reason, found[0][0] if found else [*bold, section[0].line][0])
+
+
+def _action(lines: list[tuple[int, str]], version: int, check: Check) -> tuple[str, ...]:
+    for place, (number, line) in enumerate(lines):
+        if not line.startswith("> "):
+            reason = _("a line of an action begins with `> `; code to show needs a language, as in ```python")
+        elif place >= LINES_MAX or len(line[2:]) > LINE_CHARACTERS_MAX:
+            reason = _(
+                "an action has at most {lines} lines of {characters} characters",
+                lines=LINES_MAX,
+                characters=LINE_CHARACTERS_MAX,
+            )
+        else:
+            reason = check("action", _with_any_name(line[2:]) if version > 1 else line[2:])
+        if reason:
+            raise UnreadableError(reason, number)
+    return tuple(line[2:] for _number, line in lines)
+
+
+def _with_any_name(text: str) -> str:
+    """Replace each role with one name, so that the form of a line can be checked without a cluster."""
+    return with_names(text, dict.fromkeys(USUAL_CAST, ("s1",)))
+
+
+def _fact(number: int, line: str) -> Fact:
+    found = _FACT.fullmatch(line)
+    assert found is not None  # the line is not empty
+    letter, kind, value = found[1], found[2].lower(), found[3]
+    if kind not in _FACT_VALUES or not re.fullmatch(_FACT_VALUES[kind], _with_any_name(value)):
+        reason = _(
+            "a line of a check is `stored`, `refused`, `waiting`, `disks 2`, `has s1,s2`, `lacks s1`, "
+            "`coordinator s3`, `corrected s1` or `ahead +5s`"
+        )
+        raise UnreadableError(reason, number)
+    return Fact(kind, value, ord(letter.upper()) - ord("A") if letter else None)
+
+
+def _facts(lines: list[tuple[int, str]], card: Card) -> tuple[Fact, ...]:
+    if len(lines) > FACTS_MAX:
+        raise UnreadableError(_("a check has at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX][0])
+    if lines and (card.script or card.moves):
+        raise UnreadableError(_("a check looks at the cluster, not at a sandbox or a script"), lines[0][0])
+    facts = tuple(_fact(number, line) for number, line in lines)
+    for (number, line), fact in zip(lines, facts, strict=True):
+        if fact.choice is not None and fact.choice >= len(card.choices):
+            raise UnreadableError(_("the card has no choice {letter}", letter=line[0].upper()), number)
+    checked = {fact.choice for fact in facts} - {None}
+    if card.answer is not None and checked and card.answer not in checked:
+        reason = _("the answer is {letter}, but no line of the check begins with it", letter=LETTERS[card.answer])
+        raise UnreadableError(reason, lines[0][0])
+    return facts
+
+
+def _moves(lines: list[tuple[int, str]], lens: str) -> tuple[str, ...]:
+    moves = [" ".join(line.lower().split()) for _number, line in lines]
+    sent = Counter[str]()
+    for place, ((number, _line), move) in enumerate(zip(lines, moves, strict=True)):
+        verb, _space, people = move.partition(" ")
+        sent[people] += {"send": 1, "deliver": -1}.get(verb, 0)
+        reason = ""
+        if place >= MOVES_MAX:
+            reason = _("a sandbox has at most {limit} moves", limit=MOVES_MAX)
+        elif lens == "election-bully":
+            if not _BULLY_MOVE.fullmatch(move):
+                reason = _("the moves are `kill s3`, `restart s3`, `cut s3`, `call s3` and `heal`, for s1, s2 and s3")
+        elif not lens.startswith("lamport"):
+            reason = _("only Lamport, Vector clocks and Bully have a sandbox")
+        elif not _LAMPORT_MOVE.fullmatch(move):
+            reason = _("the moves are `event ana`, `send ana bia` and `deliver ana bia`, for ana, bia and caio")
+        elif sent[people] < 0:
+            reason = _("no such message is on its way")
+        if reason:
+            raise UnreadableError(reason, number)
+    return tuple(moves)
+
+
+def _script(lines: list[tuple[int, str]], lens: str, check: Check) -> str:
+    if not lines:
+        return ""
+    number, line = lines[-1][0], " ".join(lines[-1][1].lower().split())
+    if len(lines) > 1 or lens not in ("log", "election") or not re.fullmatch(r"[\w-]+ [1-9][0-9]?", line):
+        reason = _("a card in Log or Election can show one script and its chapter, as in `figure-8 3`")
+    else:
+        reason = check("script", line)
+    if reason:
+        raise UnreadableError(reason, number)
+    return line

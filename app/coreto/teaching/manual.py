@@ -1,0 +1,129 @@
+"""Reads the pages of docs/."""
+
+from __future__ import annotations
+
+import re
+import zipfile
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.moved_modules import current_path
+
+PACKAGE = Path(__file__).parents[1]
+ARCHIVE = PACKAGE / "docs.zip"
+"""The pages of an installed package, written by setup.py."""
+FOLDER = Path(__file__).parents[3] / "docs"
+COLUMNS = ("en", "pt")
+"""The languages of the columns in the list of all pages."""
+
+PORTUGUESE_NAMES = {
+    "by-hand": "na-mao",
+    "check": "verificar",
+    "commands": "comandos",
+    "connect": "conectar",
+    "lab": "laboratorio",
+    "page": "pagina",
+    "report": "relatorio",
+    "running": "rodando",
+    "scenarios": "cenarios",
+    "ten-minutes": "dez-minutos",
+}
+"""What a Portuguese reader types after `coreto guide`; the files have English names in both languages."""
+
+_LISTED = re.compile(r"\| \[([^]]+)\]\((\S+)\) \| \[([^]]+)\]\((\S+)\) \|$", re.MULTILINE)
+"""A row in the list of all pages: a page in both languages."""
+_ITEM = re.compile(r"^- \[([^]]+)\]\(([\w-]+)\.md\)", re.MULTILINE)
+"""A chapter in the list on the first page of a folder."""
+_SOURCE = re.compile(r"core(?:/[a-z_]{1,40}){1,2}\.py|page/files/model/[a-z-]{1,40}\.js")
+"""The source files to which a lesson can link; the executable contains them too."""
+_SOURCE_LINK = re.compile(rf"\]\(\.\./(\.\./\.\./app/coreto/({_SOURCE.pattern}))\)")
+_FORMER_SOURCES = (
+    "machines/broker/dispatch.py",
+    "machines/client/session.py",
+    "machines/clock.py",
+    "machines/clocks/berkeley.py",
+    "machines/consensus/candidacy.py",
+    "machines/consensus/election.py",
+    "machines/consensus/log.py",
+    "machines/consensus/replica.py",
+    "machines/consensus/tenure.py",
+    "machines/consensus/timeouts.py",
+    "machines/lamport.py",
+    "machines/server/publisher.py",
+)
+"""The modules that `coreto guide --save` of 0.3.0 wrote under these paths."""
+_QUESTION = re.compile(r"^1\. \*\*(.+?)\*\*", re.MULTILINE | re.DOTALL)
+
+
+class Chapter(NamedTuple):
+    """A page for users, teachers, or authors of clients."""
+
+    name: str
+    title: str
+    path: str
+    other_name: str
+    """The name in the other language."""
+
+
+def documents() -> dict[str, bytes]:
+    """Return the content of every file in docs/; the keys are the paths."""
+    if ARCHIVE.exists():
+        with zipfile.ZipFile(ARCHIVE) as archive:
+            return {name: _with_line_feeds(name, archive.read(name)) for name in archive.namelist()}
+    files = (path for path in sorted(FOLDER.rglob("*")) if path.is_file())
+    return {path.relative_to(FOLDER).as_posix(): _with_line_feeds(path.name, path.read_bytes()) for path in files}
+
+
+def source_of(path: str) -> bytes | None:
+    """Return a source file to which lessons can link, by its path in the package, today's or a former one."""
+    if path.endswith(".py"):
+        path = current_path(path.removesuffix(".py").replace("/", ".")).replace(".", "/") + ".py"
+    return (PACKAGE / path).read_bytes() if _SOURCE.fullmatch(path) and (PACKAGE / path).is_file() else None
+
+
+def with_sources(pages: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Return the pages and the source files of the lessons, with links that stay inside one folder."""
+    files = dict(pages)
+    for name in (name for name in pages if "/lessons/" in name):
+        text = pages[name].decode()
+        files[name] = _SOURCE_LINK.sub(r"](\1)", text).encode()
+        for _link, path in _SOURCE_LINK.findall(text):
+            if source := source_of(path):
+                files[f"app/coreto/{path}"] = source
+    for former in _FORMER_SOURCES:
+        if source := source_of(former):
+            files[f"app/coreto/{former}"] = source
+    return files
+
+
+def _with_line_feeds(name: str, content: bytes) -> bytes:
+    """Git on Windows checks text out with CRLF."""
+    return content.replace(b"\r\n", b"\n") if name.endswith(".md") else content
+
+
+def chapters(pages: Mapping[str, bytes], language: str) -> Iterator[Chapter]:
+    """Yield the pages listed in docs/README.md, each followed by the chapters in its folder."""
+    here = COLUMNS.index(language)
+    for row in _LISTED.findall(pages.get("README.md", b"").decode()):
+        title, path = (row[:2], row[2:])[here]
+        names = (_name(path), PORTUGUESE_NAMES.get(_name(path), _name(path)))
+        yield Chapter(names[here], title.replace("`", ""), path, names[1 - here])
+        folder, is_first, _end = path.partition("/README.md")
+        for title, name in _ITEM.findall(pages[path].decode()) if is_first else ():
+            yield Chapter(name, title, f"{folder}/{name}.md", name)
+
+
+def named(name: str, among: Iterable[Chapter]) -> Chapter | None:
+    """Return the chapter that has this name in English or in Portuguese."""
+    return next((chapter for chapter in among if name.lower() in (chapter.name, chapter.other_name)), None)
+
+
+def _name(path: str) -> str:
+    """Return the name of a page; a README has the name of its folder."""
+    return [word for word in re.split(r"[/.]", path) if word not in ("README", "md", *COLUMNS)][-1]
+
+
+def questions(text: str) -> list[str]:
+    """Return the questions of a lesson without their answers."""
+    return [" ".join(question.split()) for question in _QUESTION.findall(text)]

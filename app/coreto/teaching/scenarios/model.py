@@ -1,0 +1,143 @@
+"""The contents of a scenario file as typed values."""
+
+from __future__ import annotations
+
+from typing import Any, Literal
+
+import msgspec
+
+from coreto.views.picture.event_selection import AFTER, BEFORE, EVENTS_MAX
+
+FORMAT = 1
+"""Version of the file format."""
+SERVERS_MAX = 9
+WRITERS_MAX = LISTENERS_MAX = READERS_MAX = 8
+"""Maximum writers, listeners and readers."""
+RATE_MAX = 200.0
+"""Maximum messages per second from one writer."""
+STEPS_MAX = 50
+DEADLINE = 30.0
+"""Default time limit of a step, in seconds."""
+DEADLINE_MAX = 300.0
+DRAWN_MAX = 1000
+"""Maximum events in a diagram."""
+
+Verdict = Literal["valid", "invalid", "unknown"]
+
+
+class Text(msgspec.Struct, frozen=True):
+    """A title or a paragraph, in one language or in both. Readers of a missing language get the other."""
+
+    pt: str = ""
+    en: str = ""
+
+    def in_language(self, language: str) -> str:
+        return " ".join(((self.pt if language == "pt" else self.en) or self.en or self.pt).split())
+
+
+class Texts(msgspec.Struct, frozen=True):
+    """A list of sentences, in one language or in both."""
+
+    pt: tuple[str, ...] = ()
+    en: tuple[str, ...] = ()
+
+    def in_language(self, language: str) -> tuple[str, ...]:
+        return (self.pt if language == "pt" else self.en) or self.en or self.pt
+
+
+class ClusterPart(msgspec.Struct, frozen=True):
+    """The cluster of a scenario; `settings` are fields of `coreto.core.settings.Settings`."""
+
+    servers: int = 3
+    processes: bool = False
+    settings: dict[str, Any] = {}
+
+
+class Workload(msgspec.Struct, frozen=True):
+    """The clients of a scenario: writers, readers and listeners."""
+
+    channels: tuple[str, ...] = ("praca",)
+    listened: tuple[str, ...] = ()
+    """Channels that listeners follow; all if omitted."""
+    writers: int = 2
+    rate: float = 20.0
+    """Maximum messages per second from each writer."""
+    readers: int = 1
+    listeners: int = 1
+    late: int = 0
+    """Number of listeners that start after the last step."""
+
+
+class Step(msgspec.Struct, frozen=True):
+    """A step of a scenario. Its commands run when all its conditions are met."""
+
+    seconds: float = 0.0
+    acknowledged: int = 0
+    """Number of messages that must be acknowledged since the previous step."""
+    event: dict[str, Any] = {}
+    """Pattern of an event that must happen after the commands of the previous step."""
+    coordinator: bool = False
+    """Whether to wait until a majority follows one coordinator."""
+    settled: bool = False
+    """Whether to wait until every running server has applied all acknowledged messages."""
+    do: tuple[str, ...] = ()
+    """The commands to run, as a user would type them at the prompt."""
+    deadline: float = DEADLINE
+
+
+class Expect(msgspec.Struct, frozen=True, rename={"broken": "break"}):
+    """The expected result of a scenario."""
+
+    verdict: Verdict = "valid"
+    hold: tuple[str, ...] = ()
+    """Rules that must hold, in addition to those of every scenario."""
+    broken: tuple[str, ...] = ()
+    """Rules that the run must violate."""
+    happen: tuple[dict[str, Any], ...] = ()
+    never: tuple[dict[str, Any], ...] = ()
+    clocks_within: float = 0.0
+    """Maximum difference between the servers' clocks at the end, in seconds; 0 for no check."""
+
+
+class PicturePart(msgspec.Struct, frozen=True, rename={"begin": "from", "end": "to"}):
+    """The picture of a run: a diagram or plots. The default is a diagram of the latest election."""
+
+    plots: tuple[str, ...] = ()
+    """Names of plots to draw instead of a diagram."""
+    around: str = ""
+    """Show the latest election (`coordinator`) or kill (`kill`), instead of the events from `begin` to `end`."""
+    begin: dict[str, Any] = {}
+    """Pattern of the first event."""
+    end: dict[str, Any] = {}
+    """Pattern of the last event; the first match after `begin` counts."""
+    before: float = BEFORE
+    """Seconds shown before the first event."""
+    after: float = AFTER
+    """Seconds shown after the last event."""
+    lanes: tuple[str, ...] = ()
+    kinds: tuple[str, ...] = ()
+    """Only messages of these kinds or categories."""
+    channel: str = ""
+    """Only messages about this channel."""
+    most: int = EVENTS_MAX
+
+
+class Scenario(msgspec.Struct, frozen=True):
+    """A whole scenario."""
+
+    scenario: int
+    title: Text
+    explanation: Text
+    watch: Texts
+    questions: Texts
+    answers: Texts = Texts((), ())
+    """One answer for each question, or none at all."""
+    cluster: ClusterPart = ClusterPart()
+    workload: Workload = Workload()
+    steps: tuple[Step, ...] = ()
+    expect: Expect = Expect()
+    picture: PicturePart = PicturePart()
+
+    @property
+    def servers(self) -> tuple[str, ...]:
+        return tuple(f"s{number}" for number in range(1, self.cluster.servers + 1))

@@ -1,0 +1,84 @@
+"""Patterns of events.
+
+A pattern is a TOML table: `event` is the kind of event, and the other keys are fields of the event. An event matches if
+all these fields match. If a field of the event is a list, one matching element is enough.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import msgspec
+
+from coreto.faults.active import BY_CODE
+from coreto.journal.event import Event
+from coreto.journal.events import AnyEvent
+from coreto.journal.traffic_events import Traffic
+from coreto.texts import _
+from coreto.texts.toml_shape import Difference, differences, near
+from coreto.texts.toml_text import Key
+
+KIND = "event"
+TIMES = "times"
+"""Key for the minimum number of matching events; 1 if omitted."""
+
+KINDS: dict[str, type[Event]] = {
+    str(kind.__struct_config__.tag): kind for kind in AnyEvent.__args__ if not issubclass(kind, Traffic)
+}
+"""Kinds of events that a pattern can match: all except messages."""
+
+
+def fits(pattern: Mapping[str, Any], event: Event) -> bool:
+    if event.__struct_config__.tag != pattern.get(KIND):
+        return False
+    fields = {key: value for key, value in pattern.items() if key not in (KIND, TIMES)}
+    return _fits(fields, msgspec.to_builtins(event))
+
+
+def pattern_text(pattern: Mapping[str, Any]) -> str:
+    """Return a pattern in readable form: `clock_round, clocks (name = s1, left_out = disagrees)`."""
+    parts = [str(pattern[KIND])] if KIND in pattern else []
+    for key, value in pattern.items():
+        if isinstance(value, dict):
+            parts.append(f"{key} ({pattern_text(value)})")
+        elif key != KIND:
+            parts.append(f"{key} = {str(value).lower() if isinstance(value, bool) else value}")
+    return ", ".join(parts)
+
+
+def mistakes(pattern: Mapping[str, Any], key: Key, *, counted: bool) -> Iterator[Difference]:
+    """Yield the errors in a pattern. If `counted` is true, the pattern may have the key `times`: the minimum number of
+    matching events."""
+    kind = pattern.get(KIND)
+    if not isinstance(kind, str):
+        yield (*key, KIND), _("this key is missing")
+        return
+    if kind not in KINDS:
+        yield (*key, KIND), _("there is no event {kind}: {near}", kind=kind, near=near(kind, list(KINDS)))
+        return
+    fields = {field.name: field.type for field in msgspec.structs.fields(KINDS[kind])}
+    for name, value in pattern.items():
+        if name == TIMES and counted:
+            if not isinstance(value, int) or isinstance(value, bool) or value < 1:
+                yield (*key, name), _("write a whole number, 1 or more")
+        elif name != KIND and name not in fields:
+            yield (*key, name), _("{kind} has no such field: {near}", kind=kind, near=near(name, list(fields)))
+        elif name != KIND:
+            yield from _never_equal(value, fields[name], (*key, name))
+
+
+def _never_equal(value: object, wanted: object, key: Key) -> Iterator[Difference]:
+    """Yield an error for a value that no event can have. Under `never`, it would pass without a word."""
+    if wanted in (str, bool, int, float):
+        yield from differences(value, float if wanted is int else wanted, key)
+    if key[-1] == "fault" and isinstance(value, str) and value not in BY_CODE:
+        yield key, _("there is no {word}: {near}", word=value, near=near(value, list(BY_CODE)))
+
+
+def _fits(wanted: object, value: object) -> bool:
+    if isinstance(value, list | tuple) and not isinstance(wanted, list):
+        return any(_fits(wanted, part) for part in value)
+    if isinstance(wanted, dict):
+        return isinstance(value, dict) and all(_fits(part, value.get(key)) for key, part in wanted.items())
+    return wanted == value

@@ -1,0 +1,147 @@
+"""Runs a scenario, from the start of its cluster to the verdict."""
+
+from __future__ import annotations
+
+import queue
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.journal.sink import Sink
+from coreto.teaching.scenarios.command_runner import CommandRunner, named
+from coreto.teaching.scenarios.evidence import Evidence, ScenarioReport
+from coreto.teaching.scenarios.execution import ScenarioRun
+from coreto.teaching.scenarios.model import PicturePart, Scenario
+from coreto.teaching.scenarios.patterns import fits, pattern_text
+from coreto.teaching.scenarios.rules import figures_of, judged, verdict_of
+from coreto.teaching.scenarios.stage import Stage, StallMeter
+from coreto.texts import ExplainedError, _
+from coreto.views.picture.draw import draw_svg, plot_svg
+from coreto.views.picture.event_selection import DiagramFilter, NothingToShowError, Window, around, usual, whole
+
+EXPLAINED = (ExplainedError, OSError)
+"""Errors that prevent a verdict."""
+
+
+class RunOptions(msgspec.Struct, frozen=True):
+    """The options of a run. `tell` receives a line about each step, and `sink` receives every event."""
+
+    name: str
+    language: str
+    runner: CommandRunner
+    tell: Callable[[str], None]
+    sink: Sink
+    log: tuple[str, ...] = ()
+    """Where the log is (see `LogStream.open`); empty if the servers store it on their own disks."""
+
+
+class Crashes:
+    """Collects the uncaught exceptions in threads of this process, until `close`."""
+
+    def __init__(self) -> None:
+        self._sentences: queue.SimpleQueue[str] = queue.SimpleQueue()
+        self._former = threading.excepthook
+        threading.excepthook = self._hear
+
+    def take(self) -> str:
+        """Describe a thread that has crashed since the last call; return an empty string if there is none."""
+        return "" if self._sentences.empty() else self._sentences.get()
+
+    def close(self) -> None:
+        """Restore the previous handler for uncaught exceptions in threads."""
+        threading.excepthook = self._former
+
+    def _hear(self, crash: threading.ExceptHookArgs) -> None:
+        name = crash.thread.name if crash.thread else "?"
+        self._sentences.put(
+            _("The thread {name} stopped with the error {error}.", name=name, error=repr(crash.exc_value))
+        )
+
+
+def run_scenario(scenario: Scenario, options: RunOptions) -> ScenarioReport:
+    """Run a scenario on its own cluster and return the report; after an error the verdict is `unknown`."""
+    began = time.monotonic()
+    meter, crashes = StallMeter(), Crashes()
+    meter.start()
+    evidence, names, trouble = Evidence(), dict[str, str](), ""
+    try:
+        with Stage(scenario.cluster, options.language, options.sink, options.log) as stage:
+            evidence, names = _run_steps(scenario, stage, meter, options)
+    except BrokenPipeError:  # the reader of the output has closed it
+        raise
+    except EXPLAINED as error:
+        trouble = _("The run stopped early: {error}", error=error)
+    finally:
+        meter.stop()
+        crashes.close()
+    trouble = trouble or crashes.take()
+    report = ScenarioReport(options.name, "unknown", scenario.expect.verdict, time.monotonic() - began)
+    if trouble:
+        return msgspec.structs.replace(report, why_unknown=(trouble,))
+    rules = judged(scenario, evidence, names)
+    verdict = verdict_of(rules, evidence)
+    why = tuple(evidence.slow) if verdict == "unknown" else ()
+    figures = figures_of(evidence, meter.seconds)
+    return msgspec.structs.replace(report, verdict=verdict, rules=rules, why_unknown=why, figures=figures, names=names)
+
+
+def _run_steps(
+    scenario: Scenario, stage: Stage, meter: StallMeter, options: RunOptions
+) -> tuple[Evidence, dict[str, str]]:
+    with options.runner.open(stage.control, stage.cluster.info()) as type_line:
+        run = ScenarioRun(scenario, stage, meter, type_line, options.tell)
+        try:
+            run.begin()
+            run.do_steps()
+            run.end()
+        finally:
+            run.leave()
+    stage.stop()
+    run.see_disks()
+    return run.evidence, run.names
+
+
+def draw(part: PicturePart, events: Sequence[Event], names: Mapping[str, str], title: str) -> str:
+    """Return the picture as an SVG document; `names` maps each placeholder to its server in this run.
+
+    Raise `NothingToShowError` if the event at which the picture starts or ends did not happen.
+    """
+    window = _window(part, events, names)
+    if part.plots:
+        return plot_svg([event for event in events if window.holds(event)], part.plots, title)
+    filters = DiagramFilter(
+        window=window,
+        lanes=tuple(named(lane, names) for lane in part.lanes),
+        kinds=part.kinds,
+        channel=part.channel,
+        most=part.most,
+    )
+    return draw_svg(events, filters, title)
+
+
+def _window(part: PicturePart, events: Sequence[Event], names: Mapping[str, str]) -> Window:
+    if part.around:
+        return around(events, part.around)
+    everything = whole(events)
+    if not (part.begin or part.end):
+        return everything if part.plots or part.channel else usual(events)
+    since, until = everything.since, everything.until
+    if part.begin:
+        since = _moment(part.begin, events, names, since)
+    if part.end:
+        until = _moment(part.end, events, names, since)
+    return Window(since - part.before, until + part.after)
+
+
+def _moment(pattern: Mapping[str, Any], events: Sequence[Event], names: Mapping[str, str], since: float) -> float:
+    wanted = named(dict(pattern), names)
+    times = [event.time for event in events if event.time >= since and fits(wanted, event)]
+    if not times:
+        raise NothingToShowError(
+            _("The picture needs an event that did not happen: {event}.", event=pattern_text(wanted))
+        )
+    return min(times)

@@ -1,0 +1,418 @@
+"""The seven chapters of the tour."""
+
+from __future__ import annotations
+
+import textwrap
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+import msgspec
+
+from coreto.client.client import Client
+from coreto.client.inbox import InboxWorker, Received
+from coreto.journal.event import Event
+from coreto.journal.events import (
+    Announced,
+    Explained,
+    FaultChanged,
+    FirstAcknowledged,
+    Promised,
+    RoleChanged,
+    Suspected,
+)
+from coreto.journal.file import Header, JournalFile, fan_out, read_journal
+from coreto.journal.new_file import Tell, write_new
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink, nowhere
+from coreto.teaching.scenarios.command_runner import CommandRunner
+from coreto.teaching.scenarios.evidence import Evidence, ScenarioReport
+from coreto.teaching.scenarios.execution import LOOK_SECONDS, ScenarioRun
+from coreto.teaching.scenarios.model import ClusterPart, Expect, Scenario, Step, Text, Texts, Workload
+from coreto.teaching.scenarios.rules import apart, figures_of, judged, verdict_of
+from coreto.teaching.scenarios.run import EXPLAINED
+from coreto.teaching.scenarios.stage import Stage, StallMeter
+from coreto.texts import N_, _
+from coreto.views.event_descriptions import say
+from coreto.views.picture.draw import draw_svg, plot_svg
+from coreto.views.picture.event_selection import DiagramFilter, NothingToShowError, Window, around, usual
+
+CHANNEL = "coreto"
+TALK = (
+    ("ana", N_("Good evening! Is the band here?")),
+    ("bia", N_("They're tuning up. Have a seat.")),
+    ("ana", N_("I'm on my way.")),
+)
+"""The conversation in the first chapter: users and their messages."""
+TALK_SECONDS = 10.0
+"""Maximum wait until the subscriber has received the conversation."""
+CHAPTERS = 7
+SKEW = "+5s"
+WITHIN = 0.05
+"""Maximum difference between the clocks at the end, in seconds."""
+NAME = "tour"
+
+SCENARIO = Scenario(
+    scenario=1,
+    title=Text("", ""),
+    explanation=Text("", ""),
+    watch=Texts((), ()),
+    questions=Texts((), ()),
+    # Long pauses between clock rounds, so that the wrong clock is visible before it is corrected.
+    cluster=ClusterPart(settings={"sync_pause": 3.0, "sync_idle": 3.0}),
+    workload=Workload(writers=2, readers=1, listeners=1),
+    steps=(
+        Step(acknowledged=30, do=("/kill {first}",)),
+        Step(event={"event": "first_acknowledged"}),
+        Step(acknowledged=30, do=("/restart {first}",)),
+        Step(settled=True),
+        Step(do=(f"/skew {{second}} {SKEW}",)),
+        Step(event={"event": "clock_corrected", "name": "{second}"}),
+    ),
+    expect=Expect(
+        clocks_within=WITHIN,
+        happen=(
+            {"event": "role_changed", "state": "coordinator", "times": 2},
+            {"event": "clock_corrected", "name": "{second}"},
+        ),
+    ),
+)
+"""The steps of the tour and its expected result, as a scenario."""
+
+
+class Request(msgspec.Struct, frozen=True):
+    """The options of a tour; its files are written to `folder`, which must exist."""
+
+    language: str
+    runner: CommandRunner
+    folder: Path
+    header: Header
+    trouble: Callable[[str], None]
+    sink: Sink = nowhere
+    """Receives every event."""
+
+
+def give_tour(request: Request, narrator: Narrator) -> ScenarioReport:
+    """Give the tour and return its report; raise `OSError` if its files cannot be written."""
+    began = time.monotonic()
+    meter = StallMeter()
+    journal = JournalFile(request.folder / JOURNAL, request.header, request.trouble)
+    meter.start()
+    try:
+        report = _Tour(request, narrator, meter, journal).give()
+    except BrokenPipeError:  # the reader of the output has closed it
+        raise
+    except EXPLAINED as error:
+        trouble = _("The tour stopped early: {error}", error=error)
+        narrator.say(trouble)
+        report = ScenarioReport(NAME, "unknown", "valid", 0.0, why_unknown=(trouble,))
+    finally:
+        meter.stop()
+        journal.close()
+    return msgspec.structs.replace(report, seconds=time.monotonic() - began)
+
+
+class _Tour:
+    def __init__(self, request: Request, narrator: Narrator, meter: StallMeter, journal: JournalFile) -> None:
+        self._request = request
+        self._narrator = narrator
+        self._meter = meter
+        self._journal = journal
+        self._chapter = 0
+        self._step = 0
+
+    def give(self) -> ScenarioReport:
+        self._open(_("A cluster on this machine"))
+        self._say(_(WELCOME))
+        sink = fan_out(self._journal.record, self._request.sink)
+        with Stage(SCENARIO.cluster, self._request.language, sink) as stage:
+            self._say(_(STARTED, names=", ".join(SCENARIO.servers)))
+            self._talk(stage)
+            with self._request.runner.open(stage.control, stage.cluster.info()) as type_line:
+                run = ScenarioRun(SCENARIO, stage, self._meter, type_line, lambda line: None)
+                try:
+                    self._go_through(run, stage)
+                finally:
+                    run.leave()
+            stage.stop()
+            run.see_disks()
+        return self._judge(run.evidence, run.names)
+
+    # Chapters.
+
+    def _talk(self, stage: Stage) -> None:
+        self._open(_("Two people talk"))
+        self._say(_(TALKING))
+        heard = _conversation(stage)
+        self._narrator.show(message_lines(heard))
+        self._open(_("The same order for everybody"))
+        self._say(_(ORDER))
+
+    def _go_through(self, run: ScenarioRun, stage: Stage) -> None:
+        run.begin()
+        self._open(_("The coordinator is killed"))
+        self._say(_(KILLING, coordinator=run.names["first"]))
+        place = stage.happenings.count()
+        self._do(run, 2)
+        self._narrator.show(election_lines(stage.happenings.since(place)))
+        self._say(_(ELECTED))
+        self._do(run, 2)
+        self._say(_(BACK, name=run.names["first"]))
+        self._open(_("A clock that lies"))
+        self._say(_(LYING, name=run.names["second"]))
+        self._do(run, 1)
+        self._narrator.show(clock_lines(stage.clocks()))
+        self._do(run, 1)
+        self._say(_(CORRECTED))
+        self._narrator.show(clock_lines(self._together(stage)))
+        self._open(_("Nothing is lost"))
+        run.end()
+        self._say(_(COUNTED))
+        self._narrator.show(stored_lines(run.evidence))
+
+    def _judge(self, evidence: Evidence, names: dict[str, str]) -> ScenarioReport:
+        self._open(_("Your files"))
+        self._journal.close()
+        self._say(_(FILES))
+        self._narrator.show(str(path) for path in draw_results(self._request.folder / JOURNAL, self._request.trouble))
+        rules = judged(SCENARIO, evidence, names)
+        verdict = verdict_of(rules, evidence)
+        why = tuple(evidence.slow) if verdict == "unknown" else ()
+        figures = figures_of(evidence, self._meter.seconds)
+        return ScenarioReport(NAME, verdict, "valid", 0.0, rules, why, figures)
+
+    # Helpers.
+
+    def _open(self, title: str) -> None:
+        self._chapter += 1
+        self._narrator.chapter(self._chapter, CHAPTERS, title)
+
+    def _say(self, paragraph: str) -> None:
+        self._narrator.say(paragraph)
+
+    def _do(self, run: ScenarioRun, count: int) -> None:
+        for step in SCENARIO.steps[self._step : self._step + count]:
+            self._step += 1
+            run.do_step(self._step, step)
+
+    def _together(self, stage: Stage) -> dict[str, tuple[float, float]]:
+        deadline = self._meter.deadline(TALK_SECONDS)
+        read = stage.clocks()
+        while apart(read, WITHIN) is not None and deadline.state == "open":
+            read = stage.clocks()
+        return read
+
+
+def _conversation(stage: Stage) -> Sequence[Received]:
+    """Send the messages of the conversation, and return those that a subscriber receives."""
+    info = stage.cluster.info()
+    inbox = InboxWorker(stage.context, info["proxy"], info["broker"])
+    inbox.start()
+    try:
+        with Client(info["broker"], context=stage.context) as client:
+            for user in dict.fromkeys(user for user, _text in TALK):
+                client.login(user)
+            client.create_channel(CHANNEL)
+            inbox.follow(CHANNEL, direct=False, after=0)
+            for user, text in TALK:
+                client.publish(user, CHANNEL, _(text))
+        return _heard(inbox)
+    finally:
+        inbox.stop()
+        inbox.join()
+
+
+def _heard(inbox: InboxWorker) -> list[Received]:
+    heard: list[Received] = []
+    until = time.monotonic() + TALK_SECONDS
+    ticking = threading.Event()
+    while len(heard) < len(TALK) and time.monotonic() < until:
+        heard += inbox.received()
+        ticking.wait(LOOK_SECONDS)
+    return heard
+
+
+WELCOME = N_(
+    "Welcome to Coreto. In two to three minutes you will see a distributed chat at work, and break it. All of it is "
+    "real: the sockets, the disks, the elections. A cluster is starting now, on ports of its own, and its data will "
+    "be deleted at the end."
+)
+STARTED = N_(
+    "Here is the cluster: a reference that assigns ranks, a broker that receives requests, a "
+    "proxy that distributes messages, and three servers, {names}, each with a complete copy "
+    "of everything. One of them is the coordinator: a majority elected it a moment ago."
+)
+TALKING = N_(
+    "Ana and Bia talk in the channel coreto. Each message goes to the broker, from there to the coordinator, into "
+    "its log, and onto the disks of a majority of the servers. Only then is it acknowledged and published. This is "
+    "what a subscriber receives:"
+)
+ORDER = N_(
+    "Look at the numbers. Seq counts the messages of a channel without gaps, so a client notices when one is "
+    "missing. The entry is the position in the log, which is the same on all servers. The Lamport value of a message "
+    "is always greater than that of the messages that caused it: it shows what came before what, without reading any "
+    "clock."
+)
+KILLING = N_(
+    "Now two people write without a pause, twenty messages a second each. Meanwhile the coordinator, {coordinator}, "
+    "is killed, as in a power cut. Watch what the others do, in milliseconds since the kill:"
+)
+ELECTED = N_(
+    "The other servers suspected that the coordinator was down, and asked each other whether any of them still "
+    "received its heartbeats. Then one of them received the promises of a majority for a new epoch, and stored a first "
+    "entry before it answered any request. The writers noticed a pause. Their unanswered messages were sent again with "
+    "the same id, so none was stored twice."
+)
+BACK = N_(
+    "{name} has been started again. It copied the missing entries from the others and follows the new coordinator; "
+    "later it may become coordinator again."
+)
+LYING = N_(
+    "Now the clocks. The clock of {name} jumps ahead by five seconds. Nothing breaks, because no decision "
+    "depends on it; but messages would show a wrong time. Compared with this machine, the clocks are now:"
+)
+CORRECTED = N_(
+    "The coordinator compared all clocks with the Berkeley algorithm of 1989: it allowed for half of each round "
+    "trip, left the wrong clock out of the average, and sent each server its own correction. The clocks agree again:"
+)
+COUNTED = N_(
+    "Was anything lost? We do not rely on what the servers say about themselves. We compare the acknowledgements that "
+    "the writers received with the data on every server, the messages that a subscriber received, and the files on the "
+    "disks."
+)
+FILES = N_("The cluster has stopped. These files show what happened:")
+
+
+STORY = (FaultChanged, Suspected, Promised, RoleChanged, Announced, FirstAcknowledged)
+"""Events that describe an election."""
+LINES_MAX = 14
+"""Maximum lines of one story."""
+
+
+def message_lines(heard: Sequence[Received]) -> Iterator[str]:
+    """Yield a line for each message, with its seq, log index and Lamport value."""
+    for item in heard:
+        yield _(
+            "seq {seq}  entry {index}  Lamport {clock:>3}  {user}: {text}",
+            seq=item.seq,
+            index=item.index,
+            clock=item.clock,
+            user=item.user,
+            text=item.message,
+        )
+
+
+def election_lines(events: Sequence[Event]) -> Iterator[str]:
+    """Yield a line for each event from the fault to the next acknowledgement."""
+    told = [event for event in events if isinstance(event, STORY)]
+    last = next((place for place, event in enumerate(told) if isinstance(event, FirstAcknowledged)), len(told))
+    for event in told[: last + 1][:LINES_MAX]:
+        yield f"{(event.time - told[0].time) * 1000:6.0f} ms  {say(event)}"
+
+
+def clock_lines(read: Mapping[str, tuple[float, float]]) -> Iterator[str]:
+    """Yield a line for each clock, with its offset from the clock of this computer."""
+    for name, (offset, error) in read.items():
+        yield _("{name}: {offset} s (±{error} s)", name=name, offset=f"{offset:+.3f}", error=f"{error:.3f}")
+
+
+def stored_lines(evidence: Evidence) -> Iterator[str]:
+    """Yield a line for each server, with the number of acknowledged messages that it has stored."""
+    wanted = {(one.channel, one.text) for one in evidence.acknowledged}
+    for server, histories in evidence.histories.items():
+        held = {(channel, row.message) for channel, rows in histories.items() for row in rows}
+        yield _(
+            "{name} has {held} of {count} acknowledged messages",
+            name=server,
+            held=len(held & wanted),
+            count=len(wanted),
+        )
+
+
+JOURNAL = "journal.jsonl"
+DIAGRAM, PLOT = "diagram.svg", "plot.svg"
+
+
+def draw_results(journal: Path, tell: Tell) -> tuple[Path, ...]:
+    """Draw the plots and the diagram of a finished run; return their files."""
+    _header, events = read_journal(journal)
+    diagram, plot = journal.with_name(DIAGRAM), journal.with_name(PLOT)
+    write_new(diagram, draw_svg(events, DiagramFilter(window=_window(events))), tell)
+    write_new(plot, plot_svg(events), tell)
+    return journal, diagram, plot
+
+
+def _window(events: Sequence[Event]) -> Window:
+    try:
+        return around(events, "kill")
+    except NothingToShowError:
+        return usual(events)
+
+
+WORDS_PER_SECOND = 3.2
+"""Reading speed for the pauses."""
+LINE_SECONDS = 0.35
+"""Seconds for each line of events or messages."""
+COLUMNS = 78
+INDENT = "    "
+HANGING = INDENT + 11 * " "
+"""Indentation of continuation lines."""
+
+
+class Narrator:
+    """Prints the tour. If `fast` is true, it prints without pauses."""
+
+    def __init__(self, write: Callable[[str], None], *, fast: bool) -> None:
+        self._write = write
+        self._fast = fast
+        self._pause = threading.Event()
+
+    def chapter(self, number: int, count: int, title: str) -> None:
+        self._write("")
+        self._write(f"[{number}/{count}] {title}")
+        self._write("")
+
+    def say(self, paragraph: str) -> None:
+        """Print a paragraph, and wait as long as it takes to read."""
+        for line in textwrap.wrap(paragraph, COLUMNS):
+            self._write(line)
+        self._wait(len(paragraph.split()) / WORDS_PER_SECOND)
+
+    def show(self, lines: Iterable[str]) -> None:
+        """Print lines (for example events or messages) with pauses."""
+        for line in lines:
+            for part in textwrap.wrap(
+                line, COLUMNS, initial_indent=INDENT, subsequent_indent=HANGING, break_long_words=False
+            ):
+                self._write(part)
+            self._wait(LINE_SECONDS)
+
+    def _wait(self, seconds: float) -> None:
+        if not self._fast:
+            self._pause.wait(seconds)
+
+
+class JournalNarrator(Narrator):
+    """Reports the tour as journal events, so that the web page can show it."""
+
+    def __init__(self, recorder: Recorder) -> None:
+        super().__init__(lambda line: None, fast=False)
+        self._recorder = recorder
+        self._title = self._paragraph = ""
+
+    def chapter(self, number: int, count: int, title: str) -> None:
+        self._title = f"{number}/{count} {title}"
+
+    def say(self, paragraph: str) -> None:
+        self._paragraph = paragraph
+        self._report(())
+        super().say(paragraph)
+
+    def show(self, lines: Iterable[str]) -> None:
+        shown = tuple(lines)
+        self._report(shown)
+        self._wait(len(" ".join(shown).split()) / WORDS_PER_SECOND)  # the page shows them only until the next paragraph
+
+    def _report(self, lines: tuple[str, ...]) -> None:
+        self._recorder.note(Explained(role="cluster", title=self._title, text=self._paragraph, lines=lines))

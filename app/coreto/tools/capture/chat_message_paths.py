@@ -1,0 +1,89 @@
+"""Follows each chat message from its client to the servers that get it, or a copy of it.
+
+Theory of operation. A request to publish is a *post*. A later message to a server carries that post if it has the
+post's text, and no other purpose is known. Bots repeat their texts, so a text that occurs n times stands for the
+latest n posts with that text that the server has not yet got in this way.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from itertools import islice
+
+from coreto.tools.capture.formats.payloads import FORMATS
+from coreto.tools.capture.meaning.content import fields_of, first_hop
+from coreto.tools.capture.message import Host, WireMessage
+from coreto.wire.codec import UndecodableError
+
+POSTS_MAX, ALIKE_MAX = 5000, 300
+"""The latest posts that are followed: in all, and with one text."""
+TEXT_MAX, DEPTH_MAX = 200, 10
+"""Texts are compared by this many letters, and looked for down to this depth."""
+SEARCHED_MAX = 8
+"""The latest posts whose text is also looked for inside a longer one, as in `ana: oi`."""
+
+
+@dataclass(eq=False, slots=True)
+class _Post:
+    id: str
+    channel: str
+    text: str
+    ways: dict[Host, set[str]] = field(default_factory=dict)
+    """The kinds of messages in which each server has got it."""
+
+
+class Posts:
+    """The latest posts, and which server has got which."""
+
+    def __init__(self) -> None:
+        self._by_id: dict[str, _Post] = {}
+        self._by_text: dict[str, deque[_Post]] = {}
+
+    def add(self, request: WireMessage, channel: str, text: str) -> None:
+        post = self._by_id[request.id] = _Post(request.id, channel, text[:TEXT_MAX])
+        self._by_text.setdefault(post.text, deque(maxlen=ALIKE_MAX)).append(post)
+        if len(self._by_id) > POSTS_MAX:
+            oldest = self._by_id.pop(next(iter(self._by_id)))
+            if self._by_text[oldest.text][-1] is oldest:
+                del self._by_text[oldest.text]
+
+    def deliver(self, hop: WireMessage, *, is_request: bool) -> tuple[str, ...]:
+        """Note the request, a copy or a publication that reaches a server. Return the posts that are new to it."""
+        way = f"{hop.pattern} {hop.kind} {hop.port}"
+        own = self._by_id.get(first_hop(hop).id)
+        carried = [own] if own else [] if is_request else list(self._carried(hop, way))
+        new = tuple(post.id for post in carried if hop.receiver not in post.ways)
+        for post in carried:
+            post.ways.setdefault(hop.receiver, set()).add(way)
+        return new
+
+    def _carried(self, hop: WireMessage, way: str) -> Iterator[_Post]:
+        by_key = Counter(pair for part in hop.parts for pair in _texts(fields_of(part), "", 0))
+        counts = {text: count for (_key, text), count in reversed(by_key.most_common())}
+        known = {text: count for text, count in counts.items() if text in self._by_text}
+        for post in () if known else islice(reversed(self._by_id.values()), SEARCHED_MAX):
+            if not known and post.text and any(text.endswith(f" {post.text}") for text in counts):
+                known[post.text] = 1
+        for text, count in known.items():
+            alike = list(self._by_text[text]) if text else []
+            alike = [post for post in alike if post.channel in counts or post.channel == hop.topic] or alike
+            alike = [post for post in alike if hop.author in post.ways] or alike
+            yield from [post for post in alike if way not in post.ways.get(hop.receiver, ())][-count:]
+
+
+def _texts(value: object, key: str, depth: int) -> Iterator[tuple[str, str]]:
+    """Yield each text with its key. Servers often send their whole state as JSON inside one string."""
+    if isinstance(value, str):
+        yield key, value[:TEXT_MAX]
+        if value.startswith(("{", "[")):
+            with suppress(UndecodableError):
+                value = FORMATS["json"].decode(value.encode("utf-8", "replace"))
+    if isinstance(value, dict) and depth < DEPTH_MAX:
+        for name, inner in value.items():
+            yield from _texts(inner, str(name), depth + 1)
+    elif isinstance(value, list) and depth < DEPTH_MAX:
+        for inner in value:
+            yield from _texts(inner, key, depth + 1)

@@ -1,0 +1,106 @@
+"""Says what the search for findings has examined, and what it could not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coreto.texts import N_, _
+from coreto.tools.capture.findings.connecting import REFUSED_SECONDS
+from coreto.tools.capture.findings.dispatcher import Watch
+from coreto.tools.capture.findings.requesting import REPLY_SECONDS
+from coreto.tools.capture.hosts import Hosts
+from coreto.tools.capture.message import VISITOR, WireMessage
+
+EXAMINED = {
+    "connections": N_("connections"),
+    "replies": N_("replies"),
+    "subscriptions": N_("subscriptions"),
+    "publications": N_("publications"),
+    "stamps": N_("Lamport values"),
+    "heartbeats": N_("heartbeats"),
+    "announcements": N_("announcements"),
+}
+NAMES_SHOWN = 5
+
+
+def examined(watch: Watch, stamps: int, announcements: int) -> dict[str, int]:
+    counts = (
+        watch.connecting.made, watch.replies, watch.subscriptions, watch.publications, stamps,
+        watch.heartbeats, announcements,
+    )  # fmt: skip
+    return dict(zip(EXAMINED, counts, strict=True))
+
+
+def describe_unexamined(
+    counts: dict[str, int], watch: Watch, hosts: Hosts, waiting: list[WireMessage], began: float, now: float
+) -> list[str]:
+    """`waiting` are the requests that have neither a reply nor a finding at the end of the capture."""
+    sentences = []
+    stuck = [one for one in waiting if not one.passed and now - one.time < REPLY_SECONDS]
+    if stuck:
+        sentences.append(
+            _("The capture ends while {host} waits for {peer} to answer “{kind}”. If the programs ran on, this is "
+              "where they got stuck.",
+              host=stuck[0].author.name, peer=stuck[0].receiver.name, kind=stuck[0].kind or stuck[0].id)
+        )  # fmt: skip
+    for address, port in watch.connecting.undecided(now)[:NAMES_SHOWN]:
+        sentences.append(
+            _("Port {port} of {peer} refuses connections at the end. Its program may only be slow to start.",
+              port=port, peer=known.name if (known := hosts.known(address)) else address)
+        )  # fmt: skip
+    if idle := [
+        host.name for host in hosts.all if host.is_named and not host.links and host.name != VISITOR and hosts.is_live
+    ]:
+        sentences.append(
+            _("No ZeroMQ connection of these containers was seen: {names}. Inside a container, localhost is that "
+              "container itself.", names=_some(idle))
+        )  # fmt: skip
+    if not counts["connections"]:
+        return sentences
+    if now - began < REFUSED_SECONDS:
+        sentences.append(
+            _(
+                "The traffic lasts less than {count} s, and several mistakes take that long to show.",
+                count=int(REFUSED_SECONDS),
+            )
+        )
+    if watch.connecting.one_sided:
+        sentences.append(_("Some connections were captured in one direction only, so no reply is missed on them."))
+    sentences += [*_undecided_losses(watch), *_limits(hosts)]
+    if absent := [_(EXAMINED[code]) for code, count in counts.items() if not count]:
+        sentences.append(_("None of these was recognised: {things}.", things=", ".join(absent)))
+    return sentences
+
+
+def _undecided_losses(watch: Watch) -> Iterator[str]:
+    for host, topic in list(watch.publishing.subscribing.undecided.items())[:NAMES_SHOWN]:
+        yield _(
+            "The subscription of {host} to “{topic}” brought nothing. Either nothing was published for it, or the "
+            "publisher's socket dropped messages that do not begin with that topic.", host=host.name, topic=topic
+        )  # fmt: skip
+    for host in watch.requesting.mute_routers()[:NAMES_SHOWN]:
+        yield _(
+            "{host} received messages and sent none. If it did answer, its ROUTER socket dropped the reply: the first "
+            "frame must be the routing id that came with the request.", host=host.name
+        )  # fmt: skip
+
+
+def _limits(hosts: Hosts) -> Iterator[str]:
+    if hosts.vantage is not None:
+        yield _(
+            "Every connection has {host} at one end. What the others say to each other is not in this capture.",
+            host=hosts.vantage.name,
+        )
+    if hosts.layout.late:
+        yield _(
+            "Connections that are older than the capture: {count}. Their socket types (≈) are inferred, and their "
+            "subscriptions are unknown. Idle ones are not seen at all.", count=len(hosts.layout.late) // 2
+        )  # fmt: skip
+    if any(host.addresses for host in hosts.all):
+        yield _("Programs share an address, so it is inferred which sockets belong together.")
+    if loose := [host.name for host in hosts.all if host.reason == "unjoined"]:
+        yield _("Nothing shows to which program these sockets belong: {names}.", names=_some(loose))
+
+
+def _some(names: list[str]) -> str:
+    return ", ".join(names[:NAMES_SHOWN]) + (" …" if len(names) > NAMES_SHOWN else "")

@@ -1,0 +1,21 @@
+"""Says how much traffic of a tapped system was examined, so that "no finding" shows its evidence."""
+
+from __future__ import annotations
+
+from coreto.texts import _
+from coreto.tools.capture.coverage import EXAMINED
+from coreto.tools.capture.summary import Summary
+
+
+def describe_no_finding(summary: Summary) -> str:
+    if not summary.messages and summary.examined.get("connections"):
+        return _("ZeroMQ sockets are connected, but no message crossed the network.")
+    if not summary.messages:
+        return _("No ZeroMQ message was found. Packets read: {count}.", count=summary.packets)
+    return _("Nothing stands out in what was examined.")
+
+
+def describe_examined(summary: Summary) -> list[str]:
+    """Return one sentence, or none if nothing was examined."""
+    counts = [f"{_(EXAMINED[code])} {count}" for code, count in summary.examined.items() if count]
+    return [_("Examined: {counts}.", counts=", ".join(counts))] if counts else []

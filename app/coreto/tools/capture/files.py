@@ -1,0 +1,225 @@
+"""Reads the files of the tap: captures, `.proto` files, and the corrections in a `check.toml`."""
+
+from __future__ import annotations
+
+import gzip
+import os
+import re
+import tempfile
+import zlib
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from io import BufferedIOBase
+from itertools import islice
+from pathlib import Path
+
+import msgspec
+
+from coreto.journal.sink import Sink
+from coreto.texts import ExplainedError, _
+from coreto.texts.toml_file import read_toml_file
+from coreto.texts.user_text import encoding_of, reason_of
+from coreto.tools.capture.corrections import Corrections
+from coreto.tools.capture.formats.protobuf import Protobuf
+from coreto.tools.capture.formats.schema import Schema, SchemaError
+from coreto.tools.capture.layout import Layout
+from coreto.tools.capture.message import WireMessage
+from coreto.tools.capture.survey.late import find_late
+from coreto.tools.capture.tap import Tap
+from coreto.tools.capture.wire.packets import begins_capture
+
+PIECE_BYTES = 64 << 10
+PREVIEW_MESSAGES, PREVIEW_BYTES = 5000, 16 << 20
+"""This much of a capture is read twice: first to infer who is who, so that this holds from the first message on."""
+CORRECTIONS_FILE = "check.toml"
+TEXT_BYTES_MAX = 1_000_000
+"""Maximum size of a `.proto` file or a `check.toml`."""
+PROTOS_MAX, FOLDERS_MAX = 200, 5000
+"""Maximum `.proto` files that are read, and folders in which they are looked for."""
+
+_GZIP = b"\x1f\x8b"
+_NOT_ASCII = re.compile(r"[^\x00-\x7f]")
+_SUFFIXES = (".pcap", ".pcapng", ".cap")
+_NOT_THE_PROJECT = frozenset({"node_modules", "site-packages", "venv", "vendor", "google"})
+
+
+class CaptureError(ExplainedError):
+    """Raised if a file of the tap cannot be used at all."""
+
+
+def is_capture(path: Path) -> bool:
+    """Whether a file is a capture, by its first bytes or else by its name. A pipe is not read."""
+    try:
+        if path.is_file():
+            with _opened(path) as file:
+                begin = file.read(4)
+            if begins_capture(begin) or begin.startswith(b"{"):
+                return begins_capture(begin)
+    except (OSError, EOFError, zlib.error):
+        pass
+    return path.suffix.lower() in _SUFFIXES
+
+
+def read_capture(
+    paths: Path | Sequence[Path],
+    sink: Sink | None = None,
+    on_message: Callable[[WireMessage], None] | None = None,
+    names: Mapping[str, str] | None = None,
+    protos: Schema | None = None,
+    corrections: Corrections | None = None,
+    progress: Callable[[int], None] | None = None,
+) -> Tap:
+    """Read a capture, or the consecutive files of one; return the finished tap. A file may be compressed with gzip, or
+    be a pipe. `progress` gets the number of messages so far. Raise `CaptureError` if a file cannot be read at all."""
+    told = corrections or Corrections()
+    with ExitStack() as stack:
+        capture, layout = _Capture([paths] if isinstance(paths, Path) else paths, stack), Layout()
+
+        def preview() -> Tap:
+            tap, size = Tap(None, None, names, protos, told, layout=layout), 0
+            for piece in capture.pieces():
+                tap.feed(*piece)
+                size += len(piece[0])
+                if tap.messages >= PREVIEW_MESSAGES or size >= PREVIEW_BYTES:
+                    break
+            return tap
+
+        first = preview()
+        if first.is_late and (late := find_late(capture.pieces())):
+            layout.late = late
+            first = preview()
+        if first.sharing.survey(capture.pieces(), layout, Protobuf(protos), told, names or {}):
+            first = preview()
+        tap = Tap(sink, on_message, None, protos, told, after=first)
+        del first
+        for piece in capture.pieces(is_last=True):
+            tap.feed(*piece)
+            if progress:
+                progress(tap.messages)
+    tap.finish()
+    return tap
+
+
+def read_protos(places: Iterable[Path]) -> Schema:
+    """Read `.proto` files, and all of them in folders. What cannot be read is listed in the schema's `problems`."""
+    schema = Schema()
+    for place in places:
+        for path in find_protos(place) if place.is_dir() else [place]:
+            try:
+                with path.open("rb") as file:
+                    raw = file.read(TEXT_BYTES_MAX)
+                # Names are ASCII, so no other character matters, in whatever encoding.
+                text = _NOT_ASCII.sub(" ", raw.decode(encoding_of(raw), "replace"))
+                schema.add(text.replace("\r\n", "\n").replace("\r", "\n"))
+            except OSError as error:
+                reason = reason_of(error)
+                schema.problems.append(_("{file} cannot be used: {reason}", file=path, reason=reason))
+            except SchemaError as error:
+                schema.problems.append(
+                    _("Line {number} of {file} is not valid Protobuf; the fields after it keep their numbers.",
+                      number=error.line, file=path)
+                )  # fmt: skip
+    return schema
+
+
+def read_corrections(place: Path) -> Corrections:
+    """Read the table `[tap]` of a file, or of the `check.toml` in a folder if it has one. Raise `TomlError` if it
+    cannot be used."""
+    path = place / CORRECTIONS_FILE if place.is_dir() else place
+    if path is not place and not path.is_file():
+        return Corrections()
+    file = read_toml_file(path, TEXT_BYTES_MAX)
+    file.refuse((key, _("write [tap] above this line")) for key in islice(_stray_corrections(file.values), 1))
+    file.values = {key: value for key, value in file.values.items() if key == "tap"}
+    return file.convert(_CheckFile).tap
+
+
+def _stray_corrections(values: Mapping[str, object]) -> Iterator[tuple[str, ...]]:
+    """Yield the keys of `[tap]` that stand outside it: at the top of the file, or in another table."""
+    for key, value in values.items():
+        if key in Corrections.__struct_fields__:
+            yield (key,)
+        elif key != "tap" and isinstance(value, dict):
+            yield from ((key, inner) for inner in value if inner in Corrections.__struct_fields__)
+
+
+class _CheckFile(msgspec.Struct):
+    tap: Corrections = Corrections()
+
+
+class _Capture:
+    """Files that can be read several times. What comes from a pipe is kept in a temporary file until the last time."""
+
+    def __init__(self, paths: Sequence[Path], stack: ExitStack) -> None:
+        self._paths = paths
+        self._unread = None if all(path.is_file() for path in paths) else _all_pieces(paths)
+        self._copy = stack.enter_context(tempfile.SpooledTemporaryFile(PREVIEW_BYTES))  # noqa: SIM115 -- the stack closes it
+        self._copied: list[tuple[int, int]] = []
+
+    def pieces(self, *, is_last: bool = False) -> Iterator[tuple[bytes, int]]:
+        if self._unread is None:
+            yield from _all_pieces(self._paths)
+            return
+        self._copy.seek(0)
+        for size, number in self._copied:
+            yield self._copy.read(size), number
+        for data, number in self._unread:
+            if not is_last:
+                self._copy.write(data)
+                self._copied.append((len(data), number))
+            yield data, number
+
+
+@contextmanager
+def _opened(path: Path) -> Iterator[BufferedIOBase]:
+    with path.open("rb") as file:
+        yield gzip.GzipFile(fileobj=file) if file.peek(2).startswith(_GZIP) else file
+
+
+def _all_pieces(paths: Sequence[Path]) -> Iterator[tuple[bytes, int]]:
+    """Yield the pieces of the files, each with the number of its file."""
+    for number, path in enumerate(paths):
+        try:
+            with _opened(path) as file:
+                pieces = _pieces(file)
+                first = next(pieces)
+                _refuse_other_files(path, first)
+                yield first, number
+                yield from ((piece, number) for piece in pieces)
+        except OSError as error:
+            sentence = _("The capture {file} cannot be read: {reason}", file=path, reason=reason_of(error))
+            raise CaptureError(sentence) from None
+
+
+def _pieces(file: BufferedIOBase) -> Iterator[bytes]:
+    try:
+        yield file.read(4) + file.read1(PIECE_BYTES)
+        yield from iter(lambda: file.read1(PIECE_BYTES), b"")
+    except (EOFError, zlib.error, gzip.BadGzipFile):
+        yield b"\0"  # so that the capture counts as cut off, even if it ends between two packets
+
+
+def _refuse_other_files(path: Path, begin: bytes) -> None:
+    if not begin:
+        raise CaptureError(_("The capture {file} is empty.", file=path))
+    if begin.lstrip().startswith(b'{"journal"'):
+        raise CaptureError(_("{file} is a journal, not a capture: see it with `coreto open`.", file=path))
+    if not begins_capture(begin):
+        raise CaptureError(
+            _("{file} is not a capture in the format pcap or pcapng: save one with Wireshark, or with tcpdump -w FILE.",
+              file=path)
+        )  # fmt: skip
+
+
+def find_protos(folder: Path) -> list[Path]:
+    """Return the `.proto` files below a folder. Links are not followed, because they may lead out of it."""
+    found: list[Path] = []
+    for count, (parent, folders, names) in enumerate(os.walk(folder)):
+        folders[:] = sorted(name for name in folders if name not in _NOT_THE_PROJECT and not name.startswith("."))
+        paths = (
+            Path(parent, name) for name in sorted(names) if name.lower().endswith(".proto") and not name.startswith(".")
+        )
+        found += [path for path in paths if path.is_file() and not path.is_symlink()]
+        if count >= FOLDERS_MAX or len(found) >= PROTOS_MAX:
+            break
+    return found[:PROTOS_MAX]

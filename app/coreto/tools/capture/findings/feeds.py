@@ -1,0 +1,135 @@
+"""What is known about each connection from a publisher to a subscriber."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, deque
+from dataclasses import dataclass, field
+
+from coreto.tools.capture.conversations import Side
+from coreto.tools.capture.delivery import Publisher
+from coreto.tools.capture.formats.payloads import WORD_MAX
+from coreto.tools.capture.message import WireMessage
+
+INLETS_MAX, UNDER_WAY_MAX = 8, 10_000
+PASS_SECONDS = 1.0
+"""Seconds in which a proxy passes a publication on."""
+
+_NUMBER = re.compile(rb"\d{1,18}")
+
+
+@dataclass(slots=True)
+class Tally:
+    """A number of messages, and the first of them."""
+
+    count: int = 0
+    time: float = 0.0
+    message: str = ""
+    topic: str = ""
+
+    def add(self, message: WireMessage, count: int = 1) -> None:
+        if not self.count:
+            self.time, self.message, self.topic = message.time, message.id, message.topic
+        self.count += count
+
+
+@dataclass(slots=True)
+class Subscription:
+    """A subscription, and what it has brought."""
+
+    topic: str
+    time: float
+    message: str
+    was_named: bool
+    """Whether a reply had its topic just before."""
+    ended: float = float("inf")
+    heard: int = 0
+    bare: Tally = field(default_factory=Tally)
+    """Publications that are only a topic."""
+    longer: Tally = field(default_factory=Tally)
+    """Publications whose topic continues the last word of this one."""
+    requests: int = 0
+    words: Counter[str] = field(default_factory=Counter)
+    """The answered requests while it brought nothing, and how many accepted ones had each word."""
+
+
+@dataclass(slots=True)
+class Numbering:
+    """A number that has risen with every publication."""
+
+    last: int
+    steps: int = 0
+    """How often it rose by one."""
+    jumps: int = 0
+    missing: Tally = field(default_factory=Tally)
+
+
+@dataclass(eq=False, slots=True)
+class Feed:
+    """One connection; `side` is the direction of its publications."""
+
+    side: Side
+    socket: Publisher
+    work_before: tuple[int, int]
+    """When it connected: the messages that the subscriber had sent, and the publications that anybody had received."""
+    subscriptions: dict[bytes, Subscription] = field(default_factory=dict)
+    topics: set[str] = field(default_factory=set)
+    """The topics of the publications that it has carried."""
+    sent: int = 0
+    last: WireMessage | None = None
+    numberings: dict[str, Numbering] | None = None
+    """None until two publications share a packet, which shows that they have waited in a queue."""
+    due: int = 0
+    """How many publications a proxy has received for this subscriber."""
+    behind_since: WireMessage | None = None
+    """The latest of them that arrived when all earlier ones had been sent: a loss begins there."""
+    due_times: deque[float] = field(default_factory=lambda: deque(maxlen=UNDER_WAY_MAX))
+    """When those arrived that are not yet sent."""
+    excused: int = 0
+    """How many of them arrived just as a subscription began or ended."""
+
+    def expect(self, message: WireMessage) -> None:
+        if self.due <= self.sent + self.excused:
+            self.behind_since = message
+        self.due += 1
+        self.due_times.append(message.time)
+
+    def under_way(self, now: float) -> int:
+        """Return how many publications the proxy has had no time to pass on."""
+        count = sum(now - time < PASS_SECONDS for time in self.due_times)
+        return count if count < UNDER_WAY_MAX else self.due - self.sent
+
+    def follow_numbers(self, message: WireMessage) -> None:
+        numbers = message.payload.numbers
+        if not numbers:
+            text = b" ".join(frame[:WORD_MAX] for frame in message.frames[:3])
+            numbers = {str(place): int(digits) for place, digits in enumerate(_NUMBER.findall(text))}
+        if self.numberings is None:
+            self.numberings = {key: Numbering(value) for key, value in numbers.items()}
+            return
+        for key in numbers.keys() & self.numberings.keys():
+            numbering, value = self.numberings[key], numbers[key]
+            step, numbering.last = value - numbering.last, value
+            if step < 1 or value == message.payload.stamp:
+                del self.numberings[key]
+            elif step == 1:
+                numbering.steps += 1
+            else:
+                numbering.jumps += 1
+                numbering.missing.add(message, step - 1)
+
+
+@dataclass(slots=True)
+class Station:
+    """The feeds of one program."""
+
+    outlets: list[Feed] = field(default_factory=list)
+    """The open ones on which it publishes."""
+    inlets: deque[Feed] = field(default_factory=lambda: deque(maxlen=INLETS_MAX))
+    """The latest ones on which it subscribes."""
+    topics: dict[str, str] = field(default_factory=dict)
+    """The topics on which it has published, by their `folded` form."""
+
+
+def folded(topic: str) -> str:
+    return topic.strip().casefold()

@@ -1,0 +1,134 @@
+"""The list of findings, with causes before their effects."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from coreto.journal.tapped_events import Found
+from coreto.tools.capture.message import VISITOR, Host
+
+FINDINGS_MAX, LEFT_OUT_MAX = 200, 100_000
+CASES_MAX = 20
+"""Maximum cases of one finding whose moments are kept."""
+LOST_REQUESTS = ("no_delimiter", "same_routing_id", "second_peer", "unasked_reply", "unrouted")
+"""A request that one of these findings explains is not reported as `unanswered`."""
+LOST_PUBLICATIONS = ("not_forwarded", "slow_joiner", "no_body", "no_publication", "queue_full")
+ORDER = (
+    "unresolved", "wrong_socket", "not_zeromq", "refused", "unreachable", *LOST_REQUESTS, "mixed_formats", "exited",
+    "same_name", "no_server", "no_client", "not_a_subscription", "no_subscription", *LOST_PUBLICATIONS, "no_publisher",
+    "wrong_topic", "gone", "unanswered", "silent", "two_coordinators", "no_heartbeat", "unheard", "prefix_topic",
+    "clock_fell", "clock_ignored",
+)  # fmt: skip
+"""A mistake that is earlier in this list can cause the later ones."""
+
+_GUESSED = frozenset({"clock_fell", "clock_ignored", "two_coordinators", "no_heartbeat", "mixed_formats", "same_name",
+                      "no_publisher", "wrong_topic", "silent", "slow_joiner", "no_body", "queue_full"})  # fmt: skip
+
+Key = tuple[str, tuple[Host, ...], str]
+"""The code, the hosts, and what else sets a finding apart."""
+Case = tuple[float, str, dict[str, str]]
+"""The time, the id of the message that shows it, and the values for the sentence; `count` is the number of cases."""
+
+
+@dataclass(slots=True)
+class _Finding:
+    number: int
+    count: int = 0
+    cases: dict[str, tuple[float, dict[str, str]]] = field(default_factory=dict)
+    """The time and the fields of its first cases, by the id of the message."""
+    lines: tuple[str, ...] = ()
+
+
+class Findings:
+    """The list of findings; cases of the same kind between the same hosts are one finding."""
+
+    def __init__(self, on_change: Callable[[Found], None]) -> None:
+        self.left_out: set[int] = set()
+        """The hashes of the findings beyond `FINDINGS_MAX`."""
+        self.is_live = False
+        self._on_change = on_change
+        self._all: dict[Key, _Finding] = {}
+        self._changed: dict[Key, None] = {}
+        self._count = 0
+
+    def add(self, key: Key, time: float, message: str = "", lines: tuple[str, ...] = (), **fields: object) -> None:
+        if key not in self._all:
+            if self.is_live and any(host.name == VISITOR for host in key[1]):
+                return
+            if len(self._all) >= FINDINGS_MAX:
+                if len(self.left_out) < LEFT_OUT_MAX:
+                    self.left_out.add(hash(key))
+                return
+            self._count += 1
+            self._all[key] = _Finding(self._count)
+        finding = self._all[key]
+        finding.count += 1
+        finding.lines = lines
+        if len(finding.cases) < CASES_MAX:
+            finding.cases.setdefault(message, (time, {name: str(value) for name, value in fields.items()}))
+        self._changed[key] = None
+
+    def has(self, key: Key) -> bool:
+        return key in self._all
+
+    def named(self, place: int, *codes: str) -> set[Host]:
+        """Return the hosts that the findings with these codes name first (0) or last (-1)."""
+        return {hosts[place] for code, hosts, _detail in self._all if code in codes}
+
+    def hold(self, codes: tuple[str, ...], cases: Mapping[Key, Case]) -> None:
+        """Let `cases` be all findings with these codes."""
+        for key in [key for key in self._all if key[0] in codes and key not in cases]:
+            self.withdraw(key)
+        for key, (time, message, fields) in cases.items():
+            finding = self._all.get(key)
+            if finding is None:
+                self.add(key, time, message, (), **fields)
+            elif next(iter(finding.cases.values()))[1] != fields:
+                finding.cases, self._changed[key] = {message: (time, fields)}, None
+
+    def withdraw(self, key: Key, message: str | None = None) -> None:
+        """Withdraw the case that a message shows, or else the whole finding."""
+        finding = self._all.get(key)
+        if finding is None:
+            return
+        finding.count = 0 if message is None else finding.count - 1
+        if finding.count:
+            if len(finding.cases) > 1:
+                finding.cases.pop(message or "", None)
+            self._changed[key] = None
+        else:
+            self._on_change(_found(key, self._all.pop(key)))
+            self._changed.pop(key, None)
+
+    def report(self) -> None:
+        """Pass on the findings that changed."""
+        changed, self._changed = self._changed, {}
+        for key in changed:
+            self._on_change(_found(key, self._all[key]))
+
+    def current(self) -> list[Found]:
+        found = [_found(*item) for item in self._all.items()]
+        return sorted(found, key=lambda one: (rank_of(one), one.at))
+
+
+def _found(key: Key, finding: _Finding) -> Found:
+    code, hosts, _detail = key
+    message, (time, fields) = next(iter(finding.cases.items()))
+    return Found(
+        role="cluster", finding=code, key=f"{code}-{finding.number}", on=finding.count > 0,
+        names=tuple(host.name for host in hosts), fields=fields, count=int(fields.get("count", finding.count or 1)),
+        at=time, message=message, inferred=code in _GUESSED, lines=finding.lines,
+    )  # fmt: skip
+
+
+def rank_of(found: Found) -> float:
+    """Return the place of a finding in the order of causes. Summary and page sort by it, and then by time."""
+    if found.finding not in ORDER:
+        return len(ORDER)
+    if found.finding == "exited" and found.fields.get("status") == "0":
+        return ORDER.index("gone")
+    if found.finding == "refused" and found.fields.get("cause") == "exited":
+        return ORDER.index("exited") + 0.5
+    is_vague = found.finding == "wrong_socket" and "cause" in found.fields
+    return ORDER.index(found.finding) + 0.1 * is_vague

@@ -1,0 +1,81 @@
+"""Finds host names that do not resolve, in DNS messages and in the logs of containers.
+
+Docker answers for a running container inside the asker, where no capture sees it. Only the other questions cross the
+network, among them those for a container that has not started yet. In a live tap our own name server answers
+them, and knows every container. In a file, a name counts only when it is still asked for after `MISSING_SECONDS`.
+"""
+
+from __future__ import annotations
+
+import re
+
+from coreto.tools.capture.findings.listing import Findings
+from coreto.tools.capture.hosts import NAMES_MAX, Hosts, names_of
+from coreto.tools.capture.message import Host
+from coreto.tools.capture.wire.dns import Lookup
+
+MISSING_SECONDS = 10.0
+NAME_CHARACTERS_MAX = 253
+
+_IN_LOG = re.compile(
+    r"(?:ENOTFOUND|EAI_AGAIN|UnknownHostException:|Could not resolve host:?|Failed to resolve) '?([\w.-]{1,253})"
+    r"|lookup ([\w.-]{1,253})(?: on \S+)?: (?:no such host|server misbehaving)"
+)
+
+
+class Lookups:
+    """Reports each name once for each host that looks for it in vain."""
+
+    def __init__(self, findings: Findings, hosts: Hosts) -> None:
+        self._findings = findings
+        self._hosts = hosts
+        self._resolved: set[str] = set()
+        self._first_asked: dict[tuple[str, str], float] = {}
+        self._failed: dict[str, dict[Host, str]] = {}
+
+    def on_lookup(self, asker: str, lookup: Lookup, time: float) -> None:
+        """Take a DNS message from or to the address `asker`."""
+        label = _label(lookup.name)
+        if lookup.addresses:
+            if len(self._resolved) < NAMES_MAX:
+                self._resolved.add(label)
+            for host in self._failed.pop(label, ()):
+                self._findings.withdraw(("unresolved", (host,), label))
+            return
+        is_short = "." not in lookup.name
+        # In a network without a way out, no answer comes at all.
+        is_open = lookup.is_question and is_short and not self._hosts.is_live
+        if is_open or (lookup.failed and (is_short or self._hosts.known(asker))):
+            if len(self._first_asked) < NAMES_MAX:
+                self._first_asked.setdefault((asker, label), time)
+            since = self._first_asked.get((asker, label), time)
+            if self._hosts.is_live:
+                self._report(self._hosts.at(asker), lookup.name, since)
+            elif time - since >= MISSING_SECONDS:
+                self.add(self._hosts.at(asker), lookup.name, since)
+
+    def on_line(self, host: Host, text: str, time: float) -> None:
+        if found := _IN_LOG.search(text):
+            self.add(host, found[1] or found[2], time)
+
+    def add(self, host: Host, wanted: str, time: float) -> None:
+        """Report a name, unless it is that of a container: it resolves only while that runs, which is no news."""
+        label = _label(wanted)
+        if not any(label == name.lower() for other in self._hosts.all for name in names_of(other)):
+            self._report(host, wanted, time)
+
+    def _report(self, host: Host, wanted: str, time: float) -> None:
+        label = _label(wanted)
+        if label in self._resolved or len(self._failed) >= NAMES_MAX:
+            return
+        names = self._failed.setdefault(label, {})
+        if host not in names or len(wanted) < len(names[host]):
+            names[host] = wanted
+            key = ("unresolved", (host,), label)
+            self._findings.withdraw(key)
+            self._findings.add(key, time, wanted=wanted[:NAME_CHARACTERS_MAX])
+
+
+def _label(name: str) -> str:
+    """Resolvers also try a name with each search domain, so only its first label counts."""
+    return name.partition(".")[0].lower()

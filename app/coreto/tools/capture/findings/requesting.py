@@ -1,0 +1,180 @@
+"""Finds where a request or its reply was lost: in the socket that dropped it, or else in the program that kept it."""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from coreto.tools.capture.conversations import Side
+from coreto.tools.capture.delivery import Exclusive
+from coreto.tools.capture.findings.listing import CASES_MAX, FINDINGS_MAX, Case, Findings, Key
+from coreto.tools.capture.formats.payloads import write_name
+from coreto.tools.capture.hosts import Hosts
+from coreto.tools.capture.message import Host, WireMessage
+
+REPORTED_MAX = 10_000
+"""Maximum unanswered requests whose finding a late reply can withdraw."""
+REPLY_SECONDS = 3.0
+"""A request counts as unanswered after this long."""
+SLOW_FACTOR, SLOW_MEMORY_SECONDS, REPLY_SECONDS_MAX = 2, 60.0, 30.0
+"""In a slow system it gets twice as long as the slowest reply of the last minute took, up to this maximum."""
+LAST_REPLY_SECONDS, SLOWER = 0.5, 10
+"""At the end of a capture it does so earlier, if it has waited `SLOWER` times as long as any other request."""
+WAITED_SECONDS = 0.05
+
+_CODES = {
+    "no_delimiter": "no_delimiter",
+    "wrong_envelope": "no_delimiter",
+    "unasked_reply": "unasked_reply",
+    "not_a_subscription": "not_a_subscription",
+}
+"""The finding for each cause of the model that is a mistake in the message itself."""
+
+
+@dataclass(slots=True)
+class _Contested:
+    """The messages on a connection whose routing id another connection has too."""
+
+    first: WireMessage
+    as_second: int = 0
+    as_replaced: int = 0
+
+
+class Requesting:
+    """Watches the open requests, and the messages that a socket does not accept."""
+
+    def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool]) -> None:
+        self.reported: dict[int, Key] = {}
+        """The finding about each unanswered request, by its number."""
+        self._findings = findings
+        self._hosts = hosts
+        self._has_unread = has_unread
+        self._contested: dict[Exclusive, _Contested] = {}
+        self._looked_at = 0
+        """The number of the latest request that was old enough to be judged."""
+        self._slowest = 0.0
+        self._slow: deque[tuple[float, float]] = deque(maxlen=CASES_MAX)
+        """The time and the duration of the latest slow replies."""
+
+    def on_unaccepted(self, message: WireMessage, side: Side) -> None:
+        """Take a message that its receiver dropped, or may have dropped."""
+        socket = side.back.model
+        if isinstance(socket, Exclusive) and socket.peers.is_one_socket and message.dropped not in _CODES:
+            if socket in self._contested or len(self._contested) < FINDINGS_MAX:
+                contested = self._contested.setdefault(socket, _Contested(message))
+                contested.as_second += socket.is_second
+                contested.as_replaced += socket.is_replaced
+        elif code := _CODES.get(message.dropped):
+            # A broker passes on the envelope that it gets.
+            sender = message.author if message.origin and not message.origin.envelope else message.sender
+            key = (code, (sender, message.receiver), message.dropped)
+            self._findings.add(key, message.time, message.id, socket=message.receiver_socket, cause=message.dropped)
+            if code == "no_delimiter" and side.back.open:
+                request = next(reversed(side.back.open.values()))[-1]
+                request.is_reply_dropped = True
+                self.excuse(request)
+
+    def on_reply(self, reply: WireMessage, request: WireMessage) -> None:
+        took = reply.time - request.time
+        if took > self._slowest:
+            self._slowest = took
+        if took * SLOW_FACTOR > REPLY_SECONDS:
+            self._slow.append((reply.time, took))
+        if request.origin is not None:
+            request.origin.reply_time = reply.time
+        if self.reported:
+            self.excuse(request)
+
+    def excuse(self, request: WireMessage) -> None:
+        if (key := self.reported.pop(request.number, None)) is not None:
+            self._findings.withdraw(key, request.id)
+
+    def is_explained(self, request: WireMessage, side: Side) -> bool:
+        """Whether a finding already says why a request has no reply."""
+        socket = side.back.model
+        is_ignored = isinstance(socket, Exclusive) and self._ignored(socket) > 0
+        return is_ignored or request.dropped in _CODES or request.is_reply_dropped or request.number in self.reported
+
+    def mute_routers(self) -> list[Host]:
+        """Return the programs that only read from DEALER sockets. They owe no reply, but may have tried to send one."""
+        mute = [host for host in self._hosts.all if host.received and not host.sent and not self._has_unread(host)]
+        return [
+            host for host in mute if {(one.socket, one.peer_socket) for one in host.links} == {("ROUTER", "DEALER")}
+        ]
+
+    def look(self, now: float, waiting: Iterable[tuple[WireMessage, Side]], *, is_over: bool) -> None:
+        if self._contested:
+            self._look_at_contested(now, is_over=is_over)
+        patience = min(max(LAST_REPLY_SECONDS, SLOWER * self._slowest), REPLY_SECONDS) if is_over else REPLY_SECONDS
+        slow = max((took for time, took in self._slow if now - time < SLOW_MEMORY_SECONDS), default=0.0)
+        patience = max(patience, min(SLOW_FACTOR * slow, REPLY_SECONDS_MAX))
+        for request, side in waiting:
+            is_young = now - request.time < patience
+            if is_young and not is_over:
+                break
+            # No reply can come over a connection that the other end has closed; but all may have been stopped at once.
+            is_lost = side.back.stream.closes and request.author.connections > 0
+            if request.number > self._looked_at and (not is_young or is_lost):
+                self._looked_at = request.number
+                self._look_at_request(request, side, now)
+
+    def _look_at_request(self, request: WireMessage, side: Side, now: float) -> None:
+        if self.is_explained(request, side) or not side.is_whole or self._has_unread(request.receiver):
+            return
+        if code := self._code_of(request, side, now):
+            fields = {"kind": request.kind or request.id}
+            if side.back.stream.closes and side.stream.ended - request.time < REPLY_SECONDS:
+                fields["cause"] = "closed"
+            elif _has_lost_its_servers(request.receiver, request.time):
+                fields |= {"cause": "servers_gone", "broker": request.receiver.name}
+            elif request.receiver_socket == "ROUTER":
+                fields["router"] = request.receiver.name
+            key = (code, (request.author, request.receiver), request.kind)
+            self._findings.add(key, request.time, request.id, (), **fields)
+            if len(self.reported) < REPORTED_MAX:
+                self.reported[request.number] = key
+
+    def _code_of(self, request: WireMessage, side: Side, now: float) -> str:
+        """Return the finding about a request without a reply, or an empty string."""
+        receiver, until = request.receiver, side.open_until(now)
+        if request.passed:  # it is reported where it got stuck, unless its reply has come back this far
+            is_back = 0 < request.reply_time <= until - LAST_REPLY_SECONDS
+            return "unrouted" if is_back and (request.sender_socket, side.back.socket) == ("REQ", "ROUTER") else ""
+        is_strict = request.sender_socket == "REQ" or request.receiver_socket == "REP"
+        if not is_strict and (request.origin is None or request.origin.answered):
+            return ""  # DEALER and ROUTER owe each other no reply
+        if side.stream.closes and until - request.time < WAITED_SECONDS and receiver.replies:
+            return ""  # the asker did not wait, and the other does answer those who do
+        is_alone = not receiver.sent and all(link[:3] == ("ROUTER", True, side.port) for link in receiver.links)
+        has_closed = side.back.stream.closes and until - request.time < REPLY_SECONDS
+        return "no_server" if is_alone and not (self._hosts.is_partial or has_closed) else "unanswered"
+
+    def _ignored(self, socket: Exclusive) -> int:
+        """Return how many messages of a connection were dropped, taking ZeroMQ's default for an unknown option."""
+        contested = self._contested.get(socket)
+        if contested is None or contested.first.passed:
+            return 0
+        return contested.as_replaced if socket.peers.hands_over else contested.as_second
+
+    def _look_at_contested(self, now: float, *, is_over: bool) -> None:
+        cases: dict[Key, Case] = {}
+        counts: Counter[Key] = Counter()
+        for socket, contested in self._contested.items():
+            first, count = contested.first, self._ignored(socket)
+            if count and socket.rival and (is_over or now - first.time >= LAST_REPLY_SECONDS):
+                name = write_name(socket.routing_id)
+                key = ("same_routing_id" if name else "second_peer", (first.sender, first.receiver), name)
+                counts[key] += count
+                fields = {"id": name, "other": socket.rival.name, "port": str(first.port), "count": str(counts[key])}
+                fields |= {
+                    "socket": first.receiver_socket,
+                    "cause": "either" if socket.peers.hands_over is None else "",
+                }
+                cases[key] = first.time, first.id, fields
+        self._findings.hold(("same_routing_id", "second_peer"), cases)
+
+
+def _has_lost_its_servers(broker: Host, time: float) -> bool:
+    servers = [link.peer for link in broker.links if link.peer.role == "server"] if broker.role == "broker" else []
+    return bool(servers) and all(one.was_away(time) for one in servers)

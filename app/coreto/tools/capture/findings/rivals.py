@@ -1,0 +1,156 @@
+"""Finds two servers that both take themselves for the coordinator.
+
+When servers start one after the other, each may announce itself, and the earlier ones give way without a word. So an
+earlier coordinator is a rival only if the later announcement never reached it, or if it announces itself again.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from coreto.tools.capture.findings.listing import Findings
+from coreto.tools.capture.hosts import Hosts
+from coreto.tools.capture.meaning.coordinator import Announcement
+from coreto.tools.capture.meaning.message_kinds import Shape
+from coreto.tools.capture.meaning.reading import Meaning
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.capture.message import Host, WireMessage
+
+ANNOUNCEMENTS_MAX = 1000
+COPY_SECONDS = 0.01
+"""A publisher without a proxy sends one copy to each subscriber, all within this time."""
+YIELD_SECONDS = 3.0
+"""Seconds that a coordinator has to give way to another one."""
+OBJECTION_SECONDS, OBJECTIONS_MAX = 1.5, 3
+"""A server that outranks the new coordinator takes over this soon, and not again and again."""
+
+
+@dataclass(slots=True)
+class _Pair:
+    earlier: Announcement
+    later: Announcement
+    objections: int = 0
+    is_contested: bool = False
+
+
+class Rivals:
+    """Watches the servers that have announced themselves."""
+
+    def __init__(self, findings: Findings, hosts: Hosts, meaning: Meaning) -> None:
+        self.claims: dict[Host, Announcement] = {}
+        """The latest announcement of each host that takes itself for the coordinator."""
+        self.announcements: dict[Announcement, WireMessage] = {}
+        """The latest ones, each with the first message of its kind."""
+        self._examples: dict[Shape, WireMessage] = {}
+        self._findings = findings
+        self._hosts = hosts
+        self._meaning = meaning
+        self._pairs: dict[tuple[Host, Host], _Pair] = {}
+        self._heard: dict[tuple[Host, Host], float] = {}
+        """When a claimant last got a message of another host on the topic, or directly."""
+
+    def on_message(self, message: WireMessage) -> None:
+        """Take a message from or to a claimant."""
+        if message.receiver in self.claims and (message.topic == self._meaning.topic or message.origin is None):
+            self._heard[message.receiver, message.author] = message.time
+        if self._pairs and message.origin is None and message.pattern == "request":
+            self._look_for_yielding(message)
+
+    def on_election_topic(self, message: WireMessage) -> Announcement | None:
+        """Return the announcement that a publication makes, if it is a new one."""
+        announcement = self._meaning.announcement(message)
+        self._forget_misread()
+        if announcement is None:
+            return None
+        last = next(reversed(self.announcements), None)
+        if last and last[2:] == announcement[2:] and message.time - last.time < COPY_SECONDS:
+            return None
+        self.announcements[announcement] = self._examples.setdefault(self._meaning.shape(message), message)
+        if len(self.announcements) > ANNOUNCEMENTS_MAX:
+            del self.announcements[next(iter(self.announcements))]
+        self._on_announcement(announcement)
+        return announcement
+
+    def _forget_misread(self) -> None:
+        """Signs of life without a telling word look like announcements, until they have been repeated many times."""
+        for shape, example in list(self._examples.items()):
+            if self._meaning.act(example) == "heartbeat":
+                del self._examples[shape]
+                kept = self.announcements = {one: its for one, its in self.announcements.items() if its is not example}
+                self.claims = {host: claim for host, claim in self.claims.items() if claim in kept}
+                for both, pair in list(self._pairs.items()):
+                    if pair.earlier not in kept or pair.later not in kept:
+                        del self._pairs[both]
+                        self._findings.withdraw(("two_coordinators", both, ""))
+
+    def _on_announcement(self, announcement: Announcement) -> None:
+        sender = announcement.sender
+        if not announcement.is_own:
+            self._yield(sender)
+            return
+        for other, earlier in self.claims.items():
+            if other is sender or not other.connections or earlier.name == announcement.name:
+                continue
+            pair = self._pairs.get((sender, other))
+            if pair is None:
+                known = self._pairs.setdefault((other, sender), _Pair(earlier, announcement))
+                if not self._is_proven(known):
+                    known.later = announcement  # it may have heard the first announcement, and miss this one
+            elif announcement.time - earlier.time > OBJECTION_SECONDS or pair.objections >= OBJECTIONS_MAX:
+                pair.is_contested = True
+            elif not pair.is_contested and not self._findings.has(("two_coordinators", (sender, other), "")):
+                del self._pairs[sender, other]
+                self._pairs[other, sender] = _Pair(earlier, announcement, pair.objections + 1)
+        self.claims[sender] = announcement
+
+    def on_exit(self, host: Host) -> None:
+        self.claims.pop(host, None)
+        self._pairs = {both: pair for both, pair in self._pairs.items() if host not in both}
+
+    def look(self, now: float, *, is_over: bool) -> None:
+        for both, pair in self._pairs.items():
+            key, later = ("two_coordinators", both, ""), pair.later
+            is_due = now - later.time >= YIELD_SECONDS or (is_over and pair.is_contested)
+            if is_due and self._is_running(pair) and self._is_proven(pair) and not self._findings.has(key):
+                self._findings.add(key, later.time, later.message)
+
+    def undecided(self) -> list[tuple[str, str]]:
+        """Return the names of each earlier coordinator that may or may not have given way, and of the later one."""
+        latest = {
+            both[0]: both[1]
+            for both, pair in self._pairs.items()
+            if self._is_running(pair) and not self._findings.has(("two_coordinators", both, ""))
+        }
+        return [(earlier.name, later.name) for earlier, later in latest.items()]
+
+    def _is_running(self, pair: _Pair) -> bool:
+        return pair.earlier.sender.last_time > pair.later.time or pair.later.time - pair.earlier.time < YIELD_SECONDS
+
+    def _is_proven(self, pair: _Pair) -> bool:
+        host, other = pair.earlier.sender, pair.later.sender
+        # On a shared address, the socket on which it has heard may not be known as its own.
+        is_seen = not self._hosts.is_partial and not (
+            host.is_socket or (host.addresses and not any(link.socket == "SUB" for link in host.links))
+        )
+        return pair.is_contested or (
+            is_seen and self._heard.get((host, other), 0.0) < pair.later.time - OBJECTION_SECONDS
+        )
+
+    def _look_for_yielding(self, request: WireMessage) -> None:
+        """A server has given way if it asks a later coordinator for the time, or calls it the coordinator."""
+        if (own := self.claims.get(request.sender)) is None:
+            return
+        later = [host for host, claim in self.claims.items() if claim.time > own.time]
+        is_asked = request.receiver in later and (
+            self._meaning.act(request) == "time" or says("synchronise", request.kind)
+        )
+        if is_asked or (later and self._meaning.coordinator(request) in [host.name for host in later]):
+            self._yield(request.sender)
+
+    def _yield(self, host: Host) -> None:
+        """Note that a host accepts another one as coordinator."""
+        if self.claims.pop(host, None) is not None:
+            for both in [both for both in self._pairs if host in both]:
+                del self._pairs[both]
+                if both[0] is host:
+                    self._findings.withdraw(("two_coordinators", both, ""))

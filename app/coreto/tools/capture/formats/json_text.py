@@ -1,0 +1,76 @@
+"""JSON, also with a byte order mark, in UTF-16, or with the zero byte that ends a string in C."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any
+
+import msgspec
+
+from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, like
+from coreto.wire.codec import MALFORMED, UndecodableError, decode
+
+_BEGIN = re.compile(rb"(?:\xef\xbb\xbf)?\s*[{\[]|(?:\xff\xfe|\xfe\xff\0|\0)?(?:\s\0)*[{\[]\0")
+_BETWEEN = re.compile(r"[\s,:\ufeff]*")
+_strict = msgspec.json.Decoder().decode
+_scan = json.JSONDecoder().raw_decode
+
+
+class Json(Format):
+    """`replace` changes only the characters of the one field."""
+
+    name, title, is_binary = "json", "JSON", False
+
+    def confidence(self, body: bytes) -> int:
+        return LIKELY if body[0] == 0x7B or _BEGIN.match(body) else NO
+
+    def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
+        try:
+            return _strict(body)
+        except MALFORMED:
+            value, encoding = decode(_as_utf8(body).rstrip(b"\0"))
+        if encoding != "json":
+            raise UndecodableError(encoding)
+        return value
+
+    def _replace(self, body: bytes, path: Path, value: object) -> bytes:
+        encoding = _encoding_of(body)
+        text = body.decode(encoding)
+        at = _next(text, 0)
+        for step in path:
+            opening, at = text[at], _next(text, at + 1)
+            if opening == "{":
+                key, at = _take(text, at)
+                while key != str(step):
+                    key, at = _take(text, _take(text, at)[1])
+            elif opening == "[" and int(step) >= 0:
+                for _earlier in range(int(step)):
+                    at = _take(text, at)[1]
+            else:
+                raise KeyError(step)
+        old, end = _scan(text, at)
+        return (text[:at] + json.dumps(like(old, value), ensure_ascii=text.isascii()) + text[end:]).encode(encoding)
+
+
+def _encoding_of(body: bytes) -> str:
+    """Return an encoding that keeps a byte order mark as a character."""
+    if body.startswith((b"\xfe\xff", b"\0")):
+        return "utf-16-be"
+    return "utf-16-le" if body.startswith(b"\xff\xfe") or body[1:2] == b"\0" else "utf-8"
+
+
+def _as_utf8(body: bytes) -> bytes:
+    encoding = _encoding_of(body)
+    return body if encoding == "utf-8" else body.decode(encoding, "replace").encode()
+
+
+def _take(text: str, at: int) -> tuple[object, int]:
+    """Return the value at a place, and the place of the next. Raise `ValueError` at the end of a map or list."""
+    value, end = _scan(text, at)
+    return value, _next(text, end)
+
+
+def _next(text: str, at: int) -> int:
+    found = _BETWEEN.match(text, at)
+    return found.end() if found else at

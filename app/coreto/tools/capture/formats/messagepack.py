@@ -1,0 +1,73 @@
+"""MessagePack (github.com/msgpack/msgpack/blob/master/spec.md)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgpack
+
+from coreto.tools.capture.formats.base import LIKELY, NO, POSSIBLE, Format, Path, is_named, like
+from coreto.wire.codec import UndecodableError
+
+_MAPS = frozenset([*range(0x80, 0x90), 0xDE, 0xDF])
+_LISTS = frozenset([*range(0x90, 0xA0), 0xDC, 0xDD])
+_FLOAT_32, _STRING_8 = 0xCA, 0xD9
+_AS_SECONDS = 1
+"""The library's option that decodes a timestamp as a float."""
+_ERRORS = (ValueError, TypeError, OverflowError, RecursionError, MemoryError, msgpack.UnpackException)
+_SMALL_MAP = 8
+"""The first four bits of a map whose size is in the other four."""
+
+
+class MessagePack(Format):
+    """`replace` changes only the bytes of the one field."""
+
+    name, title = "msgpack", "MessagePack"
+
+    def confidence(self, body: bytes) -> int:
+        first = body[0]
+        if first == _STRING_8 and len(body) > 1 and body[1] == len(body) - 2:
+            return LIKELY  # although its type and its length may also be a letter of UTF-8
+        return LIKELY if first in _MAPS or first in _LISTS else POSSIBLE if 0x80 <= first < 0xE0 else NO
+
+    def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- any value may come in
+        try:
+            value = msgpack.unpackb(
+                body, strict_map_key=False, unicode_errors="replace", timestamp=_AS_SECONDS, ext_hook=_data_of
+            )
+        except _ERRORS as error:
+            raise UndecodableError(str(error)) from None
+        # A Protobuf field from number 16 on begins like a small map, whose keys are then the letters of its text.
+        if body[0] >> 4 == _SMALL_MAP and len(value) < body[0] & 15 and any(type(key) is int for key in value):
+            raise UndecodableError("a map has a key twice")
+        return value
+
+    def _replace(self, body: bytes, path: Path, value: object) -> bytes:
+        self.decode(body)
+        reader = msgpack.Unpacker(strict_map_key=False, unicode_errors="replace")
+        reader.feed(body)
+        for step in path:
+            if body[reader.tell()] in _MAPS:
+                _find_key(reader, step)
+            elif 0 <= int(step) < reader.read_array_header():
+                for _earlier in range(int(step)):
+                    reader.skip()
+            else:
+                raise IndexError(step)
+        start, old = reader.tell(), reader.unpack()
+        new = msgpack.Timestamp.from_unix(value) if isinstance(old, msgpack.Timestamp) else like(old, value)
+        packed: bytes = msgpack.packb(new, use_single_float=body[start] == _FLOAT_32)
+        return body[:start] + packed + body[reader.tell() :]
+
+
+def _find_key(reader: msgpack.Unpacker, step: str | int) -> None:
+    for _field in range(reader.read_map_header()):
+        if is_named(reader.unpack(), step):
+            return
+        reader.skip()
+    raise KeyError(step)
+
+
+def _data_of(_code: int, data: bytes) -> bytes:
+    """An extension type means something only to its program."""
+    return data

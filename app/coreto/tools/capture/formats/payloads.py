@@ -1,0 +1,267 @@
+"""Finds the format of a body that nobody has named, and lists the fields of its value."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any
+
+from coreto.tools.capture.formats.base import LIKELY, Format
+from coreto.tools.capture.formats.binary_json import Bson
+from coreto.tools.capture.formats.cbor import Cbor
+from coreto.tools.capture.formats.json_text import Json
+from coreto.tools.capture.formats.messagepack import MessagePack
+from coreto.tools.capture.formats.pickled import Pickle
+from coreto.tools.capture.formats.protobuf import Protobuf
+from coreto.tools.capture.formats.text import Text, as_printable
+from coreto.tools.capture.meaning.words import DIRECTIONS, KIND_KEYS
+from coreto.wire.codec import UndecodableError
+
+FORMATS: dict[str, Format] = {
+    one.name: one for one in (MessagePack(), Json(), Bson(), Pickle(), Cbor(), Text(), Protobuf())
+}
+"""Of two formats with the same confidence, the earlier one is tried first."""
+
+DECODED_BYTES_MAX = 256 << 10
+"""A longer body stays bytes: decoded, it could take a hundred times as much memory."""
+DEPTH_MAX = 4
+FIELDS_MAX = 64
+"""Fields that are nested deeper, or come later, are not used to infer anything."""
+SHOWN_CHARACTERS, SHOWN_TEXT, SHOWN_DEPTH = 2000, 400, 8
+"""About how much of a payload a journal gets: in all, of one string, and levels of nesting."""
+WORD_MAX = 64
+"""Maximum length of a kind, a topic or a name."""
+TIME_MIN = 10**9
+"""An integer from here on may be a time: Unix seconds passed it in 2001."""
+
+_KIND_SET = frozenset(KIND_KEYS)
+_WORD = re.compile(r"[^\W\d][\w.-]{0,63}")
+_NAME = re.compile(r"(?![\d.-]*$|[0-9a-f]{8}-[0-9a-f]{4}-)\w[\w.-]{0,63}")
+_WITHOUT_SCHEMA = tuple(one for one in FORMATS.values() if not isinstance(one, Protobuf))
+_TEXT = FORMATS["text"]
+_LETTERS = re.compile(rb"((?:[ -~]|\xc3[\x80-\xbf]){3,})")
+_BARE_TOPIC = re.compile(rb"[\x21-\x7a]{1,64}")
+
+
+class Payload:
+    """A decoded body. Every hop of a message has the same one."""
+
+    __slots__ = ("_numbers", "codec", "content", "failed", "format", "kind", "stamp", "value", "way")
+
+    def __init__(self, form: str, value: Any, kind: str = "", codec: Format | None = None) -> None:  # noqa: ANN401
+        self.format = form
+        """The name of its format, or `bytes` or `empty`."""
+        self.codec = codec
+        """What has decoded it, and can replace a field in the body."""
+        self.failed = ""
+        """If it stays bytes or text: the format like which it begins, or `size` if it is too long."""
+        self.value = value
+        self.kind = kind
+        """The word that says what the message is for, or an empty string."""
+        self.stamp = 0
+        """Its Lamport value by what was inferred when it was sent, or 0."""
+        self.way = ""
+        """The socket and port over which it was first sent. A field's number means the same only on the same way."""
+        self.content: Any = None
+        """Its values as `meaning.content` lists them, once they have been asked for."""
+        self._numbers: dict[str, int] | None = None
+
+    @property
+    def member(self) -> str:
+        """The key of the `oneof` member that is set, or an empty string. A number is a guess."""
+        return self.codec.member(self.value) if self.codec else ""
+
+    def number(self, key: str) -> int | None:
+        """Return `numbers.get(key)`, without listing all fields if it is in one of the usual places."""
+        fields = self.value
+        if type(fields) is dict:
+            value = fields.get(key)
+            if value is None and type(data := fields.get("data")) is dict and not key.isdigit():
+                value = data.get(key)
+            if type(value) is int and 0 <= value < TIME_MIN:
+                return value
+        return self.numbers.get(key)
+
+    @property
+    def numbers(self) -> dict[str, int]:
+        """The integers that could be Lamport values, by the key of their field."""
+        if self._numbers is None:
+            numbers: dict[str, int] = {}
+            self._numbers = numbers
+            for key, value in leaves(self.value):
+                if (type(value) is int or (type(value) is float and value.is_integer())) and 0 <= value < TIME_MIN:
+                    numbers.setdefault(key, int(value))
+        return self._numbers
+
+
+def read_payload(body: bytes, protobuf: Protobuf, only: str = "", pattern: str = "") -> Payload:
+    """Decode a body. `only` is the format that the user has named, if any; `pattern` is that of the message."""
+    if not body:
+        return Payload("empty", "")
+    if len(body) > DECODED_BYTES_MAX or only == "bytes":
+        return _noted(Payload("bytes", body), "" if only == "bytes" else "size")
+    later: list[Format] = []
+    failed = only
+    if only:
+        later.append(protobuf.for_pattern(pattern) if only == "protobuf" else FORMATS[only])
+    else:
+        for one in _WITHOUT_SCHEMA:
+            if confidence := one.confidence(body):
+                if confidence < LIKELY:
+                    later.append(one)
+                elif payload := _decoded(one, body):
+                    return _noted(payload, failed) if failed else payload
+                elif one is not _TEXT:
+                    failed = failed or one.name
+        if protobuf.confidence(body):
+            later.append(protobuf.for_pattern(pattern))
+    for one in (*later, _TEXT):
+        if payload := _decoded(one, body):
+            return _noted(payload, failed) if failed else payload
+    return _noted(Payload("bytes", body), failed)
+
+
+def _noted(payload: Payload, failed: str) -> Payload:
+    if payload.format in ("bytes", "text") and failed != payload.format:
+        payload.failed = failed
+    return payload
+
+
+def _decoded(codec: Format, body: bytes) -> Payload | None:
+    try:
+        value = codec.decode(body)
+    except UndecodableError:
+        return None
+    kind = _kind(value)
+    if not kind and codec is _TEXT:
+        first = value if type(value) is str else value[0] if type(value) is list else ""
+        kind = word[0] if (word := _WORD.match(str(first))) else ""
+    elif not kind and type(codec) is Protobuf and codec.has_schema and not (member := codec.member(value)).isdigit():
+        kind = member
+    return Payload(codec.name, value, kind, codec)
+
+
+def split_topic(frame: bytes) -> tuple[bytes, bytes]:
+    """Return the topic and the body of a publication that has only one frame."""
+    topic, space, _rest = frame[: WORD_MAX + 1].partition(b" ")
+    if space and topic[:1] not in b"{[\n" and b"{" not in topic and as_printable(topic):
+        return topic, frame[len(topic) + 1 :]
+    bare = None if frame.startswith(b"[") else _BARE_TOPIC.match(frame)
+    return (bare[0], frame[bare.end() :]) if bare else (b"", frame)
+
+
+def leaves(value: object) -> list[tuple[str, Any]]:
+    """Return the key and the value of each field that is no map, outer fields first.
+
+    The key of a field with a name is that name. A field with a number has the keys around it too: `3.2`.
+    """
+    if type(value) is list:
+        value = dict(enumerate(value[:FIELDS_MAX]))
+    found: list[tuple[str, Any]] = []
+    maps: list[tuple[str, int, Any]] = [("", 1, value)] if type(value) is dict else []
+    for outer, depth, fields in maps:
+        for key, inner in fields.items() if len(fields) <= FIELDS_MAX else islice(fields.items(), FIELDS_MAX):
+            name = key if type(key) is str else _key(key)
+            if outer and name.isdigit():
+                name = f"{outer}.{name}"
+            if type(inner) is not dict:
+                found.append((name, inner))
+            elif depth < DEPTH_MAX and len(maps) < FIELDS_MAX:
+                maps.append((name, depth + 1, inner))
+        if len(found) >= FIELDS_MAX:
+            break
+    return found
+
+
+def is_numbered(key: str) -> bool:
+    return key.rpartition(".")[2].isdigit()
+
+
+def is_word(value: object) -> bool:
+    """Whether it could be a name: a number, a date and a UUID are none."""
+    return isinstance(value, str) and _NAME.fullmatch(value) is not None
+
+
+def path_to(value: object, key: str) -> str:
+    """Return all keys that lead to the field that `leaves` calls `key`, joined by dots."""
+    maps: list[tuple[str, Any]] = [("", value)] if isinstance(value, dict) and not is_numbered(key) else []
+    for path, fields in maps:
+        if key in fields:
+            return path + key
+        if len(maps) < FIELDS_MAX:
+            maps += [(f"{path}{_key(name)}.", inner) for name, inner in fields.items() if isinstance(inner, dict)]
+    return key
+
+
+def write_payload(value: object) -> str:
+    """Return a value as JSON. What is too long or too deep is replaced by `…`."""
+    return json.dumps(_Shortener().short(value, 0), ensure_ascii=False, separators=(",", ":"))
+
+
+def write_word(raw: bytes) -> str:
+    return raw[: WORD_MAX * 4].decode("utf-8", "replace")[:WORD_MAX]
+
+
+def write_name(raw: bytes) -> str:
+    return as_printable(raw[:WORD_MAX]) or _write_bytes(raw[:WORD_MAX])
+
+
+def _write_bytes(raw: bytes) -> str:
+    """Return bytes in hexadecimal, but runs of letters as they are: `0xa264 user 0x63 ana`."""
+    parts = _LETTERS.split(raw)
+    return " ".join(part.decode() if place % 2 else f"0x{part.hex()}" for place, part in enumerate(parts) if part)
+
+
+def _key(key: object) -> str:
+    return write_word(key) if isinstance(key, bytes) else str(key)[:WORD_MAX]
+
+
+def _kind(value: object) -> str:
+    direction = ""
+    if type(value) is dict and not _KIND_SET.isdisjoint(value):
+        for key in KIND_KEYS:
+            if key in value and type(kind := value[key]) is str:
+                if kind.lower() not in DIRECTIONS:
+                    return kind[:WORD_MAX]
+                direction = direction or kind
+    return direction
+
+
+class _Shortener:
+    def __init__(self) -> None:
+        self._left = SHOWN_CHARACTERS
+
+    def short(self, value: object, depth: int) -> object:
+        self._left -= 4
+        if isinstance(value, dict | list) and depth >= SHOWN_DEPTH:
+            return "…"
+        if isinstance(value, dict):
+            # Plain fields first, so that a long list does not displace the clock that follows it.
+            items = list(islice(value.items(), SHOWN_CHARACTERS))
+            plain = sorted(items, key=lambda item: isinstance(item[1], list) + isinstance(item[1], dict | list))
+            shown = {key: (self._text(_key(key)), self.short(inner, depth + 1)) for key, inner in self._some(plain)}
+            more = {"…": "…"} if len(shown) < len(value) else {}
+            return dict(shown[key] for key, _inner in items if key in shown) | more
+        if isinstance(value, list):
+            some = [self.short(inner, depth + 1) for inner in self._some(value)]
+            return some + ["…"] * (len(some) < len(value))
+        if isinstance(value, bytes):
+            return self._text(_write_bytes(value[:SHOWN_TEXT]))
+        if value is None or isinstance(value, bool):
+            return value
+        if (isinstance(value, int) and abs(value) < 1 << 64) or (isinstance(value, float) and math.isfinite(value)):
+            return value
+        return self._text(str(value))
+
+    def _some(self, values: list[Any]) -> Iterator[Any]:
+        for value in values:
+            if self._left <= 0:
+                return
+            yield value
+
+    def _text(self, text: str) -> str:
+        self._left -= min(len(text), SHOWN_TEXT)
+        return text if len(text) <= SHOWN_TEXT else text[:SHOWN_TEXT] + "…"

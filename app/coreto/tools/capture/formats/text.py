@@ -1,0 +1,77 @@
+"""Plain text, also with fields: `login|ana|12:00` is a list, and `op=login;user=ana` is a map."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from coreto.tools.capture.formats.base import LIKELY, NO, Format, Path, like
+from coreto.wire.codec import UndecodableError
+
+_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
+_DELIMITER = re.compile(r"[^|\n]*(\|)|[^\W\d][\w.-]*(?:=[^;&,\s]*([;&,])|([;\t,:#]))(?![ /])")
+"""A bar anywhere in the first line, or a sign after the first word; but prose has a space after its signs."""
+_PAIR = re.compile(r"([^\W\d][\w.-]*)=(.*)", re.DOTALL)
+_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,18})(\.[0-9]{1,20})?")
+_ENDS = "\0\r\n"
+
+
+def as_printable(raw: bytes) -> str | None:
+    """Return the text in `raw`, or None if it is not UTF-8 or has control characters other than line ends and tabs."""
+    try:
+        text = raw.decode()
+    except UnicodeDecodeError:
+        return None
+    return text if text.isprintable() or not _CONTROL.search(text) else None
+
+
+class Text(Format):
+    """A field that is written like a number is decoded as one. Final zero bytes are left out."""
+
+    name, title, is_binary = "text", "text", False
+
+    def confidence(self, body: bytes) -> int:
+        # Short texts are often valid Protobuf too, but no text begins with a control character.
+        return LIKELY if body[0] >= 0x20 else NO
+
+    def decode(self, body: bytes) -> Any:  # noqa: ANN401 -- a string, a list or a map
+        text = as_printable(body.rstrip(b"\0"))
+        if not text:
+            raise UndecodableError(self.name)
+        delimiter = _delimiter_of(text)
+        if not delimiter:
+            return text
+        parts = text.rstrip(_ENDS).split(delimiter)
+        pairs = _pairs_of(parts)
+        return {key: _typed(inner) for key, inner in pairs} if pairs else [_typed(part) for part in parts]
+
+    def _replace(self, body: bytes, path: Path, value: object) -> bytes:
+        old, whole = self.decode(body), body.decode()
+        text = whole.rstrip(_ENDS)
+        if not path:
+            return f"{value}{whole[len(text) :]}".encode()
+        (step,), delimiter = path, _delimiter_of(text)
+        parts = text.split(delimiter)
+        if delimiter in str(value):
+            raise ValueError(delimiter)
+        if isinstance(old, dict):
+            parts[[key for key, _inner in _pairs_of(parts)].index(str(step))] = f"{step}={like(old[step], value)}"
+        else:
+            parts[int(step)] = str(like(old[int(step)], value))
+        return (delimiter.join(parts) + whole[len(text) :]).encode()
+
+
+def _delimiter_of(text: str) -> str:
+    found = _DELIMITER.match(text)
+    return (found[1] or found[2] or found[3]) if found else ""
+
+
+def _pairs_of(parts: list[str]) -> list[tuple[str, str]]:
+    """Return the keys and values if every part has a key. A delimiter may also end the text."""
+    found = [_PAIR.match(part) for part in (parts if parts[-1] else parts[:-1])] if "=" in parts[0] else []
+    return [(pair[1], pair[2]) for pair in found if pair] if all(found) else []
+
+
+def _typed(part: str) -> object:
+    number = _NUMBER.fullmatch(part)
+    return part if number is None else float(part) if number[1] else int(part)

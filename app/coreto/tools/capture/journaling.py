@@ -1,0 +1,119 @@
+"""Writes what was seen and inferred as the events of a journal."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from coreto.journal.event import Event
+from coreto.journal.events import HostSeen, Inferred, Logged, Received, Sent
+from coreto.journal.sink import Sink
+from coreto.journal.traffic_events import Reading
+from coreto.tools.capture.chat_message_paths import TEXT_MAX, Posts
+from coreto.tools.capture.formats.payloads import write_payload
+from coreto.tools.capture.meaning.reading import Meaning
+from coreto.tools.capture.message import Host, WireMessage
+
+OUTSIDE = "cluster"
+"""The role and the lane of events that belong to no host."""
+PATH_MAX = 300
+"""Maximum characters in the keys that lead to a Lamport value."""
+
+
+class Journaling:
+    """Gives events their lane, time and id, and reports hosts and guesses only when they change."""
+
+    def __init__(self, sink: Sink, meaning: Meaning) -> None:
+        self._sink = sink
+        self._meaning = meaning
+        self._posts = Posts()
+        self._count = 0
+        self._times: dict[str, float] = {}
+        self._runs: dict[str, int] = {}
+        self._hosts: dict[Host, HostSeen] = {}
+        self._guesses: dict[str, Inferred] = {}
+
+    def note(self, event: Event, lane: str, time: float) -> None:
+        # A line arrives before packets that are older than it. It must not make them later than their replies.
+        place = self._place(lane, 0.0) | {"time": time} if isinstance(event, Logged) else self._place(lane, time)
+        self._sink(msgspec.structs.replace(event, **place))
+
+    def restart(self, host: Host) -> None:
+        """Begin a new run of a host: its Lamport values may be lower than before."""
+        self._runs[host.name] = self._runs.get(host.name, 0) + 1
+
+    def host(self, host: Host, time: float) -> None:
+        seen = HostSeen(
+            role=host.role, name=host.name, address=host.address, sockets=host.sockets, reason=host.reason,
+            corrected=host.reason == "corrected", alias=host.alias,
+        )  # fmt: skip
+        if self._hosts.get(host) != seen:
+            self._hosts[host] = seen
+            self.note(seen, host.name, time)
+
+    def guess(self, what: str, value: str, reason: str, time: float) -> None:
+        guess = Inferred(role=OUTSIDE, what=what, value=value, reason=reason, corrected=reason == "corrected")
+        if self._guesses.get(what) != guess and (value or what in self._guesses or guess.corrected):
+            self._guesses[what] = guess
+            self.note(guess, OUTSIDE, time)
+
+    def message(self, message: WireMessage) -> None:
+        sender, receiver, cause = message.sender, message.receiver, message.origin or message.request
+        is_traffic = message.pattern != "subscription"
+        act = self._meaning.act(message) if is_traffic else ""
+        stamp, stamp_field = self._stamp(message) if is_traffic else (0, "")
+        is_own = message.origin is None and sender.role not in ("broker", "proxy")
+        both: dict[str, Any] = {
+            "kind": self._kind(message) if is_traffic else message.kind, "message": message.id, "stamp": stamp,
+            "pattern": message.pattern, "topic": message.topic, "act": act,
+        }  # fmt: skip
+        self._sink(
+            Sent(
+                role=sender.role, peer=receiver.name, clock=stamp if is_own else 0, size=message.size,
+                cause=cause.id if cause else "", socket=message.sender_socket, format=message.format,
+                payload=write_payload(message.shown), stamp_field=stamp_field,
+                request=message.request.id if message.request else "", reading=self._reading(message, act),
+                forwarded=message.origin is not None, **both, **self._place(sender.name, message.time),
+            )
+        )  # fmt: skip
+        self._sink(Received(role=receiver.role, peer=sender.name, **both, **self._place(receiver.name, message.time)))
+
+    def _kind(self, message: WireMessage) -> str:
+        own = message.payload.kind if message.pattern == "reply" else ""
+        return own or self._meaning.kind(message) or message.kind or message.pattern
+
+    def _stamp(self, message: WireMessage) -> tuple[int, str]:
+        """Return the Lamport value, and the keys that lead to it in what is shown of the message."""
+        clock = self._meaning.clock(message)
+        if clock is None or not isinstance(clock.value, int | float):
+            return 0, ""
+        path = ".".join(clock.path)
+        if message.leading:
+            path = path[1:] if path.startswith("#") else f"{len(message.leading)}.{path}"
+        return int(clock.value), path[:PATH_MAX]
+
+    def _reading(self, message: WireMessage, act: str) -> Reading | None:
+        meaning, is_first = self._meaning, message.origin is None
+        is_post = act in ("publish", "direct")
+        if message.pattern == "reply" and (is_post or act == "time") and meaning.is_refusal(message):
+            return Reading(refused=True)
+        if act == "time":
+            return Reading(time=time) if (time := meaning.time(message)) is not None else None
+        if act in ("rank", "heartbeat"):
+            return Reading(rank=rank) if is_first and (rank := meaning.rank(message)) is not None else None
+        if is_post and message.pattern == "reply":
+            return None
+        text = meaning.text(message)[:TEXT_MAX] if is_post and is_first else None
+        if text is not None:
+            self._posts.add(message, meaning.channel(message), text)
+        # Some brokers make the copies themselves, in messages that have no known act.
+        is_copy = act in ("post", "copy") or (not act and message.sender.role != "client")
+        may_carry = message.receiver.role == "server" and (is_post or is_copy)
+        posts = self._posts.deliver(message, is_request=is_post) if may_carry else ()
+        return Reading(text=text, posts=posts) if posts or text is not None else None
+
+    def _place(self, lane: str, time: float) -> dict[str, Any]:
+        self._count += 1
+        time = self._times[lane] = max(time, self._times.get(lane, 0.0))
+        return {"lane": lane, "time": time, "id": f"{lane}:tap{self._runs.get(lane, 0)}:{self._count}"}

@@ -1,0 +1,39 @@
+"""What the packets do not say, as a survey of the whole capture has inferred it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from coreto.tools.capture.wire.network import Way
+from coreto.tools.capture.wire.tcp import Resumed
+
+Place = tuple[str, int, int]
+"""A socket on a shared address: the machine, the port, and the number of the connection, or 0 if it listens."""
+
+
+@dataclass(eq=False, frozen=True, slots=True)
+class Program:
+    """Sockets on a shared address that seem to belong together."""
+
+    label: str
+    addresses: tuple[str, ...]
+    """The address and port of its sockets, first of those that listen."""
+    name: str
+    """A name in its messages, or an empty string."""
+    began: float
+    is_socket: bool
+    """Whether it may be only a part of a program."""
+
+
+@dataclass(slots=True)
+class Layout:
+    """Empty for a capture that began in time, and in which each program has its own address."""
+
+    late: dict[Way, Resumed] = field(default_factory=dict)
+    machines: dict[str, str] = field(default_factory=dict)
+    """For each address that programs share, the one address by which its machine goes."""
+    programs: dict[Place, Program] = field(default_factory=dict)
+
+
+def write_place(address: str, port: int) -> str:
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

@@ -1,0 +1,163 @@
+"""Infers which field says what a message is for, and sorts messages into shapes.
+
+Theory of operation. The kind is a field that nearly all messages on a way have, with few values, which are neither the
+name of the sender nor a count, and which predict what other fields there are. Messages without such a field, as with a
+`oneof`, differ in the fields that they have.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache
+from itertools import pairwise
+from typing import Literal
+
+from coreto.tools.capture.corrections import Act
+from coreto.tools.capture.formats.payloads import WORD_MAX
+from coreto.tools.capture.meaning.content import Content, Leaf, Path, content_of
+from coreto.tools.capture.meaning.words import names_logical_clock, says
+from coreto.tools.capture.message import VISITOR, WireMessage
+
+KINDS_MAX, NUMBER_MAX = 24, 1000
+"""A field with more values, or with greater numbers, is no kind."""
+COUNTED_MIN = 4
+"""A number that has risen in each of so many messages of a sender is a count. An enum may do so for the first few."""
+
+Lane = Literal["client", "reference", "peer", "topic", "post", ""]
+"""Where a message goes: from a client, to the reference, between servers, to the topic of elections, to any other."""
+Shape = tuple[Lane, str]
+"""Equal for messages of the same kind. The text names the kind in the reading, and in corrections."""
+
+
+@dataclass(eq=False, slots=True)
+class Exchange:
+    """A message of the sample as its author sent it, and the reply, if any."""
+
+    wire: WireMessage
+    content: Content
+    reply: WireMessage | None = None
+    kind: str = ""
+    names: list[Leaf] = field(default_factory=list)
+    """Its texts, other than its kind."""
+    told: Act | None = None
+    """What the user says that its kind is for."""
+
+    @property
+    def answer(self) -> Content | None:
+        return content_of(self.reply) if self.reply else None
+
+    def is_called(self, concept: str) -> bool:
+        if self.told is not None:
+            return concept == self.told
+        return says(concept, self.kind) or says(concept, self.wire.payload.kind)
+
+
+@dataclass(slots=True)
+class Form:
+    """What the messages of one shape are for, and where they have their values."""
+
+    act: Act = ""
+    reason: str = ""
+    """`named` if only a word says so, `left` if it was found by elimination, or else the behaviour that shows it."""
+    channel: Path | None = None
+    text: Path | None = None
+    user: Path | None = None
+
+
+Groups = dict[Shape, list[Exchange]]
+
+
+def kind_field(sample: Sequence[Exchange], names: Collection[str]) -> Path | None:
+    """Return the field that holds the kind, or None. `names` are texts that are known to be something else."""
+    sample = [one for one in sample if one.wire.sender.name != VISITOR] or sample  # it speaks for several clients
+    values: dict[Path, list[tuple[Exchange, object]]] = defaultdict(list)
+    for one in sample:
+        for leaf in (*one.content.names, *one.content.counters):
+            values[leaf.path].append((one, leaf.value))
+    # A kind stays the same if one program forgets its timestamp.
+    times = {leaf.path for one in sample for leaf in one.content.times}
+    structures = {one.content.structure - times for one in sample}
+    scores = {}
+    for path, rows in values.items():
+        distinct, covered = {value for _one, value in rows}, {one.content.structure - times for one, _value in rows}
+        is_named = bool(path) and says("kind", path[-1])
+        may_lack = rows[0][0].wire.format == "protobuf"
+        # Protobuf leaves out the first value of an enum.
+        if len(distinct) > KINDS_MAX or len(covered) < max(len(structures) - may_lack, min(len(structures), 2)):
+            continue
+        if _is_constant_for_each_sender(rows):
+            continue  # its name or its rank
+        if is_named or (_could_be_kinds(path, distinct, len(rows), names) and not _is_count(rows)):
+            pairs = {(one.content.structure - times, value) for one, value in rows}
+            scores[path] = len(covered), is_named, len(distinct) - len(pairs), -len(distinct)
+    return max(scores, key=scores.__getitem__, default=None)
+
+
+def _is_constant_for_each_sender(rows: Sequence[tuple[Exchange, object]]) -> bool:
+    return len({(one.wire.sender, value) for one, value in rows}) == len({one.wire.sender for one, _value in rows})
+
+
+def is_epoch(sample: Sequence[Exchange], path: Path) -> bool:
+    """Whether a field is a number that never returns to an earlier value, as a kind would."""
+    values = [value for one in sample if isinstance(value := one.content.fields.get(path), int)]
+    return bool(values) and values == sorted(values) and not says("kind", "".join(path[-1:]))
+
+
+def has_kinds(sample: Sequence[Exchange], path: Path, names: Collection[str]) -> bool:
+    """Whether a field that holds the kind elsewhere can do so here, where each sender has used only one kind so far."""
+    rows = {
+        (one.wire.sender, leaf.value)
+        for one in sample
+        for leaf in (*one.content.names, *one.content.counters)
+        if leaf.path == path
+    }
+    return (
+        bool(rows)
+        and len(rows) == len({sender for sender, _value in rows})
+        and all(value not in names for _sender, value in rows)
+    )
+
+
+def _could_be_kinds(path: Path, values: set[object], count: int, names: Collection[str]) -> bool:
+    if all(isinstance(value, str) for value in values):
+        return all(len(str(value)) <= WORD_MAX and value not in names for value in values)
+    is_small = all(isinstance(value, int) and value < NUMBER_MAX for value in values)
+    return is_small and 2 * len(values) <= count and not (path and names_logical_clock(path[-1]))
+
+
+def _is_count(rows: Sequence[tuple[Exchange, object]]) -> bool:
+    sent: dict[object, list[int]] = defaultdict(list)
+    for one, value in rows:
+        if isinstance(value, int):
+            sent[one.wire.sender].append(value)
+    rises = all(before < after for values in sent.values() for before, after in pairwise(values))
+    return rises and any(len(values) >= COUNTED_MIN for values in sent.values())
+
+
+def field_called(sample: Sequence[Exchange], name: str | int) -> Path | None:
+    """Return the field that the user wrote as `data.op`, `op` or `3`."""
+    paths = (path for one in sample for path in one.content.fields)
+    return next((path for path in paths if str(name) in (".".join(path), *path[-1:])), None) if name != "" else None
+
+
+def kind_of(wire: WireMessage, path: Path | None) -> str:
+    value = None if path is None else content_of(wire).fields.get(path)
+    if type(value) in (str, int) and value != "":
+        return str(value)[:WORD_MAX]
+    # Protobuf's first field is only a guess until behaviour confirms it: it may as well be the user.
+    payload = wire.payload
+    return "" if payload.format == "protobuf" and payload.value.get("1") == payload.kind else payload.kind
+
+
+def shape_of(lane: Lane, kind: str, content: Content) -> Shape:
+    """Calls and announcements on the topic of elections often have the same kind, so their fields count as well."""
+    is_telling = kind and lane != "topic" and not says("direction", kind)
+    return lane, f"{lane}/{kind}" if is_telling else f"{lane}/{kind}#{_digest(content.structure)}"
+
+
+@lru_cache(maxsize=1024)
+def _digest(structure: frozenset[Path]) -> str:
+    return f"{zlib.crc32(ascii(sorted(structure)).encode()):08x}"[:5]

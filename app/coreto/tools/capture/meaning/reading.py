@@ -1,0 +1,388 @@
+"""The one reading of the traffic, for the tap, the page and the rules.
+
+Theory of operation. `Meaning` keeps a bounded sample: the first messages of each kind from each host, with their
+replies. From the sample it infers a `Form` for each shape of message. Any message is then read by looking up its shape.
+Adding a message costs one look-up once the sample has enough of its kind. Inference runs only when somebody asks, and
+only if the sample has something new.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable
+from copy import copy
+from dataclasses import replace
+from statistics import median_low
+from typing import NamedTuple
+
+from coreto.tools.capture.corrections import Act, Corrections, key_of
+from coreto.tools.capture.hosts import Hosts
+from coreto.tools.capture.meaning.chat import Chat
+from coreto.tools.capture.meaning.content import Leaf, Path, content_of, first_hop, seconds_of
+from coreto.tools.capture.meaning.coordinator import Announcement, Cluster, server_names
+from coreto.tools.capture.meaning.counters import Counters
+from coreto.tools.capture.meaning.lamport import Lamport
+from coreto.tools.capture.meaning.message_kinds import (
+    Exchange,
+    Form,
+    Groups,
+    Lane,
+    Shape,
+    field_called,
+    has_kinds,
+    is_epoch,
+    kind_field,
+    kind_of,
+    shape_of,
+)
+from coreto.tools.capture.meaning.replies import status_of
+from coreto.tools.capture.meaning.words import names_logical_clock, says
+from coreto.tools.capture.message import WireMessage
+
+OF_A_KIND_MAX, OF_A_RARE_KIND_MAX = 16, 150
+"""Messages in the sample for each host and kind. What servers ask and announce is rare, and changes late in a run."""
+SAMPLE_MAX, KINDS_MAX, SAMPLED_BYTES_MAX = 6_000, 2_000, 16 << 10
+NEW_KIND, GROWTH = 3, 1.4
+"""The sample is read again if a kind has this many messages or fewer, or else if it has grown by this factor."""
+EAGER_MAX = 30_000
+"""After inferences from this many messages in all, only growth counts."""
+
+RANK_MAX = 1000
+
+_UNKNOWN = Form()
+
+
+class _Read(NamedTuple):
+    kind: str
+    shape: Shape
+    form: Form
+
+
+class Meaning:
+    """Learns from the messages of one system, and says what each of them is. A reply has the act of its request."""
+
+    def __init__(self, hosts: Hosts, lamport: Lamport, corrections: Corrections) -> None:
+        self.is_stale = True
+        """Whether the sample has something new, or the roles of the hosts have changed."""
+        self.inferences = 0
+        """Conclusions about a message hold as long as this number stays the same."""
+        self.topic = corrections.election_topic
+        self._hosts, self._lamport, self._corrections = hosts, lamport, corrections
+        self._sample: dict[int, Exchange] = {}
+        self._counts: dict[Hashable, int] = {}
+        self._last = self._inferred_from = self._work = 0
+        self._has_more = False
+        self._roles: list[tuple[str, str, str]] = []
+        self._kinds: dict[Lane, Path | None] = {}
+        self._usual_kind: Path | None = None
+        self._chat = Chat({}, ())
+        self._cluster = Cluster({}, {}, (), 1, "")
+        self._forms: dict[Shape, Form] = {}
+        self._counters = Counters(())
+        self._client_kinds: set[str] = set()
+        self._at_several_ports: set[Shape] = set()
+
+    # Learning.
+
+    def add(self, wire: WireMessage) -> None:
+        """Offer a message. One that was offered before, when the same capture is read twice, is left out."""
+        if wire.number <= self._last:
+            return
+        self._last = wire.number
+        if wire.request is not None:
+            asked = self._sample.get(wire.request.number)
+            if asked is not None and asked.reply is None and wire.size <= SAMPLED_BYTES_MAX:
+                asked.reply, self._has_more = wire, True
+                self.is_stale = self.is_stale or (wire.request.number > self._last - 50 and self._is_rare(wire.request))
+        elif wire.origin is None and wire.pattern != "reply":
+            key = self._key_of(wire)
+            count = self._counts.get(key, 0)
+            if count < OF_A_KIND_MAX or (count < OF_A_RARE_KIND_MAX and self.lane(wire) in ("peer", "topic")):
+                is_full = len(self._sample) >= SAMPLE_MAX or len(self._counts) >= KINDS_MAX
+                if not is_full and wire.size <= SAMPLED_BYTES_MAX:
+                    self._counts[key], self._has_more = count + 1, True
+                    self._sample[wire.number] = Exchange(wire, content_of(wire))
+                    self.is_stale = (
+                        self.is_stale or count < NEW_KIND or len(self._sample) > GROWTH * self._inferred_from
+                    )
+
+    @property
+    def sampled(self) -> int:
+        return len(self._sample)
+
+    def note_roles(self) -> None:
+        """Take note that the roles of the hosts have been inferred again."""
+        roles = [(host.role, host.name, host.alias) for host in self._hosts.all]
+        self._roles, self.is_stale = roles, self.is_stale or roles != self._roles
+
+    def infer(self, *, is_last: bool = False) -> None:
+        """Bring the conclusions up to date. `is_last`: take everything into account, however little is new."""
+        has_grown = len(self._sample) > GROWTH * self._inferred_from
+        if not (
+            (self.is_stale and (has_grown or self._work < EAGER_MAX)) or (is_last and (self._has_more or self.is_stale))
+        ):
+            return
+        self.is_stale = self._has_more = False
+        self.inferences += 1
+        self._inferred_from = len(self._sample)
+        self._work += len(self._sample) + len(self._hosts.all)
+        lanes: dict[Lane, list[Exchange]] = defaultdict(list)
+        for one in self._sample.values():
+            lanes[self.lane(one.wire)].append(one)
+        names = server_names(self._hosts.all, lanes["reference"])
+        groups = self._sort(lanes, {*names, *(one.wire.topic for one in lanes["post"])})
+        chat = self._chat = Chat({shape: own for shape, own in groups.items() if shape[0] == "client"}, lanes["post"])
+        times = [sum(not leaf.is_listed for leaf in answer.times) for one in lanes["client"] if (answer := one.answer)]
+        # A bot may chat a word of the protocol, such as "ok".
+        data = (chat.channels | chat.users | {text for text in chat.texts if not text.isalpha()}) - {self.topic}
+        key = key_of(self._corrections.coordinator_field)
+        self._cluster = Cluster(groups, names, data, max(median_low(times or [1]), 1), key)
+        self._forms = chat.forms | self._cluster.forms
+        self._correct(groups)
+        self._counters = Counters(list(self._sample.values()))
+
+    def snapshot(self) -> Meaning:
+        """Return the present conclusions. They can be read in another thread while this object goes on learning."""
+        self.infer()
+        frozen = copy(self)
+        frozen.is_stale = frozen._has_more = False
+        return frozen
+
+    def _key_of(self, wire: WireMessage) -> Hashable:
+        payload = wire.payload
+        value = payload.value
+        hint: object = payload.kind
+        if (path := self._usual_kind) is not None:
+            inner = value.get(path[0]) if len(path) == 1 and type(value) is dict else content_of(wire).fields.get(path)
+            hint = inner if type(inner) in (str, int) else hint
+        keys = 0 if hint else tuple(value)[:8] if type(value) is dict else len(value) if type(value) is list else 0
+        return wire.sender, payload.way, wire.topic == self.topic, hint, keys
+
+    def _is_rare(self, wire: WireMessage) -> bool:
+        return self._counts.get(self._key_of(wire), 0) <= NEW_KIND
+
+    def _sort(self, lanes: dict[Lane, list[Exchange]], names: set[str]) -> Groups:
+        order: tuple[Lane, ...] = ("client", "reference", "peer", "topic")
+        self._kinds = {
+            lane: field_called(lanes[lane], self._corrections.kind_field) or kind_field(lanes[lane], names)
+            for lane in order
+        }
+        usual = next((path for path in self._kinds.values() if path is not None), None)
+        is_worded = any(
+            one.wire.payload.kind == str(one.content.fields.get(usual or ())) for one in lanes["client"][:1]
+        )
+        self._usual_kind = None if is_worded else usual
+        for lane in order:
+            path = self._kinds[lane]
+            if lane in ("peer", "topic") and path and path != self._kinds["client"] and is_epoch(lanes[lane], path):
+                self._kinds[lane] = None
+            if self._kinds[lane] is None and usual and usual != path and has_kinds(lanes[lane], usual, names):
+                self._kinds[lane] = usual
+        return self._group({lane: lanes[lane] for lane in order})
+
+    def _group(self, lanes: dict[Lane, list[Exchange]]) -> Groups:
+        self._client_kinds = {one.wire.payload.kind for one in lanes["client"] if one.wire.format != "protobuf"}
+        ports: dict[tuple[Shape, str], set[int]] = defaultdict(set)
+        for one in lanes["peer"]:
+            shape = shape_of("peer", kind_of(one.wire, self._kinds["peer"]), one.content)
+            ports[shape, one.wire.receiver.name].add(one.wire.port)
+        self._at_several_ports = {shape for (shape, _server), own in ports.items() if len(own) > 1}
+        groups: Groups = defaultdict(list)
+        for lane, sample in lanes.items():
+            for one in sample:
+                one.kind = self._kind_of(lane, one.wire)
+                shape = self._shape_of(lane, one.kind, one.wire)
+                one.told = self._corrections.kinds.get(shape[1], self._corrections.kinds.get(one.kind))
+                one.names = [leaf for leaf in one.content.names if leaf.value != one.kind]
+                groups[shape].append(one)
+        return groups
+
+    def _kind_of(self, lane: Lane, wire: WireMessage) -> str:
+        """A client may write the kind of some requests under another key."""
+        kind = kind_of(wire, self._kinds.get(lane))
+        if kind or lane != "client":
+            return kind
+        return next((str(leaf.value) for leaf in content_of(wire).names if leaf.value in self._client_kinds), "")
+
+    def _shape_of(self, lane: Lane, kind: str, wire: WireMessage) -> Shape:
+        """A server that takes one kind of request at two ports may use it for two purposes."""
+        shape = shape_of(lane, kind, content_of(wire))
+        return (lane, f"{shape[1]}:{wire.port}") if shape in self._at_several_ports else shape
+
+    def _correct(self, groups: Groups) -> None:
+        for shape, group in groups.items():
+            form = self._forms.get(shape, _UNKNOWN)
+            if (act := group[0].told) is not None:
+                form = replace(form, act=act, reason="corrected")
+            if form.act in ("publish", "direct"):
+                form = replace(form, text=field_called(group, self._corrections.text_field) or form.text)
+            self._forms[shape] = form
+
+    # What a message is.
+
+    def lane(self, wire: WireMessage) -> Lane:
+        if wire.pattern == "publication":
+            return "topic" if wire.topic.startswith(self.topic) else "post"
+        wire = first_hop(wire.request or wire)
+        sender, receiver = wire.sender.role, wire.receiver.role
+        if wire.pattern in ("subscription", "reply") or sender in ("broker", "proxy", "reference"):
+            return ""
+        if receiver == "reference":
+            return "reference"
+        if sender == "client" or (sender == "unknown" and receiver == "broker" and wire.pattern == "request"):
+            return "client"
+        return "peer" if receiver == "server" or (receiver == "broker" and wire.passed) else ""
+
+    def act(self, wire: WireMessage) -> Act:
+        """Return what a message is for, or an empty string if that is not known."""
+        read = self._read(wire)
+        if read.shape[0] == "post" and (wire.topic in self._chat.channels or wire.topic in self._chat.users):
+            return "post"
+        if (
+            read.form.reason != "corrected"
+            and read.shape[0] in ("post", "topic")
+            and self._cluster.has_data(content_of(wire), read.kind)
+        ):
+            return "copy"
+        return read.form.act
+
+    def reason(self, wire: WireMessage) -> str:
+        return self._read(wire).form.reason
+
+    def kind(self, wire: WireMessage) -> str:
+        return self._read(wire).kind
+
+    def shape(self, wire: WireMessage) -> Shape:
+        return self._read(wire).shape
+
+    def form(self, wire: WireMessage) -> Form:
+        return self._read(wire).form
+
+    def _read(self, wire: WireMessage) -> _Read:
+        if self.is_stale:
+            self.infer()
+        wire = first_hop(wire.request or wire)
+        content = content_of(wire)
+        if content.reading is None or content.reading[0] != self.inferences:
+            lane = self.lane(wire)
+            kind = self._kind_of(lane, wire)
+            shape = self._shape_of(lane, kind, wire)
+            form = self._form_on_topic(wire, kind, shape) if lane == "post" else self._forms.get(shape, _UNKNOWN)
+            read = _Read(kind, shape, form)
+            if not lane:  # it may yet turn out to be a request
+                return read
+            content.reading = self.inferences, read
+        return content.reading[1]  # type: ignore[return-value]
+
+    def _form_on_topic(self, wire: WireMessage, kind: str, shape: Shape) -> Form:
+        """Servers may also coordinate on topics of their own."""
+        if (act := self._corrections.kinds.get(shape[1])) is not None:
+            return Form(act, "corrected")
+        return Form("time", "named") if says("time request", f"{kind} {wire.topic}") else _UNKNOWN
+
+    # What is in it.
+
+    def channel(self, wire: WireMessage) -> str:
+        """Return the channel of a request, or the recipient of a direct message."""
+        return wire.topic if wire.pattern == "publication" else _text_at(wire, self.form(wire).channel)
+
+    def text(self, wire: WireMessage) -> str:
+        """Return the text of a request to publish."""
+        return _text_at(wire, self.form(wire).text)
+
+    def user(self, wire: WireMessage) -> str:
+        """Return the name in a login."""
+        return _text_at(wire, self.form(wire).user)
+
+    def listed(self, reply: WireMessage) -> set[str]:
+        """Return the channels in the reply to a request for their list."""
+        self.infer()
+        return self._chat.listed(content_of(reply))
+
+    def servers_in(self, wire: WireMessage) -> set[str]:
+        """Return the servers that a message names, other than as the coordinator."""
+        self.infer()
+        return {host.name for host in self._cluster.servers_in(content_of(wire))}
+
+    def server_names(self) -> dict[str, str]:
+        """Return the server for each name that it has in messages."""
+        self.infer()
+        return {name: host.name for name, host in self._cluster.names.items()}
+
+    def announcement(self, wire: WireMessage) -> Announcement | None:
+        named = self._cluster.announced(wire, content_of(wire)) if self.act(wire) == "announcement" else None
+        if named is None:
+            return None
+        host = self._hosts.find(named[0], wire.sender) if isinstance(named[0], str) else None
+        return Announcement(wire.time, wire.id, wire.sender, host or named[0], named[1])
+
+    def coordinator(self, wire: WireMessage) -> str:
+        """Return the server that a message of any kind names as the coordinator, or an empty string."""
+        if (announcement := self.announcement(first_hop(wire))) is not None:
+            return announcement.name
+        leaf = self._cluster.keyed(content_of(wire))
+        host = self._cluster.names.get(str(leaf.value)) if leaf else None
+        return host.name if host else ""
+
+    def time(self, wire: WireMessage) -> float | None:
+        """Return the time that a message tells, in Unix seconds: its timestamp, unless it has a second time."""
+        times = [leaf for leaf in content_of(wire).times if not leaf.is_listed]
+        if wire.request is not None and self.act(wire) == "time":
+            asked = content_of(wire.request).fields
+            own = [leaf for leaf in times if leaf.value not in asked.values()] or times
+            times = [leaf for leaf in own if leaf.path not in asked] or own
+        return next((seconds for leaf in times if (seconds := seconds_of(leaf.value, wire.time)) is not None), None)
+
+    def rank(self, reply: WireMessage) -> int | None:
+        """Return the rank that a reply of the reference gives to the server that asked.
+
+        That is the small number that is neither a clock nor a part of the request. Protobuf leaves out a rank of 0.
+        """
+        if reply.request is None or self.lane(reply) != "reference":
+            return None
+        content, asked = content_of(reply), content_of(reply.request).fields
+        if named := [leaf for leaf in content.counters if says("rank", leaf.key) and not says("coordinator", leaf.key)]:
+            return int(named[0].value)  # type: ignore[call-overload,no-any-return]
+        clock = self.clock(reply)
+        small = [
+            int(leaf.value)  # type: ignore[call-overload]
+            for leaf in content.counters
+            if leaf != clock
+            and asked.get(leaf.path) != leaf.value
+            and leaf.path != self._kinds.get("reference")
+            and not any(leaf.path in paths for place, paths in self._counters.rising.items() if place[0] == "reference")
+        ]
+        is_first = self._sample.get(reply.request.number) in self._cluster.firsts
+        return (
+            small[0] if len(small) == 1 and small[0] <= RANK_MAX and (is_first or self.act(reply) == "rank") else None
+        )
+
+    def is_refusal(self, reply: WireMessage) -> bool:
+        """Whether a reply says in words that its request failed. What it has brought about says more."""
+        status = status_of((leaf.key, leaf.value) for leaf in content_of(reply).leaves if not leaf.is_listed)
+        return status is not None and status.is_success is False
+
+    def revises_clock(self, wire: WireMessage) -> bool:
+        """Whether `clock` finds another number than the quick choice on which the tap's findings rest."""
+        quick, leaf = self._lamport.read(wire.payload), self.clock(wire)
+        return quick is not None and leaf is not None and leaf.key.isdigit() and leaf.value != quick[1]
+
+    def clock(self, wire: WireMessage) -> Leaf | None:
+        """Return the logical clock in a message, or None if it has none that is certain.
+
+        That is the field that follows Lamport's rule or has the name of a clock. A program that breaks the rule, in
+        words of its own, still has a clock if only one of its numbers rises.
+        """
+        content = content_of(wire)
+        found = self._lamport.read(wire.payload)
+        known = [leaf for leaf in content.counters if found and found[0] in (leaf.key, ".".join(leaf.path))]
+        if self._lamport.reason == "corrected" or (known and not known[0].key.isdigit()):
+            return known[0] if known else None
+        if named := [leaf for leaf in content.counters if names_logical_clock(leaf.key)]:
+            return named[0]
+        return self._counters.clock(wire, next(iter(known), None), self._kinds.get(self._read(wire).shape[0]))
+
+
+def _text_at(wire: WireMessage, path: Path | None) -> str:
+    value = None if path is None else content_of(wire.request or wire).fields.get(path)
+    return value if type(value) is str else ""

@@ -1,0 +1,51 @@
+"""Reads from its words whether a reply reports success: for the tap, and for the checks of programs and systems."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from coreto.tools.capture.meaning.words import says
+
+STATUS_LETTERS_MAX = 30
+"""A longer text in a field without a name is a sentence, and no status."""
+
+
+class Status(NamedTuple):
+    """The part of a reply that reports its result."""
+
+    word: str
+    is_success: bool | None
+    """None for a word that Coreto does not know."""
+
+
+def status_of(fields: Iterable[tuple[str, object]]) -> Status | None:
+    """Return the status among the keys and values of a reply. A word that is known counts first, and a field for the
+    status counts before one for an error, which many programs send in every reply."""
+    fields = list(fields)
+    found = [status for read in (_status, _error, _kind) for key, value in fields if (status := read(key, value))]
+    return min(found, key=lambda status: status.is_success is None, default=None)
+
+
+def _status(key: str, value: object) -> Status | None:
+    if isinstance(value, bool):
+        return Status(f"{key}={str(value).lower()}", value) if says("succeeded", key) else None
+    if not isinstance(value, str | int) or value == "" or not says("status", key) or says("error", key):
+        return None
+    word = str(value)
+    if says("refusal", word) or says("negation", word):
+        return Status(word, says("no error", word))
+    return Status(word, says("success", word) or None)
+
+
+def _error(key: str, value: object) -> Status | None:
+    return Status(key, False) if value and says("error", key) and not says("no error", str(value)) else None
+
+
+def _kind(key: str, value: object) -> Status | None:
+    """The kind of a reply, or a field without a name, may report the result too."""
+    if not isinstance(value, str) or not (says("kind", key) or not key or key.isdigit()):
+        return None
+    if key.isdigit() and len(value) >= STATUS_LETTERS_MAX:
+        return None
+    return Status(value, False) if says("refusal", value) else None

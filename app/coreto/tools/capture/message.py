@@ -1,0 +1,183 @@
+"""A host, and a message on its way from one host to the next."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from coreto.tools.capture.formats.payloads import Payload
+
+VISITOR = "coreto"
+"""The host from which Coreto itself sends messages into a running project."""
+
+
+class Link(NamedTuple):
+    """A socket of a host, and what it is connected to."""
+
+    socket: str
+    listens: bool
+    port: int
+    """The port of the end that listens."""
+    peer: Host
+    peer_socket: str
+    is_inferred: bool = False
+    """Whether the handshake, which names the two types, came before the capture began."""
+
+
+@dataclass(slots=True)
+class Turns:
+    """DEALER and ROUTER owe each other nothing. They exchange requests and replies if nearly each message gets one."""
+
+    asked: int = 0
+    answered: int = 0
+
+    def alternate(self, waiting: int) -> bool:
+        """`waiting` messages may still get their answer."""
+        return self.answered > 0 and self.answered * 4 >= (self.asked - waiting) * 3
+
+
+@dataclass(eq=False, slots=True)
+class Host:
+    """A container, a machine, or one of the programs that share an address."""
+
+    name: str
+    address: str
+    is_named: bool = False
+    """Whether its name was given, and not made from its address or its messages."""
+    is_socket: bool = False
+    """Whether it is a socket on a shared address, whose program is unknown."""
+    addresses: tuple[str, ...] = ()
+    """On a shared address: the address and port of each of its sockets."""
+    role: str = "unknown"
+    reason: str = "silent"
+    alias: str = ""
+    """The name that it gives itself in its messages."""
+    links: set[Link] = field(default_factory=set, repr=False)
+    first_words: dict[Host, list[tuple[str, str]]] = field(default_factory=dict, repr=False)
+    """The keys and words in its first request to each host."""
+    passes: str = ""
+    """What most of its messages are, if it only passes them on: request (and replies) or publication."""
+    works: bool = False
+    """Whether it gets requests that a broker passed on."""
+    works_for: set[tuple[Host, int]] = field(default_factory=set, repr=False)
+    """The brokers, with their ports, from which it gets requests on a socket that could also ask."""
+    turns: dict[int, Turns] = field(default_factory=dict, repr=False)
+    """For each port at which it has a ROUTER: how the messages without an empty frame have alternated."""
+    only_relays: bool = False
+    """Whether it has sockets that subscribe and sockets that publish, and no others."""
+    subscribes: bool = False
+    answers: bool = False
+    """Whether it has answered a request itself."""
+    sent: int = 0
+    received: int = 0
+    passed: int = 0
+    """How many of the messages that it sent it only passed on."""
+    replies: int = 0
+    first_time: float = 0.0
+    last_time: float = 0.0
+    """When it first connected, and when it last sent a message."""
+    longest_pause: float = 0.0
+    """The longest time between two of its messages."""
+    formats: dict[str, int] = field(default_factory=dict)
+    """How many of its own messages had each format."""
+    connections: int = 0
+    """Number of its open connections."""
+    ended: float = 0.0
+    """When a connection of it last ended."""
+    away: tuple[float, float] = (0.0, 0.0)
+    """When it last lost all its connections, and when it came back."""
+    is_down: bool = False
+    """Whether its container has ended. Behind a cut, its connections still look open."""
+
+    def connected_until(self, now: float) -> float:
+        return now if self.connections else self.ended
+
+    def was_away(self, time: float) -> bool:
+        return self.away[0] <= time < self.away[1] or (not self.connections and 0 < self.ended <= time)
+
+    @property
+    def has_one_port(self) -> bool:
+        return len({link.port for link in self.links}) == 1
+
+    @property
+    def sockets(self) -> tuple[str, ...]:
+        written = {link: f"{link.socket} :{link.port}" if link.listens else link.socket for link in self.links}
+        certain = {text for link, text in written.items() if not link.is_inferred}
+        return tuple(text if text in certain else f"≈{text}" for text in sorted(set(written.values())))
+
+
+@dataclass(eq=False, slots=True)
+class WireMessage:
+    """One hop of a message: through a broker, a request is two of these."""
+
+    number: int
+    time: float
+    sender: Host
+    receiver: Host
+    sender_socket: str
+    receiver_socket: str
+    port: int
+    """The port of the end that listens."""
+    connection: int
+    frames: list[bytes]
+    size: int
+    pattern: str
+    """request, reply, publication, subscription, or message (any other). A message of a DEALER without an empty frame
+    may become a request later, when it is passed on or answered."""
+    body: bytes
+    """The last frame, without a topic in front."""
+    payload: Payload
+    envelope: tuple[bytes, ...] = ()
+    topic: str = ""
+    request: WireMessage | None = None
+    """The request that a reply answers."""
+    origin: WireMessage | None = None
+    """The message that the sender had received, if it only passes it on."""
+    answered: bool = False
+    passed: bool = False
+    """Whether the receiver has passed it on."""
+    leading: tuple[Payload, ...] = ()
+    """The decoded frames between the envelope or the topic and the body."""
+    dropped: str = ""
+    """Why the receiver's socket did not hand it to the program (`delivery`), or an empty string."""
+    is_doubtful: bool = False
+    """Whether the capture cannot tell if that socket accepted it."""
+    is_reply_dropped: bool = False
+    reply_time: float = 0.0
+    """When the reply reached the receiver, if it has passed this request on."""
+
+    @property
+    def parts(self) -> tuple[Payload, ...]:
+        """All decoded frames of the content: they are the last `len(parts)` of `frames`, unless there are too many."""
+        return (*self.leading, self.payload)
+
+    @property
+    def shown(self) -> Any:  # noqa: ANN401 -- any value may come in
+        """The value of the body, or the list of the values of several frames."""
+        return [part.value for part in self.parts] if self.leading else self.payload.value
+
+    @property
+    def id(self) -> str:
+        return f"m{self.number}"
+
+    @property
+    def format(self) -> str:
+        return self.payload.format
+
+    @property
+    def value(self) -> Any:  # noqa: ANN401 -- any value may come in
+        return self.payload.value
+
+    @property
+    def kind(self) -> str:
+        """The word that says what the message is for; a reply without one has that of its request."""
+        return self.payload.kind or (self.request.payload.kind if self.request else "")
+
+    @property
+    def author(self) -> Host:
+        """The host that first sent the message."""
+        return self.origin.author if self.origin else self.sender
+
+    @property
+    def hops(self) -> int:
+        return self.origin.hops + 1 if self.origin else 1

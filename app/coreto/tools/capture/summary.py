@@ -1,0 +1,104 @@
+"""What a capture shows, as data: the JSON of `coreto tap`."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import msgspec
+
+from coreto.texts import N_, _
+from coreto.tools.capture.wire.packets import Packets
+
+UNREAD = {
+    "midstream": N_(
+        "Connections that were open before the capture began, and do not look like ZeroMQ: {count}. If they are, "
+        "start the capture before the programs."
+    ),
+    "gap": N_("Connections with packets missing from the capture, read only up to the gap: {count}."),
+    "unfinished": N_("Connections that end in the middle of a message: {count}."),
+    "oversized": N_("Connections read only up to a frame that claims more than a gigabyte: {count}."),
+    "malformed": N_("Connections read only up to bytes that break the rules of ZeroMQ: {count}."),
+    "encrypted": N_("Connections that are encrypted (CURVE or GSSAPI), and cannot be read: {count}."),
+    "old": N_("Connections of a ZeroMQ older than version 4, which cannot be read: {count}."),
+    "other": N_("Connections that are not ZeroMQ: {count}."),
+    "crowded": N_("Connections that were given up, because too many were open at once: {count}."),
+    "shortened": N_("Packets of which only the beginning was captured: {count}. Capture with tcpdump -s 0."),
+    "fragment": N_("Packets that are IP fragments, and were not read: {count}."),
+    "link": N_("Packets from a kind of network that cannot be read, such as raw Wi-Fi or USB: {count}."),
+}
+"""What was not read, by its code."""
+
+
+class HostSummary(msgspec.Struct, frozen=True):
+    """A host. `role` is inferred, unless it is `corrected`."""
+
+    address: str
+    name: str
+    role: str
+    reason: str
+    corrected: bool
+    sockets: tuple[str, ...]
+    alias: str
+    sent: int
+    received: int
+
+
+class AnnouncementSummary(msgspec.Struct, frozen=True, rename={"sender": "from"}):
+    """A publication that seems to announce a coordinator."""
+
+    time: float
+    sender: str
+    coordinator: str
+    message: str
+
+
+class FindingSummary(msgspec.Struct, frozen=True):
+    """Something that stands out; `time` and `message` are those of its first case."""
+
+    code: str
+    text: str
+    time: float
+    names: tuple[str, ...]
+    count: int
+    message: str
+    inferred: bool
+    lines: tuple[str, ...]
+    cure: str = ""
+
+
+class Summary(msgspec.Struct, frozen=True, kw_only=True):
+    """Who is who, and what stands out (docs/en/captures.md explains each key)."""
+
+    messages: int
+    packets: int
+    began: float
+    seconds: float
+    formats: list[str]
+    lamport: str | None
+    lamport_fields: list[str]
+    lamport_reason: str
+    coordinator: str | None
+    hosts: list[HostSummary]
+    announcements: list[AnnouncementSummary]
+    findings: list[FindingSummary]
+    unread: dict[str, int]
+    problems: list[str]
+    examined: dict[str, int] = {}
+    unexamined: list[str] = []
+
+
+def describe_unread(unread: Counter[str]) -> list[str]:
+    return [_(sentence, count=unread[code]) for code, sentence in UNREAD.items() if unread[code]]
+
+
+def describe_trouble(packets: Packets) -> str:
+    """Return why a stream was not read to its end."""
+    if packets.trouble == "no_capture":
+        return _("This is not a capture in the format pcap or pcapng.")
+    if packets.trouble == "cut_off":
+        return _("The capture is cut off after packet {count}; everything before is shown.", count=packets.count)
+    return _(
+        "The capture is damaged after packet {count} (byte {place}); everything before is shown.",
+        count=packets.count,
+        place=packets.place,
+    )

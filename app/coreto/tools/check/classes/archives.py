@@ -1,0 +1,142 @@
+"""Unpacks a stranger's archive, within limits. No entry leads outside the folder, and none becomes a link."""
+
+from __future__ import annotations
+
+import lzma
+import re
+import stat
+import tarfile
+import unicodedata
+import zipfile
+import zlib
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing, contextmanager, suppress
+from functools import partial
+from itertools import islice
+from pathlib import Path
+from typing import IO, NamedTuple
+
+from coreto.texts import _
+from coreto.tools.compose.folders import is_litter
+from coreto.wire.names import printable
+
+READABLE = (".zip", ".tar", ".tar.gz", ".tgz", ".tar.xz", ".tar.bz2")
+UNREADABLE = (".rar", ".7z")
+ENTRIES_MAX, BYTES_MAX = 100_000, 1 << 30
+"""Maximum size of what one archive contains. A project with its `node_modules` has about a third of each."""
+CHUNK_BYTES = 1 << 20
+
+_ZIP_ENCRYPTED, _ZIP_UTF_8 = 0x1, 0x800
+
+
+class ArchiveError(Exception):
+    """Raised if an archive cannot be unpacked."""
+
+
+class _Entry(NamedTuple):
+    name: str
+    mode: int
+    open: Callable[[], IO[bytes] | None]
+
+
+def archive_ending(path: Path) -> str:
+    """Return the ending that makes a file an archive, or an empty string."""
+    return next((ending for ending in (*READABLE, *UNREADABLE) if path.name.lower().endswith(ending)), "")
+
+
+def unpack(archive: Path, folder: Path) -> list[str]:
+    """Unpack into a new folder. Return the names of the links and devices, which are left out."""
+    with _entries_of(archive) as entries:
+        folder.mkdir(parents=True)
+        return _write(entries, folder, printable(archive.name, 100))
+
+
+def names_in(archive: Path) -> list[Path]:
+    """Return the paths in an archive, without unpacking it."""
+    with _entries_of(archive) as entries:
+        paths = [Path(entry.name.replace("\\", "/")) for entry in islice(entries, ENTRIES_MAX)]
+    return [path for path in paths if not any(map(is_litter, path.parts))]
+
+
+@contextmanager
+def _entries_of(archive: Path) -> Iterator[Iterator[_Entry]]:
+    name = printable(archive.name, 100)
+    if archive_ending(archive) in UNREADABLE:
+        raise ArchiveError(_("Coreto cannot unpack {file}. Unpack it yourself, or ask for a zip.", file=name))
+    try:
+        with closing(_zip_entries(archive) if zipfile.is_zipfile(archive) else _tar_entries(archive)) as entries:
+            yield entries
+    except (zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError, EOFError):
+        raise ArchiveError(_("{file} is damaged, or is not an archive.", file=name)) from None
+    except (OSError, ValueError, NotImplementedError) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise ArchiveError(_("{file} cannot be unpacked: {reason}", file=name, reason=reason)) from None
+
+
+def _write(entries: Iterator[_Entry], folder: Path, archive: str) -> list[str]:
+    left_out, room = [], BYTES_MAX
+    for count, entry in enumerate(entries):
+        if count >= ENTRIES_MAX:
+            raise ArchiveError(_too_large(archive))
+        parts = _parts(entry.name, archive)
+        target = folder.joinpath(*parts)
+        if not parts or any(is_litter(part) or part == ".git" for part in parts):
+            continue
+        if stat.S_ISDIR(entry.mode):
+            target.mkdir(parents=True, exist_ok=True)
+        elif not stat.S_ISREG(entry.mode) or (source := entry.open()) is None:
+            left_out.append("/".join(parts))
+        else:
+            target.parent.mkdir(parents=True, exist_ok=True)
+            with source, target.open("wb") as file:
+                while chunk := source.read(CHUNK_BYTES):  # the size that an entry claims may be false
+                    if (room := room - len(chunk)) < 0:
+                        raise ArchiveError(_too_large(archive))
+                    file.write(chunk)
+            target.chmod(0o755 if entry.mode & 0o111 else 0o644)
+    return left_out
+
+
+def _too_large(archive: str) -> str:
+    return _("{file} is too large: it may hold {files} files and {size} GiB.", file=archive, files=ENTRIES_MAX,
+             size=BYTES_MAX >> 30)  # fmt: skip
+
+
+def _parts(name: str, archive: str) -> list[str]:
+    """Windows' own tools have written backslashes, and macOS separates letters from their accents."""
+    path = unicodedata.normalize("NFC", name.replace("\\", "/"))
+    parts = [part for part in path.split("/") if part not in ("", ".")]
+    # On Windows, `C:x` is on another drive, and `.. ` is `..`.
+    if path.startswith("/") or any(not part.rstrip(". ") or re.match(r"[A-Za-z]:", part) for part in parts):
+        raise ArchiveError(
+            _("{file} has an entry that leads outside it: {name}", file=archive, name=printable(name, 100))
+        )
+    return parts
+
+
+def _zip_entries(path: Path) -> Generator[_Entry]:
+    with zipfile.ZipFile(path) as archive:
+        for info in archive.infolist():
+            if info.flag_bits & _ZIP_ENCRYPTED:
+                raise ArchiveError(_("{file} needs a password.", file=printable(path.name, 100)))
+            mode = info.external_attr >> 16
+            kind = stat.S_IFDIR if info.filename.endswith(("/", "\\")) else stat.S_IFMT(mode) or stat.S_IFREG
+            yield _Entry(_zip_name(info), kind | stat.S_IMODE(mode), partial(archive.open, info))
+
+
+def _zip_name(info: zipfile.ZipInfo) -> str:
+    """Without the flag, macOS writes UTF-8 all the same, and a Brazilian Windows writes code page 850."""
+    if info.flag_bits & _ZIP_UTF_8:
+        return info.filename
+    with suppress(UnicodeError):
+        return info.filename.encode("cp437").decode()
+    return info.filename.encode("cp437", "replace").decode("cp850")
+
+
+def _tar_entries(path: Path) -> Generator[_Entry]:
+    with tarfile.open(path) as archive:
+        for member in archive:
+            if member.offset + member.size > 2 * BYTES_MAX:  # to pass over an entry, it has to be decompressed
+                raise ArchiveError(_too_large(printable(path.name, 100)))
+            kind = stat.S_IFDIR if member.isdir() else stat.S_IFREG if member.isfile() else stat.S_IFLNK
+            yield _Entry(member.name, kind | stat.S_IMODE(member.mode), partial(archive.extractfile, member))

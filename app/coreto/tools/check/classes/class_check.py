@@ -1,0 +1,307 @@
+"""Checks a whole class: each group's system, and the programs that its `check.toml` names.
+
+Each group's results are saved as soon as they exist. A check that was interrupted goes on from there.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import queue
+import re
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import nullcontext, suppress
+from pathlib import Path
+from typing import get_args
+
+import msgspec
+
+from coreto import __version__
+from coreto.texts import _
+from coreto.tools.capture.corrections import Corrections
+from coreto.tools.check.classes import decisions
+from coreto.tools.check.classes.archives import ArchiveError
+from coreto.tools.check.classes.decisions import one_line
+from coreto.tools.check.classes.group import Group
+from coreto.tools.check.classes.hand_ins import (
+    HandIn,
+    Project,
+    content_digest,
+    find_hand_ins,
+    fingerprint,
+    open_class,
+    open_project,
+)
+from coreto.tools.check.classes.members import Members
+from coreto.tools.check.editions import Edition
+from coreto.tools.check.programs.report import RULES, CheckReport, Job
+from coreto.tools.check.programs.runner import run_enclosed
+from coreto.tools.check.programs.sandbox import enclosing_command
+from coreto.tools.check.programs.submission import FILE, Sort, SubmissionError, read_submission
+from coreto.tools.check.rules.rule import AnyRule, AnyVerdict, Verdict, due_rules, parts_of
+from coreto.tools.check.rules.system.catalogue import rules_of
+from coreto.tools.check.system.engine_run import Setup, StoppedError, record_system
+from coreto.tools.check.system.record import Record
+from coreto.tools.check.system.report import SystemReport
+from coreto.tools.compose.folders import RESULTS_MARKER, listed
+
+JOBS_MAX = 4
+"""Default maximum of groups at a time. A system has up to 25 containers."""
+STOP_SECONDS = 60.0
+"""Time for the running checks to remove their containers after an interruption."""
+SAVED, SAVED_CLASS, PAGE = "results.json", "class.json", "report.html"
+SAVED_FORMAT = 2
+"""Results with another number are not used: the check is repeated."""
+
+Tell = Callable[[str], None]
+Keep = Callable[[Record, Path], SystemReport]
+"""Judges the record of a system, and saves it with its replay in a folder."""
+
+
+class Plan(msgspec.Struct, frozen=True, kw_only=True):
+    """How to check every group."""
+
+    job: Job
+    setup: Setup
+    part: int | None = None
+    members: Members = Members()
+
+    def for_group(self, name: str) -> Plan:
+        """Return the plan without what concerns other groups, so that a change for them repeats no check here."""
+        edition = self.setup.edition.with_members(self.members.of(name))
+        setup = msgspec.structs.replace(self.setup, edition=edition)
+        return msgspec.structs.replace(self, setup=setup, members=Members())
+
+
+class _Saved(msgspec.Struct):
+    key: str
+    group: Group
+
+
+class _SavedClass(msgspec.Struct):
+    format: int
+    groups: list[Group]
+
+
+class ClassCheck:
+    """One check of a class. `out` gets a folder for each group."""
+
+    def __init__(self, plan: Plan, out: Path, keep: Keep, tell: Tell, *, again: bool = False) -> None:
+        """`again`: ignore saved results."""
+        self._plan = plan
+        self._out = out
+        self._keep = keep
+        self._tell = tell
+        self._again = again
+        self.finished: dict[str, Group] = {}
+        """The groups that have their results, also after an interruption."""
+        self._stop = threading.Event()
+        self._one_at_a_time = nullcontext() if enclosing_command() else threading.Lock()
+        """Without namespaces, the programs of all groups want the same ports."""
+
+    def run(self, folder: Path, jobs: int | None = None) -> list[Group]:
+        """Check every group in a folder, or in an archive of one. Raise `SubmissionError` if there is no group."""
+        with tempfile.TemporaryDirectory(prefix="coreto-class-", ignore_cleanup_errors=True) as scratch:
+            stamp = fingerprint(folder) if folder.is_file() else ""
+            hand_ins, others = find_hand_ins(open_class(folder, Path(scratch), self._tell))
+            prepare_results(self._out)
+            if others:
+                self._tell(_("Not a group's folder or archive, and left out: {names}.", names=listed(others)))
+            if absent := sorted(self._plan.members.named.keys() - {one_line(one.name) for one in hand_ins}):
+                self._tell(_("--members names groups that are not in the class: {names}.", names=listed(absent)))
+            groups = self._check_all(hand_ins, stamp, jobs or min(os.cpu_count() or 1, JOBS_MAX))
+        self._date_decisions(groups)
+        save_class(self._out, groups)
+        return groups
+
+    def _date_decisions(self, groups: Sequence[Group]) -> None:
+        """A decision that was written by hand names no hand-in. When other files come, note the earlier ones."""
+        path, now = self._out / decisions.FILE, {group.name: group.hand_in for group in groups}
+        with suppress(SubmissionError):
+            replaced = [old for old in read_class(self._out) if old.hand_in not in ("", now.get(old.name, old.hand_in))]
+            dated = [
+                msgspec.structs.replace(decision, hand_in=old.hand_in)
+                for old in replaced
+                for decision in decisions.read_decisions(path).get(one_line(old.name), {}).values()
+                if not decision.hand_in
+            ]
+            if dated:
+                decisions.add_decisions(path, dated)
+
+    def _check_all(self, hand_ins: Sequence[HandIn], stamp: str, jobs: int) -> list[Group]:
+        waiting: queue.SimpleQueue[HandIn] = queue.SimpleQueue()
+        done: queue.SimpleQueue[Group] = queue.SimpleQueue()
+        for hand_in in hand_ins:
+            waiting.put(hand_in)
+
+        def work() -> None:
+            with suppress(queue.Empty, StoppedError):
+                while not self._stop.is_set():
+                    done.put(self._checked(waiting.get_nowait(), stamp))
+
+        workers = [threading.Thread(target=work, name="coreto-group", daemon=True) for _job in range(jobs)]
+        groups = self.finished = {}
+        try:
+            for worker in workers:
+                worker.start()
+            while len(groups) < len(hand_ins):
+                with suppress(queue.Empty):  # on Windows, only a wait with a limit lets Ctrl-C through
+                    group = done.get(timeout=0.5)
+                    groups[group.name] = group
+                    self._tell(f"[{len(groups)}/{len(hand_ins)}] {group.name}: {group.summary()}")
+        finally:
+            self._stop.set()
+            deadline = time.monotonic() + STOP_SECONDS
+            for worker in workers:
+                if worker.is_alive():
+                    worker.join(max(0.0, deadline - time.monotonic()))
+        return [groups[hand_in.name] for hand_in in hand_ins]
+
+    def _checked(self, hand_in: HandIn, stamp: str) -> Group:
+        """Return the results of a group, whatever it handed in."""
+        place = self._out / folder_name(hand_in.name)
+        try:
+            plan = msgspec.to_builtins(self._plan.for_group(hand_in.name), str_keys=True, order="deterministic")
+            settings = msgspec.json.encode([__version__, SAVED_FORMAT, plan, stamp or fingerprint(hand_in.path)])
+            key = hashlib.sha256(settings).hexdigest()
+            if not self._again and (saved := _read_saved(place / SAVED, key)):
+                return saved
+            place.mkdir(exist_ok=True)
+            group = self._check(hand_in, place)
+            if self._stop.is_set():  # Ctrl-C has reached its programs too
+                raise StoppedError
+            (place / SAVED).write_bytes(msgspec.json.encode(_Saved(key, group)))
+        except StoppedError:
+            raise
+        except Exception as error:
+            return Group(hand_in.name, notes=(_("The check failed: {reason}", reason=repr(error)),))
+        return group
+
+    def _check(self, hand_in: HandIn, place: Path) -> Group:
+        page = f"{place.name}/{PAGE}"
+        with tempfile.TemporaryDirectory(prefix="coreto-group-", ignore_cleanup_errors=True) as scratch:
+            try:
+                project = open_project(hand_in.path, Path(scratch), self._plan.part)
+            except ArchiveError as error:
+                return Group(hand_in.name, notes=(str(error),), page=page)
+            digest = content_digest(project.root)
+            reports, problems = self._check_programs(project)
+            system = self._check_system(hand_in.name, project, place)
+        if system is None and not reports and not problems:
+            problems = [_("There is no compose file, and no {file} with a program.", file=FILE)]
+        notes = [*problems, *_reasons(reports, system), *project.notes]
+        untried = tuple(self._untried(hand_in.name, reports, system))
+        return Group(
+            hand_in.name,
+            tuple(reports),
+            tuple(notes),
+            system,
+            page,
+            is_whole=not problems,
+            untried=untried,
+            hand_in=digest,
+        )
+
+    def _untried(self, name: str, reports: Sequence[CheckReport], system: SystemReport | None) -> Iterator[AnyVerdict]:
+        """Of the rules that depend on the kind of client, those for a person's client stand in."""
+        for report in (one for one in reports if one.trouble):
+            edition = self._plan.job.edition
+            rules = [rule for rule in due_rules(RULES[report.kind], edition) if rule.only != "bot"]
+            yield from _without_verdict(rules, edition, report.trouble)
+        if system and system.trouble:
+            edition = self._plan.for_group(name).setup.edition
+            yield from _without_verdict(rules_of(edition), edition, system.trouble)
+
+    def _check_programs(self, project: Project) -> tuple[list[CheckReport], list[str]]:
+        try:
+            submission = read_submission(project.programs) if project.programs else None
+        except SubmissionError as error:
+            return [], [str(error).replace(f"{project.root}{os.sep}", "")]
+        reports = []
+        for sort in get_args(Sort):
+            if submission and project.programs and (part := submission.part(sort)) and not self._stop.is_set():
+                job = msgspec.structs.replace(self._plan.job, kind=sort, program=part.recipe(project.programs))
+                with self._one_at_a_time:
+                    reports.append(msgspec.structs.replace(run_enclosed(job), command=f"coreto check {sort}"))
+        return reports, []
+
+    def _check_system(self, name: str, project: Project, place: Path) -> SystemReport | None:
+        if project.compose is None:
+            return None
+        setup = msgspec.structs.replace(self._plan.for_group(name).setup, file=str(project.compose))
+        teacher = decisions.read_row_corrections(self._out / decisions.FILE).get(one_line(name), Corrections())
+        record = record_system(project.root, setup, lambda step: self._tell(f"{name}: {step}"), self._stop, teacher)
+        record.name = name
+        return self._keep(record, place)
+
+
+def prepare_results(folder: Path) -> None:
+    """Create a folder for results, unless a folder with other files has that name."""
+    try:
+        if folder.is_dir() and not (folder / RESULTS_MARKER).exists() and any(folder.iterdir()):
+            raise SubmissionError(_("{folder} has other files in it. Choose another folder with --out.", folder=folder))
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / RESULTS_MARKER).touch()
+    except OSError as error:
+        raise SubmissionError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
+
+
+def folder_name(group: str) -> str:
+    """Return a name for a group's results that every file system takes, and that no other group gets."""
+    plain = re.sub(r"[^\w-]+", "-", group).strip("-")[:40]
+    return f"{plain or 'group'}-{hashlib.sha256(group.encode()).hexdigest()[:6]}"
+
+
+def save_class(folder: Path, groups: list[Group]) -> None:
+    try:
+        (folder / SAVED_CLASS).write_bytes(msgspec.json.encode(_SavedClass(SAVED_FORMAT, groups)))
+    except OSError as error:
+        raise SubmissionError(_("{file} cannot be written: {reason}", file=folder, reason=error.strerror)) from None
+
+
+def read_class(folder: Path) -> list[Group]:
+    """Return the groups in a folder of results; raise `SubmissionError` if it has none that this version reads."""
+    try:
+        saved = msgspec.json.decode((folder / SAVED_CLASS).read_bytes(), type=_SavedClass)
+    except (OSError, msgspec.DecodeError):
+        saved = None
+    pages = [Path(group.page) for group in saved.groups if group.page] if saved else []
+    is_inside = all(page == Path(page.parent.name, PAGE) and page.parent.name != ".." for page in pages)
+    if saved is None or saved.format != SAVED_FORMAT or not is_inside:
+        raise SubmissionError(
+            _("{folder} has no finished check of a class that this version reads. Check the hand-ins.", folder=folder)
+        )
+    return saved.groups
+
+
+def _without_verdict(rules: Iterable[AnyRule], edition: Edition, cause: str) -> Iterator[AnyVerdict]:
+    for rule in sorted(rules, key=lambda rule: int(rule.number[1:])):
+        part = parts_of(rule.demands, edition)
+        yield Verdict(rule=rule.number, result="no verdict", title=_(rule.title), part=part, cause=cause)
+
+
+def _read_saved(path: Path, key: str) -> Group | None:
+    """A group that could not be run is tried again: the cause may have been this computer's."""
+    try:
+        saved = msgspec.json.decode(path.read_bytes(), type=_Saved)
+    except (OSError, msgspec.DecodeError):
+        return None
+    return saved.group if saved.key == key and saved.group.has_run() else None
+
+
+def _reasons(reports: Sequence[CheckReport], system: SystemReport | None) -> list[str]:
+    """Return the first reason for which each program, and the system, lacks verdicts."""
+    notes = []
+    for report in reports:
+        reasons = {verdict.cause for verdict in report.verdicts if verdict.result == "no verdict"}
+        notes += [
+            f"{report.kind}: {reason}" for reason in ([report.trouble] if report.trouble else sorted(reasons)[:1])
+        ]
+    if system is not None and system.trouble:
+        notes.append(" ".join([system.trouble, *system.trouble_lines[-1:]]))
+    elif system is not None:
+        notes += [f"{one.rule}: {one.cause}" for one in system.verdicts if one.result == "no verdict"][:1]
+    return [" ".join(note.split()) for note in notes]

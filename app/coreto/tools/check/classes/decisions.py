@@ -1,0 +1,181 @@
+"""The teacher's decisions, in a file that a person can read and edit.
+
+Entries are only added, and the last one for a group and a rule counts. So nothing that the file holds is lost: neither
+a comment, nor a decision about a group that is absent today. A file that cannot be read is never written.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import unicodedata
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Annotated, Literal
+
+import msgspec
+
+from coreto.store.files import write_whole
+from coreto.texts import ExplainedError, _
+from coreto.texts.toml_file import TomlError, TomlFile
+from coreto.texts.user_text import UnreadableError, as_typed, read_file, reason_of
+from coreto.tools.capture.corrections import Corrections
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.tools.check.rules.rule import Result
+from coreto.tools.check.system.reading import quoted
+from coreto.wire.names import printable
+
+FILE = "decisions.toml"
+FORMAT = 2
+BYTES_MAX = 4_000_000
+"""About 30,000 decisions."""
+REMARK_MAX = 1000
+
+Choice = Literal["ok", "wrong", "open"]
+"""`open` takes a decision back."""
+
+
+class DecisionsError(ExplainedError):
+    """Raised if the file of decisions cannot be read or written. The file is unchanged."""
+
+    status = 2
+
+
+class Decision(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What the teacher decided about one rule of one group."""
+
+    group: str
+    rule: str
+    result: Choice
+    remark: Annotated[str, msgspec.Meta(max_length=REMARK_MAX)] = ""
+    checked: Result | None = None
+    """The result of the check at the time of the decision."""
+    hand_in: str = ""
+    """The digest of the files that the group had handed in at that time."""
+
+
+class RowCorrection(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What the teacher says that a row of a group's reading means."""
+
+    group: str
+    row: str
+    meaning: str | None = None
+    """None takes a correction back."""
+
+
+class _File(msgspec.Struct, forbid_unknown_fields=True):
+    format: int = FORMAT
+    decision: tuple[Decision, ...] = ()
+    correction: tuple[RowCorrection, ...] = ()
+
+
+Decisions = dict[str, dict[str, Decision]]
+"""The decisions in force, by `one_line` of the group's name, and by rule."""
+
+
+def one_line(text: str) -> str:
+    """Return a name or a remark as it comes back from the file, whichever editor has saved that."""
+    letters = (one for one in as_typed(text) if one.isspace() or unicodedata.category(one) not in ("Cc", "Cs"))
+    return unicodedata.normalize("NFC", " ".join("".join(letters).split()))
+
+
+def read_decisions(path: Path) -> Decisions:
+    """Raise `DecisionsError` if the file exists and cannot be used."""
+    found: Decisions = {}
+    for entry in _parsed(_text_of(path), path).decision:
+        own, rule = found.setdefault(one_line(entry.group), {}), entry.rule.strip().upper()
+        own[rule] = entry
+        if entry.result == "open":
+            del own[rule]
+    return found
+
+
+def read_row_corrections(path: Path) -> dict[str, Corrections]:
+    """Return the corrections in force, by `one_line` of the group's name. Errors as in `read_decisions`."""
+    rows: dict[str, dict[str, str | None]] = {}
+    for _line, entry in corrections_with_lines(path):
+        rows.setdefault(entry.group, {})[entry.row] = entry.meaning
+    return {group: Corrections.of_rows(own) for group, own in rows.items()}
+
+
+def corrections_with_lines(path: Path) -> list[tuple[int, RowCorrection]]:
+    """Return the corrections in force, with `one_line` of each group's name. Errors as in `read_decisions`."""
+    text = _text_of(path)
+    entries, file = _parsed(text, path).correction, TomlFile(text, path)
+    latest = {(one_line(entry.group), entry.row): (place, entry.meaning) for place, entry in enumerate(entries)}
+    return [
+        (file.line_of(("correction", place)), RowCorrection(group, row, meaning))
+        for (group, row), (place, meaning) in latest.items()
+        if meaning is not None
+    ]
+
+
+def add_decisions(path: Path, decisions: Sequence[Decision | RowCorrection]) -> None:
+    """Add to the file, or create it. Raise `DecisionsError` if that fails."""
+    text = _text_of(path)
+    _parsed(text, path)
+    if not text.strip():
+        heading = _("The teacher's decisions. For each group and rule, the last one counts. result: ok, wrong or open.")
+        text = f"# {heading}\nformat = {FORMAT}\n"
+    if any(isinstance(one, RowCorrection) or one.hand_in for one in decisions):  # format 1 has neither
+        text = re.sub(r"(?m)^(\s*format\s*=\s*)1\b", rf"\g<1>{FORMAT}", text, count=1)
+    text = text.rstrip("\n") + "\n" + "".join(map(_entry, decisions))
+    _parsed(text, path)  # TOML has a way to write a list to which no table can be added
+    if len(raw := text.encode()) > BYTES_MAX:
+        raise DecisionsError(_("{file} is full: it may have {limit} bytes.", file=path, limit=BYTES_MAX))
+    try:
+        write_whole(path.resolve(), raw)
+    except OSError as error:
+        raise DecisionsError(_("{file} cannot be written: {reason}", file=path, reason=reason_of(error))) from None
+
+
+def _entry(entry: Decision | RowCorrection) -> str:
+    lines = ["", "[[decision]]" if isinstance(entry, Decision) else "[[correction]]"]
+    for key, value in msgspec.structs.asdict(entry).items():
+        if key in ("row", "meaning") and value is not None:
+            lines.append(f"{key} = {quoted(value)}")
+        elif value or key == "group":
+            lines.append(f"{key} = {json.dumps(one_line(value), ensure_ascii=False)}")
+    return "\n".join([*lines, ""])
+
+
+def _text_of(path: Path) -> str:
+    try:
+        return read_file(path, BYTES_MAX)
+    except FileNotFoundError:
+        return ""
+    except (UnreadableError, OSError) as error:
+        reason = reason_of(error) if isinstance(error, OSError) else error
+        raise DecisionsError(_("{file} cannot be used: {reason}", file=path, reason=reason)) from None
+
+
+def _parsed(text: str, path: Path) -> _File:
+    try:
+        file = TomlFile(text, path)
+        if isinstance(number := file.values.get("format"), int) and not 1 <= number <= FORMAT:
+            what = _(
+                "this Coreto reads only formats up to {number}; use the version that wrote the file", number=FORMAT
+            )
+            file.refuse([(("format",), what)])
+        content = file.convert(_File)
+        file.refuse(
+            (("correction", place, "meaning"), _("the row {row} cannot have this meaning", row=printable(entry.row)))
+            for place, entry in enumerate(content.correction)
+            if not _can_be_meant(entry)
+        )
+        file.refuse(
+            (("decision", place, "rule"), _("There is no rule {rule}: see `coreto check list`.", rule=printable(rule)))
+            for place, entry in enumerate(content.decision)
+            if (rule := entry.rule.strip().upper()) not in EVERY_RULE
+        )
+    except TomlError as error:
+        raise DecisionsError(error.problems[0].in_file(path)) from None
+    return content
+
+
+def _can_be_meant(entry: RowCorrection) -> bool:
+    try:
+        Corrections.of_rows({} if entry.meaning is None else {entry.row: entry.meaning})
+    except msgspec.ValidationError:
+        return False
+    return True

@@ -1,0 +1,114 @@
+"""The results of one group of a class."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+import msgspec
+from msgspec.structs import replace
+
+from coreto.texts import N_, _
+from coreto.tools.check.classes.decisions import Decision, one_line
+from coreto.tools.check.classes.grades import Grade, grade_of
+from coreto.tools.check.programs.report import CheckReport
+from coreto.tools.check.rules.rule import PASSED, AnyVerdict, Result
+from coreto.tools.check.system.report import SystemReport
+
+Report = CheckReport | SystemReport
+
+
+class Group(msgspec.Struct, frozen=True):
+    """The reports on a group's programs and on its system."""
+
+    name: str
+    reports: tuple[CheckReport, ...] = ()
+    notes: tuple[str, ...] = ()
+    """Why something was not judged, and what was chosen in the hand-in."""
+    system: SystemReport | None = None
+    page: str = ""
+    """The path of its page in the folder of results."""
+    is_whole: bool = True
+    """False if a part of the hand-in could not be read."""
+    untried: tuple[AnyVerdict, ...] = ()
+    """The rules of the programs, or of the system, that could not be run. They are left to the teacher."""
+    outdated: tuple[str, ...] = ()
+    """The rules for which the check had another result when the teacher decided."""
+    hand_in: str = ""
+    """The digest of its files."""
+    resubmitted: tuple[str, ...] = ()
+    """The rules that the teacher decided for an earlier hand-in."""
+
+    def every_report(self) -> list[Report]:
+        return [*([self.system] if self.system else []), *self.reports]
+
+    def verdicts(self) -> list[AnyVerdict]:
+        """Return what the reports say, and the untried rules that the teacher has decided."""
+        own = [verdict for report in self.every_report() for verdict in report.verdicts]
+        return own + [verdict for verdict in self.untried if verdict.checked]
+
+    def results(self) -> dict[str, Result]:
+        return {verdict.rule: verdict.result for verdict in self.verdicts()}
+
+    def decided(self, decisions: Mapping[str, Decision]) -> Group:
+        """Return the group with the teacher's results in place of the check's."""
+
+        def changed(verdicts: Sequence[AnyVerdict]) -> tuple[AnyVerdict, ...]:
+            return tuple(
+                replace(one, result=decision.result, checked=one.result, remark=one_line(decision.remark))
+                if (decision := decisions.get(one.rule))
+                else one
+                for one in verdicts
+            )
+
+        return replace(
+            self,
+            reports=tuple(replace(report, verdicts=changed(report.verdicts)) for report in self.reports),
+            system=self.system and replace(self.system, verdicts=changed(self.system.verdicts)),
+            untried=changed(self.untried),
+            resubmitted=tuple(rule for rule, one in decisions.items() if one.hand_in not in ("", self.hand_in)),
+            outdated=tuple(
+                one.rule
+                for one in (*self.verdicts(), *self.untried)
+                if one.rule in decisions and decisions[one.rule].checked not in (None, one.result)
+            ),
+        )
+
+    def warnings(self, only: str = "") -> list[str]:
+        """Return why the teacher should look again at some decisions, or at the one about the rule `only`."""
+        reasons = {
+            N_("The check has another result than when you decided. Look again at {rules}."): self.outdated,
+            N_("You decided for an earlier hand-in. Look again at {rules}."): self.resubmitted,
+        }
+        return [
+            _(text, rules=only or ", ".join(rules)) for text, rules in reasons.items() if rules and only in ("", *rules)
+        ]
+
+    def is_judged(self) -> bool:
+        """Whether any rule has a verdict. That containers start and speak ZeroMQ says nothing about what they do."""
+        return any(one.result in PASSED and (one.checked or one.rule not in ("P1", "P2")) for one in self.verdicts())
+
+    def has_run(self) -> bool:
+        """Whether everything that was handed in could be run."""
+        return self.is_whole and self.is_judged() and not any(report.trouble for report in self.every_report())
+
+    def count(self, result: Result) -> int | None:
+        """Return the number of rules with this result, or None if nothing was judged."""
+        return list(self.results().values()).count(result) if self.is_judged() else None
+
+    def grade(self, weights: Mapping[str, float]) -> Grade | None:
+        """Return the range of its points, or None if nothing was judged."""
+        untried = {verdict.rule: verdict.result for verdict in self.untried}
+        return grade_of(self.results() | untried, weights) if self.is_judged() else None
+
+    def summary(self) -> str:
+        if not self.is_judged():
+            return _("not judged. {reason}", reason=" ".join(self.notes[:1]))
+        return _("{wrong} wrong, {fragile} fragile, {unknown} without a verdict", wrong=self.count("wrong"),
+                 fragile=self.count("fragile"), unknown=self.count("no verdict"))  # fmt: skip
+
+
+def class_status(groups: Sequence[Group]) -> int:
+    """Return 1 if a rule is broken; else 3 if a group or a rule has no verdict; else 0."""
+    if any(group.count("wrong") for group in groups):
+        return 1
+    return 0 if all(group.has_run() and not group.count("no verdict") for group in groups) else 3

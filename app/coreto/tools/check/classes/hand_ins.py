@@ -1,0 +1,187 @@
+"""Finds the groups in what a learning platform delivers, and the project in each group's hand-in."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.texts import _
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.check.classes.archives import ArchiveError, archive_ending, names_in, unpack
+from coreto.tools.check.programs.submission import FILE, SubmissionError
+from coreto.tools.compose.folders import (
+    DEPTH_MAX,
+    RESULTS_MARKER,
+    choose,
+    compose_files,
+    files_in,
+    is_litter,
+    listed,
+    natural,
+)
+from coreto.wire.names import printable
+
+NESTING_MAX = 2
+"""Maximum archives inside each other."""
+ARCHIVES_MAX = 20
+"""Maximum archives of one group in which a project is looked for."""
+
+
+class HandIn(NamedTuple):
+    """What one group handed in: a folder or an archive."""
+
+    name: str
+    path: Path
+
+
+class Project(NamedTuple):
+    """What can be checked in a hand-in."""
+
+    root: Path
+    compose: Path | None
+    """The compose file, relative to `root`."""
+    programs: Path | None
+    """The folder with a `check.toml`."""
+    notes: list[str]
+    """What was chosen or left out."""
+
+
+def open_class(path: Path, scratch: Path, tell: Callable[[str], None]) -> Path:
+    """Return the folder with the hand-ins. A platform or a teacher may have packed it into archives and further
+    folders; those are unpacked into `scratch`. Raise `SubmissionError` if that fails."""
+    folder = path
+    if path.is_file() and archive_ending(path):
+        try:
+            unpack(path, folder := scratch / "class")
+        except ArchiveError as error:
+            raise SubmissionError(str(error)) from None
+    names: list[str] = []
+    inner, archives = folder, 0
+    while len(names) < DEPTH_MAX and len(found := _hand_ins_or_none(inner)) == 1 and not _is_project(inner, names):
+        names.append(found[0].name)
+        inner = found[0].path
+        if not inner.is_dir():
+            if (archives := archives + 1) > NESTING_MAX:
+                return folder
+            try:
+                unpack(inner, inner := scratch / f"inner-{archives}")
+            except ArchiveError:
+                return folder  # it is one group's archive, and that group gets the reason
+        if folder != path and names == [path.name[: -len(archive_ending(path))]]:
+            folder = inner
+    if inner == folder or not _is_class(inner):
+        return folder
+    tell(_("The groups are in {folder}.", folder=printable("/".join(names), 200)))
+    return inner
+
+
+def _hand_ins_or_none(folder: Path) -> list[HandIn]:
+    try:
+        return find_hand_ins(folder)[0]
+    except SubmissionError:
+        return []
+
+
+def _is_project(folder: Path, names: Collection[str]) -> bool:
+    return bool(names) and _has_project(files_in(folder, depth=0))
+
+
+def _is_class(folder: Path) -> bool:
+    """Whether several projects lie side by side, and are not the parts or the programs of one group."""
+    if _has_project(files_in(folder, depth=0)):
+        return False
+    others = (one for one in _hand_ins_or_none(folder) if not says("piece of a project", one.name))
+    return sum(_promise(one.path) > 0 for one in others) > 1
+
+
+def _promise(path: Path) -> int:
+    """Return 2 if a folder or an archive has a project, 1 if it may have one, and else 0."""
+    try:
+        files = list(files_in(path)) if path.is_dir() else names_in(path)
+    except ArchiveError:
+        return 1
+    return 2 if _has_project(files) else int(any(map(archive_ending, files)))
+
+
+def _has_project(files: Iterable[Path]) -> bool:
+    return any(file.name == FILE or compose_files([file]) for file in files)
+
+
+def find_hand_ins(folder: Path) -> tuple[list[HandIn], list[str]]:
+    """Return the hand-ins in a folder, and the names of what else it holds, except the litter of operating systems."""
+    try:
+        paths = sorted(folder.iterdir(), key=lambda path: natural(path.name))
+    except OSError:
+        raise SubmissionError(_("{folder} is not a folder. Choose the one that has a subfolder for each group.",
+                                folder=folder)) from None  # fmt: skip
+    found, others = [], []
+    for path in paths:
+        if is_litter(path.name) or path.name in (".git", RESULTS_MARKER):
+            continue
+        is_folder = os.path.isdir(path) and not os.path.exists(path / RESULTS_MARKER)  # noqa: PTH110, PTH112 -- no errors
+        ending = archive_ending(path) if os.path.isfile(path) else ""  # noqa: PTH113
+        if (is_folder or ending) and not path.name.startswith("."):
+            found.append(HandIn(_text(path.name[: len(path.name) - len(ending)]), path))
+        else:
+            others.append(_text(path.name))
+    if not found:
+        raise SubmissionError(_("{folder} has no subfolder for a group.", folder=folder))
+    counts = Counter(one.name for one in found)
+    return [one if counts[one.name] == 1 else HandIn(_text(one.path.name), one.path) for one in found], others
+
+
+def open_project(path: Path, scratch: Path, part: int | None = None) -> Project:
+    """Find the project in a folder or an archive. Archives are unpacked into `scratch`; raise `ArchiveError` if that
+    fails. Among folders for several parts of the assignment, prefer that of `part`."""
+    notes: list[str] = []
+    for level in range(NESTING_MAX + 1):
+        if not path.is_dir():
+            if links := unpack(path, scratch / str(level) / "project"):
+                notes.append(_("Links in the archive were left out: {names}.", names=listed(links)))
+            path = scratch / str(level) / "project"
+        files = list(files_in(path))
+        composes = compose_files(files)
+        settings = [file for file in files if file.name == FILE]
+        archives = [file for file in files if archive_ending(file)]
+        if composes or settings or not archives or level == NESTING_MAX:
+            break
+        promises = {file: _promise(path / file) for file in archives[:ARCHIVES_MAX]}
+        path = path / _choose([one for one in promises if promises[one] == max(promises.values())], path, part, notes)
+    compose = _choose(composes, path, part, notes) if composes else None
+    programs = path / _choose(settings, path, part, notes).parent if settings else None
+    return Project(path, compose, programs, notes)
+
+
+def fingerprint(path: Path) -> str:
+    """Return a text that changes if a file of a hand-in does."""
+    digest = hashlib.sha256()
+    for file in [path / one for one in files_in(path, depth=100)] if path.is_dir() else [path]:
+        with suppress(OSError):
+            status = file.lstat()
+            digest.update(os.fsencode(f"{file.relative_to(path)} {status.st_size} {status.st_mtime_ns}\n"))
+    return digest.hexdigest()
+
+
+def content_digest(folder: Path) -> str:
+    """Return a text that changes with the content of a project, but not when it is downloaded again."""
+    digest = hashlib.sha256()
+    for name in files_in(folder, depth=100):
+        with suppress(OSError), (folder / name).open("rb") as file:
+            digest.update(os.fsencode(name.as_posix()) + hashlib.file_digest(file, "sha256").digest())
+    return digest.hexdigest()[:12]
+
+
+def _choose(files: list[Path], folder: Path, part: int | None, notes: list[str]) -> Path:
+    file, note = choose(files, folder, part)
+    notes += [note] if note else []
+    return file
+
+
+def _text(name: str) -> str:
+    """A file's name need not be valid text."""
+    return name.encode("utf-8", "replace").decode()

@@ -1,0 +1,40 @@
+"""The number of members of each group, where the teacher gives it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+
+from coreto.texts import _
+from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.tools.check.classes.decisions import one_line
+from coreto.tools.check.programs.submission import SubmissionError
+
+MEMBERS_MAX = 20
+
+
+class Members(msgspec.Struct, frozen=True):
+    """One number for all groups, or a number for each of some groups."""
+
+    every: int | None = None
+    named: dict[str, int] = {}
+
+    def of(self, group: str) -> int | None:
+        return self.named.get(one_line(group), self.every)
+
+
+def read_members(given: str | None) -> Members:
+    """Read a number, or the TOML file of this name; raise `SubmissionError` if it cannot be used."""
+    if given is None:
+        return Members()
+    if given.removeprefix("-").isdecimal():
+        if not 1 <= float(given) <= MEMBERS_MAX:
+            raise SubmissionError(_("A group has from 1 to {limit} members.", limit=MEMBERS_MAX))
+        return Members(every=int(given))
+    try:
+        found = read_toml_file(Path(given)).convert(dict[str, Annotated[int, msgspec.Meta(ge=1, le=MEMBERS_MAX)]])
+    except TomlError as error:
+        raise SubmissionError(str(error)) from None
+    return Members(named={one_line(name): count for name, count in found.items()})

@@ -1,0 +1,129 @@
+"""Tries the client of every group with the server of every group."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from coreto.texts import _
+from coreto.tools.check.dialects import outcome_of
+from coreto.tools.check.program_record import body_of
+from coreto.tools.check.programs.report import CheckReport, Job, Recipe
+from coreto.tools.check.programs.runner import run_enclosed
+from coreto.tools.check.programs.sandbox import enclosing_command
+from coreto.tools.check.programs.submission import FILE, SubmissionError, read_submission
+from coreto.tools.check.rules.rule import MARKS, Result
+from coreto.wire.names import printable
+
+PAIR_RULES = ("C8", "C9", "C10", "C17")
+"""Rules that a client must follow with the server of another group."""
+NAME_COLUMNS = 24
+
+Tell = Callable[[str], None]
+
+
+class Pair(NamedTuple):
+    """Whether a client and a server work together."""
+
+    result: Result
+    problem: str = ""
+
+
+Pairs = Mapping[str, Mapping[str, Pair]]
+"""The results by the client's group, then by the server's group."""
+
+
+def check_pairs(folder: Path, job: Job, tell: Tell) -> Pairs:
+    """Try every pair in a folder that has a subfolder for each group. Raise `SubmissionError` if there is no pair."""
+    clients, servers = _recipes(folder, tell)
+    at_once = (os.cpu_count() or 1) if enclosing_command() else 1  # without namespaces, the pairs share the ports
+    with (
+        tempfile.TemporaryDirectory(prefix="coreto-builds-", ignore_cleanup_errors=True) as builds,
+        ThreadPoolExecutor(at_once) as workers,
+    ):
+
+        def build(recipe: Recipe) -> tuple[Recipe, str]:
+            if not recipe.build:
+                return recipe, ""
+            recipe = msgspec.structs.replace(recipe, built=tempfile.mkdtemp(dir=builds))
+            return recipe, run_enclosed(msgspec.structs.replace(job, kind="build", program=recipe)).trouble
+
+        built_clients = dict(zip(clients, workers.map(build, clients.values()), strict=True))
+        built_servers = dict(zip(servers, workers.map(build, servers.values()), strict=True))
+
+        def check(names: tuple[str, str]) -> Pair:
+            (client, problem), (server, other_problem) = built_clients[names[0]], built_servers[names[1]]
+            both = msgspec.structs.replace(job, kind="pair", program=client, server=server, only=PAIR_RULES)
+            problem = problem or other_problem
+            pair = Pair("no verdict", problem) if problem else _try_pair(both)
+            tell(f"{names[0]} → {names[1]}: " + (pair.problem or _("the client and the server work together")))
+            return pair
+
+        wanted = [(client, server) for client in clients for server in servers]
+        found = dict(zip(wanted, workers.map(check, wanted), strict=True))
+    return {client: {server: found[client, server] for server in servers} for client in clients}
+
+
+def _try_pair(job: Job) -> Pair:
+    """A pair is wrong only if it fails twice: programs with threads can lose a message by chance."""
+    pair = pair_of(run_enclosed(job))
+    return pair_of(run_enclosed(job)) if pair.result == "wrong" else pair
+
+
+def _recipes(folder: Path, tell: Tell) -> tuple[dict[str, Recipe], dict[str, Recipe]]:
+    """Return the clients and the servers of all groups."""
+    if not folder.is_dir():
+        raise SubmissionError(_("{folder} is not a folder. Choose the one that has a subfolder for each group.",
+                                folder=folder))  # fmt: skip
+    clients, servers = dict[str, Recipe](), dict[str, Recipe]()
+    for place in sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(".")):
+        try:
+            found = read_submission(place)
+        except SubmissionError as error:
+            tell(f"{place.name}: {error}")
+            continue
+        if found is None:
+            tell(f"{place.name}: " + _("there is no {file} in this folder", file=FILE))
+            continue
+        for recipes, part in ((clients, found.client), (servers, found.server)):
+            if part is not None:
+                recipes[place.name] = part.recipe(place)
+    if not clients or not servers:
+        raise SubmissionError(_("There is nothing to check: at least one {file} needs a [client] section, and at "
+                                "least one needs [server].", file=FILE))  # fmt: skip
+    return clients, servers
+
+
+def pair_of(report: CheckReport) -> Pair:
+    """Return the result of a pair, with the first reason why the two programs do not work together."""
+    if report.trouble:
+        return Pair("no verdict", report.trouble)
+    for call in report.exchange.calls("broker"):
+        service = body_of(call.asked).service
+        if service in ("login", "publish", "message") and call.answer and outcome_of(body_of(call.answer)) is False:
+            reply = printable(body_of(call.answer).data or body_of(call.answer).fields, 120)
+            return Pair("wrong", _("The reply to '{service}' was {status}.", service=service, status=reply))
+    for results in (("wrong",), ("no verdict",)):
+        for verdict in report.verdicts:
+            if verdict.result in results:
+                return Pair(verdict.result, f"{verdict.rule}: {verdict.cause}")
+    return Pair("ok")
+
+
+def pair_lines(pairs: Pairs) -> Iterator[str]:
+    """Yield the table of clients and servers, then the problems."""
+    servers = list(next(iter(pairs.values()), {}))
+    corner = _("client ↓  server →")
+    yield f"{corner:<{NAME_COLUMNS}} {' '.join(servers)}"
+    for client, row in pairs.items():
+        marks = " ".join(f"{MARKS[row[server].result]:<{len(server)}}" for server in servers)
+        yield f"{client:<{NAME_COLUMNS}} {marks}".rstrip()
+    yield ""
+    for client, row in pairs.items():
+        yield from (f"{client} → {server}: {pair.problem}" for server, pair in row.items() if pair.problem)

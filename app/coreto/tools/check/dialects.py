@@ -1,0 +1,263 @@
+"""Finds the service and field names that a program uses instead of Coreto's, and proposes a dialect that translates
+them (see `wire.dialect`).
+
+A name is recognised if it is a known synonym, or if its value is one that the checker sent.
+
+A client sends only requests, so the checker publishes messages in several formats to find out which format the client
+understands.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import msgspec
+
+from coreto.launcher.dialects import dialect_names, find_dialect
+from coreto.tools.capture.meaning.replies import status_of
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.check.program_record import Act, Content, Exchange, Message, body_of, topic_of
+from coreto.wire.codec import Encoding, encode
+from coreto.wire.dialect import PLAIN, Frames, Requests, read_dialect, write_in
+from coreto.wire.publication import SERVERS_TOPIC, Publication, publication_maps
+from coreto.wire.refusal import RefusalError
+from coreto.wire.services import READERS
+
+Values = dict[str, Any]
+"""The content of a dialect file."""
+
+FIELDS: dict[str, tuple[str, ...]] = {
+    "login": ("user",),
+    "users": (),
+    "channel": ("channel",),
+    "channels": (),
+    "publish": ("user", "channel", "message"),
+    "message": ("src", "dst", "message"),
+}
+"""The fields of each service in the students' assignment, except `timestamp` and `clock`."""
+WRITES = ("publish", "message")
+STATUSES = {"login": ("sucesso", "erro"), "channel": ("sucesso", "erro"), "publish": ("OK", "erro"),
+            "message": ("OK", "erro")}  # fmt: skip
+REPLY_DIALECTS: tuple[Values, ...] = (
+    {"replies": {"keys": {"users": "lista", "channels": "lista"}, "success": "success",
+                 "top": ["users", "channels", "message", "status"]}},
+    *({"replies": {"status": {"sucesso": word, "OK": word}}} for word in ("sucesso", "OK", "ok", "success")),
+)  # fmt: skip
+"""Replies that a client may expect instead of those in the assignment."""
+JOINING: Values = {"replies": {"accepted": ["channel_exists"]}}
+"""For a client that joins a channel with the request that creates it."""
+
+_SERVICES = {
+    "login": ("login", "sign up"),
+    "history": ("history",),
+    "users": ("users",),
+    "channels": ("channels",),
+    "message": ("private",),
+    "publish": ("send",),
+    "channel": ("room",),
+}
+_FIELDS = {
+    "user": ("user", "author"),
+    "src": ("user", "author"),
+    "dst": ("recipient",),
+    "channel": ("channel", "room"),
+    "message": ("text",),
+}
+"""Concepts of `WORDS` for what other programs call Coreto's services and fields; the first match counts."""
+SYNONYMS = {
+    "message": ("content", "text", "texto", "conteudo", "mensagem", "msg", "body"),
+    "user": ("username", "usuario", "autor", "author", "sender", "nome", "name"),
+}
+"""Other names for Coreto's keys, which clients may look for in a publication."""
+_REQUEST_SYNONYMS = {
+    "user": ("username", "usuario", "nome", "name", "sender", "server"),
+    "channel": ("name", "nome", "canal", "channel_name", "topic"),
+    "message": ("content", "text", "texto", "conteudo", "mensagem", "msg"),
+    "src": ("from", "sender", "user", "remetente"),
+    "dst": ("to", "recipient", "receiver", "dest", "destinatario"),
+}
+"""Other names for the assignment's fields, which servers may look for in a request."""
+_BARE = re.compile(r"[\w-]+", re.ASCII)
+
+
+def _fits(concepts: tuple[str, ...], word: str) -> bool:
+    return any(says(concept, word) for concept in concepts)
+
+
+def outcome_of(reply: Content) -> bool | None:
+    """Return whether a reply reports success, in whatever words; None if it does not say."""
+    status = status_of((str(key), value) for key, value in {**reply.fields, **reply.data}.items())
+    return None if status is None else status.is_success is not False
+
+
+def listed_names(reply: Content) -> list[str] | None:
+    """Return the names in the first list of a reply, whatever its key and its entries are; None if it has no list."""
+    for value in {**reply.data, **reply.fields}.values():
+        if isinstance(value, list):
+            rows = (row.values() if isinstance(row, dict) else row if isinstance(row, list) else [row] for row in value)
+            return [name for row in rows for name in row if isinstance(name, str)]
+    return None
+
+
+def with_synonyms(data: Mapping[str, object]) -> dict[str, object]:
+    """Return the fields of a request, each also under the names that other programs use."""
+    others = {theirs: value for ours, value in data.items() for theirs in _REQUEST_SYNONYMS.get(ours, ())}
+    return {"user": "ana", **others, **data}
+
+
+def server_name(data: Mapping[Any, Any]) -> str:
+    """Return the name in a request to the reference, or an empty string if it has none."""
+    return next(
+        (str(data[key]) for key in ("user", *_REQUEST_SYNONYMS["user"], "server_name", "id") if key in data), ""
+    )
+
+
+def coordinator_in(message: Message) -> str:
+    """Return the name that a publication announces as the coordinator, or an empty string if it announces none."""
+    if topic_of(message) != SERVERS_TOPIC:
+        return ""
+    content = body_of(message)
+    fields = {**content.fields, **content.data}
+    return next((str(fields[key]) for key in ("coordinator", "coordenador", "leader") if fields.get(key)), "")
+
+
+# Requests of clients.
+
+
+def coreto_service(word: str) -> str:
+    """Return Coreto's name for a program's service; return an ambiguous or unknown name unchanged."""
+    if word in READERS or says("further service", word):
+        return word
+    return next((ours for ours, concepts in _SERVICES.items() if _fits(concepts, word)), word)
+
+
+def learn(words: Requests, asked: Content) -> Requests:
+    """Return `words`, plus the service and field names in this request that differ from Coreto's."""
+    service = coreto_service(asked.service)
+    if service in WRITES and service != asked.service and len(asked.data.keys() - {"timestamp", "clock"}) < 2:
+        return words  # such as `get_messages`
+    if service != asked.service:
+        words = msgspec.structs.replace(words, services={**words.services, asked.service: service})
+    if service not in FIELDS or _is_understood(service, asked.data):
+        return words
+    missing = [field for field in FIELDS[service] if field not in asked.data]
+    others = [key for key in asked.data if isinstance(key, str) and key not in (*FIELDS[service], "timestamp", "clock")]
+    found = {key: field for field in missing for key in others if _fits(_FIELDS[field], key)}
+    return msgspec.structs.replace(words, keys={**found, **words.keys})
+
+
+def _is_understood(service: str, data: Mapping[Any, Any]) -> bool:
+    try:
+        READERS[service](dict(data))
+    except RefusalError:
+        return False
+    return True
+
+
+# Publications that a client may understand.
+
+
+def other_publications(item: Publication) -> Iterator[tuple[Values, Frames]]:
+    """Yield this publication in the formats of several other programs, each with the dialect for that format.
+
+    Some publications contain every synonym of Coreto's keys, each with a different value. The client's output then
+    shows which key the client reads (see `name_keys`).
+    """
+    flat = publication_maps(item)[1]
+    for ours, synonyms in SYNONYMS.items():
+        flat |= {theirs: f"{flat[ours]}-{theirs}" for theirs in synonyms}
+    known = [values for values in map(find_dialect, dialect_names()) if "publications" in values]
+    encodings: tuple[Encoding, ...] = ("msgpack", "json")
+    for encoding in encodings:
+        frames = item.topic.encode(), encode({**flat, "data": flat}, encoding)
+        yield {"publications": {"format": encoding}}, frames
+        for values in known:
+            wanted = {"publications": values["publications"] | {"format": encoding}}
+            yield wanted, write_in(read_dialect([wanted]).publications, item, None)
+    text: Values = {"publications": {"format": "text"}}
+    yield text, write_in(read_dialect([text]).publications, item, None)
+
+
+def name_keys(values: Values, item: Publication, printed: str) -> Values:
+    """Find out from a client's output which keys the client reads; return the dialect with these keys."""
+    shown = {"message": item.message, "user": item.user}
+    found = {ours: re.search(re.escape(value) + r"-(\w+)", printed) for ours, value in shown.items()}
+    keys = {ours: match[1] for ours, match in found.items() if match}
+    return {**values, "publications": {**values["publications"], "keys": keys}} if keys else values
+
+
+# Replies and publications of a server.
+
+
+def _reply_words(exchange: Exchange) -> Values:
+    status, keys, top, success = dict[str, str](), dict[str, str](), set[str](), ""
+    for call in exchange.calls("broker", asked_by_program=False):
+        service, data = body_of(call.asked).service, body_of(call.answer).data if call.answer else {}
+        theirs = data.get("status")
+        if call.answer and isinstance(theirs, str) and service in STATUSES and theirs not in STATUSES[service]:
+            status[STATUSES[service][0] if outcome_of(body_of(call.answer)) else "erro"] = theirs
+        if service in ("users", "channels") and service not in data:
+            keys.update((service, key) for key, value in data.items() if isinstance(value, list))
+        fields = body_of(call.answer).fields if call.answer else {}
+        top |= {key for key in ("users", "channels", "status") if key in fields and key not in data}
+        success = "success" if "success" in {**fields, **data} else success
+    return {"status": status, "keys": keys, "top": sorted(top), "success": success}
+
+
+def _wanted_keys(exchange: Exchange) -> Values:
+    """Return the names of fields that a server's errors mention."""
+    keys: dict[str, str] = {}
+    for act in exchange.acts("manner"):
+        for ours in FIELDS.get(act.words["service"], ()):
+            keys |= {key: ours for key in _REQUEST_SYNONYMS[ours] if f"'{key}'" in act.words["said"] and key != "user"}
+    return {"keys": keys}
+
+
+def _publication_words(exchange: Exchange) -> Values:
+    words: Values = {"keys": {}, "services": {}}
+    for act in exchange.acts("published"):
+        found = exchange.publications(act.words["token"])
+        for content in (body_of(message) for message in found if topic_of(message) == act.words["topic"]):
+            fields = content.data | {key: value for key, value in content.fields.items() if key != "data"}
+            text = next((key for key, value in fields.items() if act.words["token"] in str(value)), "")
+            if text:
+                words["format"] = content.encoding
+                words["keys"] |= {"message": text} if text != "message" else {}
+                if content.service not in ("", act.words["service"]):
+                    words["services"][act.words["service"]] = content.service
+    return words
+
+
+# The proposal.
+
+
+def propose(exchange: Exchange) -> str:
+    """Return the content of a dialect file for the program, or an empty string if Coreto understands the program
+    without one."""
+    asked = Requests()
+    for message in exchange.messages("broker", sent=True, program="client"):
+        asked = learn(asked, body_of(message))
+    values: list[Values] = [json.loads(act.words["dialect"]) for act in exchange.happenings
+                            if isinstance(act, Act) and "dialect" in act.words]  # fmt: skip
+    values.append({"requests": msgspec.to_builtins(asked)})
+    if exchange.acts("copy"):
+        values.append({"requests": _wanted_keys(exchange)})
+        values.append({"replies": _reply_words(exchange), "publications": _publication_words(exchange)})
+    found = msgspec.to_builtins(read_dialect(values))
+    usual = msgspec.to_builtins(PLAIN)
+    lines: list[str] = []
+    for table in ("requests", "replies", "publications"):
+        changed = {key: value for key, value in found[table].items() if value != usual[table][key]}
+        if changed:
+            lines += [f"[{table}]", *(f"{key} = {_toml(value)}" for key, value in changed.items())]
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _toml(value: object) -> str:
+    if not isinstance(value, dict):
+        return json.dumps(value, ensure_ascii=False)
+    pairs = (f"{key if _BARE.fullmatch(key) else _toml(key)} = {_toml(item)}" for key, item in value.items())
+    return f"{{ {', '.join(pairs)} }}"

@@ -1,0 +1,231 @@
+"""The record of one check: the messages and the output of a program, and the actions of the checker.
+
+The rules need only this record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from typing import Any, Literal, NamedTuple
+
+import msgspec
+
+from coreto.tools.capture.delivery import matches
+from coreto.wire.codec import Encoding, UndecodableError, as_text, decode
+from coreto.wire.publication import topic_and_body
+from coreto.wire.schema import ALIASES
+
+Hop = Literal["broker", "proxy", "reference", "server"]
+"""The role that the checker replaces at the other end of a socket."""
+
+
+class Happening(msgspec.Struct, frozen=True, kw_only=True, tag_field="what"):
+    """The base class of all entries in the record."""
+
+    time: float
+    """Seconds since the start of the check."""
+    program: str = "client"
+    """The name of the program that this entry is about."""
+    excused: bool = False
+    """Whether the entry belongs to a provocation or a failed attempt, which the rules for valid requests ignore."""
+
+
+class Message(Happening, frozen=True, kw_only=True, tag="message"):
+    """A message that a program sent, or received from the checker."""
+
+    hop: Hop
+    sent: bool
+    """Whether the program sent this message."""
+    frames: tuple[bytes, ...]
+    """The frames of the message, except those that only route a reply."""
+    connection: str = ""
+    withheld: bool = False
+    """Whether the checker kept the message instead of forwarding it."""
+    meant: bytes = b""
+    """The request with the assignment's names for services and fields, if the program used others."""
+
+
+class Subscribed(Happening, frozen=True, kw_only=True, tag="subscribed"):
+    """A program's subscription to a topic prefix, or the end of the subscription (`on` is false)."""
+
+    topic: str
+    on: bool = True
+
+
+class Printed(Happening, frozen=True, kw_only=True, tag="printed"):
+    """Text that a program printed."""
+
+    text: str
+
+
+class Typed(Happening, frozen=True, kw_only=True, tag="typed"):
+    """A line that the checker typed."""
+
+    text: str
+
+
+class Ended(Happening, frozen=True, kw_only=True, tag="ended"):
+    """The exit of a program. `reason` is empty if the checker stopped the program on purpose."""
+
+    reason: str = ""
+    is_ours: bool = False
+    """Whether the check's limits or environment may be the cause. Such an exit is no fault of the program."""
+
+
+class Act(Happening, frozen=True, kw_only=True, tag="act"):
+    """An action or observation by the checker, recorded for the rules."""
+
+    name: str
+    words: dict[str, str] = {}
+    evidence: tuple[Message, ...] = ()
+
+
+AnyHappening = Message | Subscribed | Printed | Typed | Ended | Act
+
+
+class Content(msgspec.Struct, frozen=True):
+    """A decoded frame."""
+
+    encoding: Encoding | Literal[""] = ""
+    """Empty if the bytes are neither MessagePack nor JSON."""
+    fields: dict[Any, Any] = {}
+    """The decoded map, or an empty one if the frame contains another value."""
+    data: dict[Any, Any] = {}
+    """The map under `data`."""
+
+    @property
+    def service(self) -> str:
+        """The value of the field `service`, or an empty string if there is none."""
+        return as_text(self.fields.get("service")) or ""
+
+
+class Call(NamedTuple):
+    """A request and its reply, if there was one."""
+
+    asked: Message
+    answer: Message | None
+
+    @property
+    def evidence(self) -> tuple[Message, ...]:
+        return tuple(filter(None, self))
+
+
+@lru_cache(maxsize=4096)
+def content_of(raw: bytes) -> Content:
+    """Decode a frame; return an empty `Content` if it cannot be decoded."""
+    try:
+        value, encoding = decode(raw)
+    except UndecodableError:
+        return Content()
+    if not isinstance(value, dict):
+        return Content(encoding)
+    data = value.get("data")
+    return Content(encoding, value, data if isinstance(data, dict) else {})
+
+
+def body_of(message: Message) -> Content:
+    """Return the content of a message. For a publication, the topic is left out."""
+    frames = message.frames or (b"",)
+    return content_of(topic_and_body(frames)[1] if message.hop == "proxy" and len(frames) == 1 else frames[-1])
+
+
+def meaning_of(message: Message) -> Content:
+    """Return the content of a request, with the assignment's names for services and fields."""
+    content = content_of(message.meant) if message.meant else body_of(message)
+    data = content.data
+    others = {ours: data[key] for ours, keys in ALIASES.items() for key in keys if key in data and ours not in data}
+    return Content(content.encoding, content.fields, data | others) if others else content
+
+
+def topic_of(message: Message) -> str:
+    """Return the topic of a publication."""
+    frames = message.frames
+    return (topic_and_body(frames)[0] if len(frames) == 1 else frames[0]).decode("utf-8", "replace")
+
+
+def number_at(content: Content, key: str = "clock") -> int | None:
+    """Return the integer under `key`, or None if there is none. Look in the message's `data` first, then at the top
+    level of the message."""
+    for source in (content.data, content.fields):
+        value = source.get(key)
+        if isinstance(value, float) and value.is_integer():
+            value = int(value)
+        if isinstance(value, int) and not isinstance(value, bool):
+            return value
+    return None
+
+
+class Exchange(msgspec.Struct, frozen=True):
+    """The whole record of a check, in order."""
+
+    happenings: tuple[AnyHappening, ...] = ()
+
+    def messages(self, hop: Hop, *, sent: bool, program: str = "") -> list[Message]:
+        """Return the messages that programs sent to the role `hop`, for example to the broker. If `sent` is false,
+        return the messages that the programs received from this role."""
+        return [
+            happening
+            for happening in self.happenings
+            if isinstance(happening, Message)
+            and (happening.hop, happening.sent) == (hop, sent)
+            and program in ("", happening.program)
+        ]
+
+    def calls(self, hop: Hop, *, asked_by_program: bool = True) -> list[Call]:
+        """Return the requests that programs sent to the role `hop`, for example to the broker, each with its reply. If
+        `asked_by_program` is false, return the requests that the programs received from this role."""
+        found: list[Call] = []
+        waiting: dict[tuple[str, str], list[int]] = {}
+        for message in self.happenings:
+            if not isinstance(message, Message) or message.hop != hop or message.excused:
+                continue
+            line = waiting.setdefault((message.program, message.connection), [])
+            if message.sent == asked_by_program:
+                line.append(len(found))
+                found.append(Call(message, None))
+            elif line:
+                place = line.pop(0)  # the oldest request without a reply
+                found[place] = Call(found[place].asked, message)
+        return found
+
+    def acts(self, name: str) -> list[Act]:
+        """Return the checker's actions with this name."""
+        return [happening for happening in self.happenings if isinstance(happening, Act) and happening.name == name]
+
+    @property
+    def started(self) -> float:
+        """The time of the latest start of the client."""
+        return max((act.time for act in self.acts("started")), default=0.0)
+
+    def topics(self) -> list[str]:
+        """Return every prefix that the client has subscribed to since its latest start."""
+        since = self.started
+        return [one.topic for one in self.happenings if isinstance(one, Subscribed) and one.on and one.time >= since]
+
+    def typed(self) -> list[str]:
+        return [happening.text for happening in self.happenings if isinstance(happening, Typed)]
+
+    def publications(self, token: str) -> list[Message]:
+        """Return the publications that contain a word."""
+        heard = (one for one in self.happenings if isinstance(one, Message) and one.hop == "proxy")
+        return [message for message in heard if any(token.encode() in frame for frame in message.frames)]
+
+    def printed(self, since: float = 0.0, until: float = float("inf")) -> str:
+        """Return the text that the client printed between the given times."""
+        return "".join(
+            happening.text
+            for happening in self.happenings
+            if isinstance(happening, Printed) and happening.program == "client" and since <= happening.time <= until
+        )
+
+    def ends(self, since: float = 0.0, until: float = float("inf")) -> Iterator[Ended]:
+        """Yield each unexpected exit of a program between the given times."""
+        for happening in self.happenings:
+            if isinstance(happening, Ended) and happening.reason and since <= happening.time <= until:
+                yield happening
+
+
+def is_covered(topic: str, prefixes: Sequence[str]) -> bool:
+    """Whether one of these subscriptions brings the publications on a topic."""
+    return any(matches(prefix, topic) for prefix in prefixes)

@@ -1,0 +1,310 @@
+"""Runs one check: starts the program under test and the other programs that it needs, runs the steps, and applies the
+rules."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+import zmq
+
+from coreto.journal.sink import nowhere
+from coreto.launcher import addresses as ports
+from coreto.launcher.addresses import free_base_port, is_free
+from coreto.net.own_address import LOOPBACK
+from coreto.net.sockets import Context, end_context, make_context
+from coreto.net.worker import Worker
+from coreto.teaching.scenarios.model import ClusterPart
+from coreto.teaching.scenarios.run import EXPLAINED
+from coreto.teaching.scenarios.stage import Stage
+from coreto.texts import _
+from coreto.tools.check.dialects import propose
+from coreto.tools.check.programs.client_steps import ClientSteps, RealCluster, world_of
+from coreto.tools.check.programs.cpu_deadlines import TooSlowError, make_meter
+from coreto.tools.check.programs.launching import Launcher, built
+from coreto.tools.check.programs.network import Network, Packet, Role, listening_ports
+from coreto.tools.check.programs.operators import Operator, TypingOperator
+from coreto.tools.check.programs.program import Program
+from coreto.tools.check.programs.recorder import Recorder, StuckError
+from coreto.tools.check.programs.reference_steps import ReferenceSteps
+from coreto.tools.check.programs.relays import Interference, PublicationTap, RequestTap
+from coreto.tools.check.programs.report import RULES, CheckReport, Job, Recipe
+from coreto.tools.check.programs.request_sender import Asker, Manner
+from coreto.tools.check.programs.sandbox import EnclosureError, restrict_process
+from coreto.tools.check.programs.server_calls import Caller
+from coreto.tools.check.programs.server_copies import START_SECONDS, ServerCopies, Wiring
+from coreto.tools.check.programs.server_group_steps import Group
+from coreto.tools.check.programs.server_steps import ServerSteps
+from coreto.tools.check.programs.shell import CommandError
+from coreto.tools.check.programs.stand_ins import PortForwarder, StandInBroker, StandInProxy, StandInReference
+from coreto.tools.check.programs.steps import take_steps
+from coreto.tools.check.programs.typed_answers import Typist
+from coreto.tools.check.rules.judging import judge
+from coreto.tools.compose.folders import TooLargeError
+
+DEFAULT_PORTS = (ports.BROKER, ports.FOREIGN_BACKEND, ports.XSUB, ports.XPUB, ports.REFERENCE_OTHER, ports.REFERENCE)
+OTHER_PORTS_MAX = 8
+"""Maximum further ports that the checker opens because a program asks for them."""
+ADDRESS_NAMES = ("{broker}", "{proxy}", "{proxy_sub}", "{reference}", "{host}", "{port}")
+"""A server whose command has one of these is meant to run on the checker's host."""
+
+MakeOperator = Callable[[Recorder], Operator] | None
+
+
+class Room(NamedTuple):
+    """The resources of one check, such as its ports."""
+
+    job: Job
+    context: Context
+    recorder: Recorder
+    exits: ExitStack
+    base: int
+    """The port of the broker. The ports of the other roles follow it."""
+    launcher: Launcher
+    network: Network | None
+
+    @property
+    def host(self) -> str:
+        """Where the checker listens. A network of its own has no other computers."""
+        return "0.0.0.0" if self.network else LOOPBACK
+
+    def binds(self, *offsets: int) -> list[str]:
+        return [f"tcp://{self.host}:{self.base + offset}" for offset in offsets]
+
+    def address(self, offset: int) -> str:
+        return f"tcp://{LOOPBACK}:{self.base + offset}"
+
+
+def run_check(job: Job, folder: Path, make_operator: MakeOperator = None) -> CheckReport:
+    """Run a check and return the report. `folder` is for the files of the programs.
+
+    `make_operator` creates the object that operates the client under test; by default, a `TypingOperator`.
+    """
+    began, meter = time.monotonic(), make_meter(enclosed=job.enclosed)
+    report = CheckReport(job.kind, job.seed, began=time.time())
+    meter.start()
+    recorder = Recorder(meter, job.patience, keeps_output=job.kind in ("client", "pair"))
+    trouble, in_force = "", list[str]()
+    try:
+        in_force = restrict_process() if job.enclosed else [_("the network and the files of this machine")]
+        server = job.server and built(job.server, job, folder / "built-server", meter)
+        job = msgspec.structs.replace(job, program=built(job.program, job, folder / "built", meter), server=server)
+        if job.kind != "build":
+            with _room(job, folder, recorder) as room:
+                _COURSES[job.kind](room, make_operator)
+    except (StuckError, TooSlowError) as error:
+        recorder.act("stuck", why=str(error))
+    except (*EXPLAINED, TooLargeError, CommandError, EnclosureError) as error:
+        trouble = str(error)
+    finally:
+        meter.stop()
+    limits, exchange = job.limits, recorder.exchange()
+    in_force += [f"{limits.memory_mib} MiB", _("{count} processes", count=limits.processes), f"{limits.seconds:g} s"]
+    return msgspec.structs.replace(
+        report,
+        verdicts=() if trouble else judge(RULES[job.kind], exchange, job.edition, job.only),
+        exchange=exchange,
+        dialect=propose(exchange),
+        trouble=trouble,
+        in_force=tuple(in_force) if make_operator is None else (),
+        seconds=round(time.monotonic() - began, 1),
+        stalled=round(meter.seconds, 1),
+    )
+
+
+@contextmanager
+def _room(job: Job, folder: Path, recorder: Recorder) -> Iterator[Room]:
+    network = Network() if job.enclosed else None
+    context = make_context()
+    with ExitStack() as exits:
+        exits.callback(end_context, context)
+        yield Room(
+            job, context, recorder, exits, _base_port(), Launcher(job, folder, recorder, exits, network), network
+        )
+
+
+def _base_port() -> int:
+    """Return a free base port: the default one if possible, because many programs hard-code it."""
+    if all(is_free(LOOPBACK, ports.BASE_PORT + offset) for offset in DEFAULT_PORTS):
+        return ports.BASE_PORT
+    return free_base_port(LOOPBACK)
+
+
+def _run(room: Room, worker: Worker) -> None:
+    worker.start()
+    room.exits.callback(worker.join)
+    room.exits.callback(worker.stop)
+
+
+def _placeholders(room: Room, number: int, offsets: Mapping[str, int]) -> dict[str, str]:
+    """Return the values for the placeholders in a `check.toml`, such as `{port}`. Each copy of a program gets its own
+    values."""
+    addresses = {name: room.address(offset) for name, offset in offsets.items()}
+    port = str(room.base + ports.FIRST_SERVER + number)
+    own = {"name": f"servidor-{number}", "number": str(number), "port": port, "host": LOOPBACK}
+    return {**world_of(room.job.seed).words(), **addresses, **own}
+
+
+def _answer_any_port(room: Room, role: Role, target: Callable[[str], int]) -> None:
+    """Forward each port at which a program looks for a role by name. The program's socket tries again by itself."""
+    network, opened = room.network, set[int]()
+    if network is None:
+        return
+
+    def see(packet: Packet) -> None:
+        is_wanted = packet.is_opening and packet.target == network.address(role)
+        if is_wanted and packet.port not in opened and len(opened) < OTHER_PORTS_MAX + len(DEFAULT_PORTS):
+            opened.add(packet.port)
+            with contextlib.suppress(OSError):  # one of the usual ports
+                PortForwarder(packet.target, packet.port, target)
+
+    network.watchers.append(see)
+
+
+# Clients.
+
+_FOR_CLIENTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE}
+
+
+def _check_client(room: Room, make_operator: MakeOperator) -> None:
+    stage = room.exits.enter_context(Stage(ClusterPart(servers=1), room.job.language, nowhere))
+    info = stage.cluster.info()
+    xpub = str(info["proxy"])
+    host, _colon, port = xpub.rpartition(":")
+    xsub = f"{host}:{int(port) - ports.XPUB + ports.XSUB}"
+    interference = Interference(room.job.dialect)
+    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), xpub, room.recorder, interference))
+    _answer_any_port(room, "broker", lambda _source: room.base + ports.BROKER)
+    _lead_client(room, RealCluster(str(info["broker"]), xsub), interference, make_operator)
+
+
+def _lead_client(room: Room, cluster: RealCluster, interference: Interference, make_operator: MakeOperator) -> None:
+    job, recorder, words = room.job, room.recorder, _placeholders(room, 1, _FOR_CLIENTS)
+    _run(room, RequestTap(room.context, room.binds(ports.BROKER), cluster.broker, recorder, interference))
+
+    def start() -> tuple[Program, Typist]:
+        return room.launcher.start(job.program, "client", "client", words), Typist(job.program.type, words)
+
+    operator = make_operator(recorder) if make_operator else TypingOperator(start, recorder)
+    course = ClientSteps(room.context, cluster, recorder, interference, operator, job)
+    room.exits.callback(course.close)
+    take_steps(job, course.steps(), recorder)
+
+
+# Servers.
+
+_FOR_SERVERS = {
+    "broker": ports.FOREIGN_BACKEND,
+    "proxy": ports.XSUB,
+    "proxy_sub": ports.XPUB,
+    "reference": ports.REFERENCE,
+}
+
+
+def _serve_others(room: Room, xpub: int) -> StandInReference:
+    """Run a reference and a proxy for the servers under test. `xpub` is the offset where the proxy publishes."""
+    reference = StandInReference(room.context, room.binds(ports.REFERENCE_OTHER, ports.REFERENCE), room.recorder)
+    _run(room, reference)
+    _answer_any_port(room, "reference", lambda _source: room.base + ports.REFERENCE)
+    _run(room, StandInProxy(room.context, room.binds(ports.XSUB), room.binds(xpub), room.recorder))
+    return reference
+
+
+def _server_copies(room: Room, recipe: Recipe, count: int, lines: Mapping[int, int], wiring: Wiring) -> ServerCopies:
+    """Return the copies of a server. `lines` has the port to which each copy's connection to the broker leads."""
+    if room.network is not None:
+        has_addresses = any(name in word for word in (*recipe.run, *recipe.env.values()) for name in ADDRESS_NAMES)
+        room.network.copies, room.network.are_apart = count, room.network.has_hosts and not has_addresses
+    copies = ServerCopies(wiring, room.recorder, room.network)
+    forwarder = PortForwarder(room.host, room.base + ports.FOREIGN_BACKEND, lambda ip: lines[copies.number_at(ip)])
+    room.exits.callback(forwarder.close)
+    _answer_any_port(room, "broker", lambda ip: lines[copies.number_at(ip)])
+    return copies
+
+
+def _wiring(room: Room, recipe: Recipe, broker: StandInBroker, offsets: Mapping[str, int]) -> Wiring:
+    def launch(number: int, disk: int) -> Program:
+        name, words = _("copy {number}", number=number), _placeholders(room, number, offsets)
+        return room.launcher.start(recipe, name, f"server-{number}", words, copy=number, disk=f"server-{disk}")
+
+    return Wiring(launch, broker.is_connected, lambda number, address: broker.lines[number].socket.connect(address))
+
+
+def _manner(job: Job) -> Manner:
+    return Manner("msgpack" if "format" in job.edition.demands else "json")
+
+
+def _check_server(room: Room, _make_operator: MakeOperator) -> None:
+    job, recorder = room.job, room.recorder
+    count = job.copies if "rank" in job.edition.demands else 1
+    reference = _serve_others(room, ports.XPUB)
+    broker = StandInBroker(room.context, room.binds(ports.BROKER)[0], count, recorder)
+    room.exits.callback(broker.close)
+    for line in broker.lines.values():
+        line.manner, line.words = _manner(job), job.dialect.requests
+    copies = _server_copies(room, job.program, count, broker.ports, _wiring(room, job.program, broker, _FOR_SERVERS))
+    group = Group(room.context, copies, broker, reference, recorder, job.seed)
+    take_steps(job, ServerSteps(group, recorder, job).steps(), recorder)
+
+
+_BESIDE_CLIENTS = {**_FOR_SERVERS, "proxy_sub": ports.VIEWS["msgpack"]}
+"""Ports for a server that is checked with a client."""
+
+
+def _check_pair(room: Room, _make_operator: MakeOperator) -> None:
+    server, recorder, xpub = room.job.server, room.recorder, _BESIDE_CLIENTS["proxy_sub"]
+    assert server is not None
+    recorder.act("pair")
+    _serve_others(room, xpub)
+    interference = Interference(translates=False)
+    _run(room, PublicationTap(room.context, room.binds(ports.XPUB), room.address(xpub), recorder, interference))
+    front = room.address(ports.BACKEND)
+    broker = StandInBroker(room.context, front, 1, recorder)
+    room.exits.callback(broker.close)
+    copies = _server_copies(room, server, 1, broker.ports, _wiring(room, server, broker, _BESIDE_CLIENTS))
+    copies.start(1)
+    _lead_client(room, RealCluster(front, room.address(ports.XSUB)), interference, None)
+
+
+# References.
+
+
+def _check_reference(room: Room, _make_operator: MakeOperator) -> None:
+    job, recorder = room.job, room.recorder
+    usual = [room.base + offset for offset in (ports.FIRST_SERVER + 1, ports.REFERENCE, ports.REFERENCE_OTHER)]
+    line = Asker(room.context.socket(zmq.DEALER), "server", "reference", recorder)
+    line.manner = _manner(job)
+    room.exits.callback(lambda: line.socket.close())  # noqa: PLW0108 -- each start replaces the socket
+
+    def listening(program: Program) -> list[int]:
+        if room.network is None:
+            return [port for port in usual if not is_free(LOOPBACK, port)]
+        return sorted(listening_ports(program.pid), key=lambda port: port not in usual)
+
+    def start() -> Program:
+        program = room.launcher.start(job.program, "reference", "reference", _placeholders(room, 1, {}))
+        recorder.wait(recorder.at_least(START_SECONDS), lambda _seen: listening(program) or not program.is_alive)
+        recorder.wait(1.0, lambda _seen: set(listening(program)) & set(usual))  # it may open another port first
+        if ended := program.why_ended():
+            raise StuckError(_("The program exited: {reason}", reason=ended))
+        if not (found := listening(program)):
+            raise StuckError(_("The program does not listen on port {ports}.", ports=", ".join(map(str, usual))))
+        line.socket.close()
+        line.socket = room.context.socket(zmq.DEALER)
+        line.socket.connect(f"tcp://{LOOPBACK}:{found[0]}")
+        return program
+
+    take_steps(job, ReferenceSteps(Caller(line, recorder, start), recorder).steps(), recorder)
+
+
+_COURSES: dict[str, Callable[[Room, MakeOperator], None]] = {
+    "client": _check_client,
+    "server": _check_server,
+    "reference": _check_reference,
+    "pair": _check_pair,
+}

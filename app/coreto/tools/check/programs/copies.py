@@ -1,0 +1,66 @@
+"""Copies a program's folder, so that a build and each running server have files of their own."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import stat
+from pathlib import Path
+
+from coreto.texts import _
+from coreto.tools.compose.folders import TooLargeError, copy_tree, is_link
+
+HEAVY = frozenset({"node_modules", ".venv", "venv", "env", ".git", "target", "__pycache__", ".gradle", ".m2", "vendor"})
+"""Folders of libraries and of version control, which a running program only reads."""
+BYTES_MAX, BUILD_BYTES_MAX = 200_000_000, 2_000_000_000
+"""Maximum size of the files that are copied for a program, and for a build."""
+SCRIPT_BYTES_MAX = 1_000_000
+
+
+def copy_folder(source: Path, target: Path, *, for_build: bool = False) -> Path:
+    """Copy a folder. The folders named in `HEAVY` are linked instead, unless a build may have to write there.
+
+    Raise `TooLargeError` if the rest is too large, or `OSError` if it cannot be copied.
+    """
+
+    def takes_over(path: Path, copy: Path) -> bool:
+        if for_build and path.name == ".git":
+            return True
+        if not path.is_dir() and os.name == "nt":  # there, a link needs special rights
+            return not path.is_file()
+        is_linked = is_link(path) or (path.name in HEAVY and path.is_dir() and not for_build)
+        if is_linked:
+            copy.symlink_to(_link_of(path, source), target_is_directory=path.is_dir())
+        return is_linked
+
+    limit = BUILD_BYTES_MAX if for_build else BYTES_MAX
+    try:
+        copies = copy_tree(source, target, takes_over, limit)
+    except TooLargeError:
+        raise TooLargeError(_("{folder} has more than {limit} MB of files: run the check in a folder that contains "
+                              "only the program.", folder=source, limit=limit // 1_000_000)) from None  # fmt: skip
+    for copy in copies:
+        _prepare(copy, source / copy.relative_to(target))
+    return target
+
+
+def _link_of(path: Path, source: Path) -> Path:
+    """Return where the copy of `path` leads. A relative link within the folder stays within the copy."""
+    if not path.is_symlink():
+        return path.absolute()
+    is_inner = not path.readlink().is_absolute() and Path(os.path.realpath(path)).is_relative_to(source.resolve())
+    return path.readlink() if is_inner else Path(os.path.realpath(path))
+
+
+def _prepare(copy: Path, path: Path) -> None:
+    """Keep a file's time, which `make` compares. A script that came through Windows or a zip gets its line ends and
+    its permission to run back."""
+    shutil.copystat(path, copy)
+    with path.open("rb") as file:
+        begin = file.read(4)
+    is_script = begin.startswith(b"#!") or path.suffix == ".sh"
+    copy.chmod(copy.stat().st_mode | stat.S_IWUSR | (stat.S_IXUSR if is_script or begin == b"\x7fELF" else 0))
+    if is_script and copy.stat().st_size <= SCRIPT_BYTES_MAX:
+        raw = copy.read_bytes()
+        if raw.partition(b"\n")[0].endswith(b"\r"):
+            copy.write_bytes(raw.removeprefix(b"\xef\xbb\xbf").replace(b"\r\n", b"\n"))

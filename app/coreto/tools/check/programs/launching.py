@@ -1,0 +1,114 @@
+"""Builds and starts the programs of one check, each in a copy of its folder."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Mapping
+from contextlib import ExitStack
+from pathlib import Path
+
+import msgspec
+
+from coreto.launcher.unpacked import system_environment
+from coreto.net.own_address import LOOPBACK
+from coreto.teaching.scenarios.stage import StallMeter
+from coreto.texts import _
+from coreto.tools.check.programs.copies import copy_folder
+from coreto.tools.check.programs.limits import Limits
+from coreto.tools.check.programs.network import Network
+from coreto.tools.check.programs.program import Launch, Program, last_error
+from coreto.tools.check.programs.recorder import Recorder
+from coreto.tools.check.programs.report import Job, Recipe
+from coreto.tools.check.programs.sandbox import APP, LIBRARIES, Cell
+from coreto.tools.check.programs.shell import CommandError, program_environment, runnable
+from coreto.tools.check.programs.typed_answers import fill
+
+BUILD_SECONDS = 300.0
+BUILD_MEMORY_MIB = 2048
+"""A compiler needs more memory than the program that it compiles."""
+
+
+def built(recipe: Recipe, job: Job, scratch: Path, meter: StallMeter) -> Recipe:
+    """Run a recipe's build in a copy of its folder, and return the recipe for that copy. Raise `CommandError` if the
+    build fails.
+
+    A build is enclosed like a program, but it has the computer's network, from which it fetches libraries.
+    """
+    if not recipe.build:
+        return recipe
+    root = Path(recipe.built) if recipe.built else scratch
+    done = msgspec.structs.replace(recipe, build=(), folder=str(root / APP), built=str(root))
+    if (root / APP).exists():
+        return done
+    copy_folder(Path(recipe.folder), root / APP, for_build=True)
+    limits = Limits(max(job.limits.memory_mib, BUILD_MEMORY_MIB), job.limits.processes, BUILD_SECONDS)
+    cell = Cell(root, "build", {}) if job.enclosed else None
+    recorder = Recorder(meter)
+    try:
+        launch = _launch(recipe.build, recipe.env, root, cell, root / LIBRARIES, recipe.folder)
+        program = Program("build", launch, limits, recorder, has_terminal=False)
+    except CommandError as error:
+        raise CommandError(_("The program did not build: {reason}", reason=error)) from None
+    program.wait()
+    program.kill()
+    if program.status != 0:
+        reason = program.exceeded or last_error(program.screen) or _("status {status}", status=program.status)
+        raise CommandError(_("The program did not build: {reason}", reason=reason[:300]))
+    return done
+
+
+class Launcher:
+    """Starts the programs of one check, and kills them when `exits` is closed."""
+
+    def __init__(self, job: Job, folder: Path, recorder: Recorder, exits: ExitStack, network: Network | None) -> None:
+        self._job = job
+        self._folder = folder
+        self._recorder = recorder
+        self._exits = exits
+        self._network = network
+
+    def start(
+        self, recipe: Recipe, name: str, host: str, words: Mapping[str, str], *, copy: int = 0, disk: str = ""
+    ) -> Program:
+        """Start a program; raise `CommandError` or `EnclosureError` if that is impossible.
+
+        `copy` is the number of a server's copy. Programs with the same `disk` share their files; by default, these are
+        the programs on the same `host`.
+        """
+        root = self._folder / (disk or host)
+        if not root.exists():
+            copy_folder(Path(recipe.folder), root / APP)
+            if self._network is not None and not os.path.lexists(root / APP / "data"):
+                (root / APP / "data").mkdir()  # where compose files mount a volume
+        libraries = Path(recipe.built, LIBRARIES) if recipe.built else None
+        cell, network = None, self._network
+        if network is not None:
+            own = network.host(copy) if copy and network.are_apart else None
+            files = network.files(host, network.address_of_copy(copy) if copy else LOOPBACK)
+            cell = Cell(root, host, files, libraries, own)
+        variables = {"HOSTNAME": host} | {key: fill(value, words) for key, value in recipe.env.items()}
+        command = tuple(fill(word, words) for word in recipe.run)
+        launch = _launch(command, variables, root, cell, libraries, recipe.folder)
+        program = Program(name, launch, self._job.limits, self._recorder)
+        self._exits.callback(program.kill)
+        return program
+
+
+def _launch(
+    command: tuple[str, ...],
+    variables: Mapping[str, str],
+    root: Path,
+    cell: Cell | None,
+    libraries: Path | None,
+    source: str,
+) -> Launch:
+    (root / "tmp").mkdir(exist_ok=True)
+    if cell is None:
+        usual = program_environment(str(root / "tmp"), str(libraries or ""))
+    else:
+        usual = program_environment("/tmp", f"/{LIBRARIES}" if libraries else "")
+    environment = {**usual, **variables, "PWD": f"/{APP}" if cell else str(root / APP)}
+    links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
+    mentioned = (*command, *system_environment().values(), *variables.values(), source, sys.prefix, *links)
+    return Launch(runnable(command, root / APP, environment), root, environment, cell, mentioned)

@@ -1,0 +1,227 @@
+"""The network of an enclosed check: hosts for the copies of a server, names for all hosts, and a view of the packets.
+
+Theory of operation. Programs of students are written for a compose file: each server has a host of its own, and finds
+the others by name. So the checker's namespace gets a bridge, and each copy of a server gets a namespace on that bridge.
+A name server answers every question: `server-2` is the second copy, and any other name is the checker.
+
+The assignment fixes no port for the broker or the reference. Their names have separate addresses, so the first packet
+to an unknown port shows which of them a program wants.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+import socket
+import struct
+import subprocess
+import sys
+import threading
+from collections import Counter
+from collections.abc import Callable, Collection
+from pathlib import Path
+from typing import Literal, NamedTuple
+
+from coreto.launcher.unpacked import system_environment
+from coreto.net.own_address import LOOPBACK
+from coreto.tools.capture.meaning.words import WORDS, pattern
+from coreto.tools.capture.wire import network as wire
+from coreto.tools.capture.wire.dns import read_name
+from coreto.tools.check.programs.sandbox import NETWORK, in_own_thread, leave_namespaces
+
+IP_SECONDS = 60.0
+"""Maximum run time of the program `ip`."""
+NAMES_MAX = 1000
+FIRST_COPY = 10
+"""The address of copy n ends in this + n."""
+
+Role = Literal["broker", "reference"]
+_ROLES: dict[Role, tuple[int, re.Pattern[str]]] = {
+    "reference": (3, pattern("reference host")),
+    "broker": (2, pattern("broker host")),
+}
+"""The last number of each role's address, and the names that programs give the role."""
+_COPY = re.compile(rf"(?:{WORDS['server host']})[a-z]*[-_.]?0*(\d)$")
+_SET_FLAGS, _UP = 0x8914, 0x41
+"""SIOCSIFFLAGS, and the flags of a network interface that is up and running."""
+_ALL_PROTOCOLS, _IPV4, _OUTGOING = 3, 0x0800, 4
+_BUFFER_BYTES, _FORCE_BUFFER = 4_000_000, 33
+_LISTENING = "0A"
+
+
+class Packet(NamedTuple):
+    """A TCP segment."""
+
+    source: str
+    target: str
+    port: int
+    is_opening: bool
+    payload: bytes
+    source_port: int
+
+
+class Network:
+    """The network namespace of one check. It ends with the checker's process."""
+
+    def __init__(self) -> None:
+        """Move this thread, and all threads that it starts later, into a new network. Raise `EnclosureError` if the
+        checker is not enclosed."""
+        leave_namespaces(NETWORK)
+        _raise_loopback()
+        addresses = [f"addr add 10.77.0.{number}/24 dev hub" for number in (1, 2, 3)]
+        # Without an address of its own, the bridge changes it when a copy joins, and the others lose it for seconds.
+        self.has_hosts = _ip("link add hub address 02:00:0a:4d:00:01 type bridge", *addresses, "link set hub up")
+        """Whether copies can have hosts of their own. That takes the program `ip` (iproute2)."""
+        self._prefix = "10.77.0." if self.has_hosts else "127.0.0."
+        self._hosts: dict[int, int] = {}
+        self.are_apart = False
+        """Whether the copies of the server run on hosts of their own."""
+        self.copies = 0
+        self.asked: set[str] = set()
+        """The names that programs have looked up."""
+        self.watchers: list[Callable[[Packet], None]] = []
+        """Called with each packet, in a separate thread."""
+        names = socket.socket(type=socket.SOCK_DGRAM)
+        names.bind((f"{self._prefix}1", 53))
+        threading.Thread(target=self._serve_names, args=(names,), name="coreto-names", daemon=True).start()
+        self.sees_packets = self._watch()
+
+    def address(self, role: Role) -> str:
+        return f"{self._prefix}{_ROLES[role][0]}"
+
+    def address_of_copy(self, number: int) -> str:
+        return f"{self._prefix}{FIRST_COPY + number}" if self.are_apart else LOOPBACK
+
+    def is_with_reference(self, packet: Packet, ports: Collection[int]) -> bool:
+        """Whether a packet goes to or comes from the checker's reference, which listens at `ports`. A copy with a host
+        of its own may listen at these ports too."""
+        ours = LOOPBACK, f"{self._prefix}1", self.address("broker")
+        ends = (packet.source, packet.source_port), (packet.target, packet.port)
+        return any(host == self.address("reference") or (host in ours and port in ports) for host, port in ends)
+
+    def files(self, host: str, address: str) -> dict[str, str]:
+        """Return the files with which a program on this host finds other hosts."""
+        return {
+            "/etc/hosts": f"{LOOPBACK} localhost\n{address} {host}\n",
+            "/etc/hostname": f"{host}\n",
+            "/etc/resolv.conf": f"nameserver {self._prefix}1\n",
+            "/etc/nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
+        }
+
+    def host(self, number: int) -> int:
+        """Return a file descriptor of the network namespace of a copy. Raise `OSError` if it cannot be made."""
+
+        def make() -> int:
+            leave_namespaces(NETWORK)
+            _raise_loopback()
+            address = f"addr add {self._prefix}{FIRST_COPY + number}/24 dev eth0"
+            route = f"route add default via {self._prefix}1"
+            _ip(f"link add eth0 type veth peer name copy{number} netns 1", address, "link set eth0 up", route)
+            return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+
+        if number not in self._hosts:
+            self._hosts[number] = in_own_thread(make)
+            if not _ip(f"link set copy{number} master hub up"):
+                raise OSError("ip link add type veth")
+        return self._hosts[number]
+
+    def _resolve(self, name: str) -> list[str]:
+        if len(self.asked) < NAMES_MAX:
+            self.asked.add(name)
+        if self.copies and (found := _COPY.search(name)):
+            return [self.address_of_copy(int(found[1]))]
+        role = next((role for role, (_number, words) in _ROLES.items() if words.search(name)), None)
+        if role == "broker" and self.copies and "serv" in name and "broker" not in name:
+            return [self.address_of_copy(number) for number in range(1, self.copies + 1)]
+        return [self.address(role) if role else f"{self._prefix}1"]
+
+    def _serve_names(self, names: socket.socket) -> None:
+        while True:
+            with contextlib.suppress(OSError, ValueError, IndexError):
+                question, asker = names.recvfrom(512)
+                names.sendto(answer_name(question, self._resolve), asker)
+
+    def _watch(self) -> bool:
+        if sys.platform != "linux":
+            return False
+        try:
+            packets = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ALL_PROTOCOLS))
+        except OSError:
+            return False
+        for option in (socket.SO_RCVBUF, _FORCE_BUFFER):
+            with contextlib.suppress(OSError):
+                packets.setsockopt(socket.SOL_SOCKET, option, _BUFFER_BYTES)
+        threading.Thread(target=self._read_packets, args=(packets,), name="coreto-packets", daemon=True).start()
+        return True
+
+    def _read_packets(self, packets: socket.socket) -> None:
+        reader = wire.Network(self._on_segment, lambda *_lookup: None, Counter())
+        while True:
+            raw, (device, protocol, direction, *_rest) = packets.recvfrom(70_000)
+            if protocol == _IPV4 and direction != _OUTGOING and device != "hub":
+                reader.take(0.0, wire.RAW_IP, raw)
+
+    def _on_segment(self, _time: float, way: wire.Way, _sequence: int, _ack: int, flags: int, data: bytes) -> None:
+        source, source_port, target, port = way
+        is_opening = flags & (wire.SYN | wire.ACK) == wire.SYN
+        for watcher in self.watchers:
+            watcher(Packet(wire.write_address(source), wire.write_address(target), port, is_opening, data, source_port))
+
+
+def answer_name(question: bytes, resolve: Callable[[str], list[str]]) -> bytes:
+    """Return the answer to a DNS question (RFC 1035 §4.1). Only questions for IPv4 addresses get any records."""
+    labels, end = read_name(question, 12)
+    name = b".".join(labels).decode("ascii", "replace").lower()
+    addresses = resolve(name) if question[end : end + 2] == b"\0\1" else []
+    head = question[:2] + struct.pack("!5H", 0x8580, 1, len(addresses), 0, 0)
+    records = (struct.pack("!HHHIH", 0xC00C, 1, 1, 0, 4) + socket.inet_aton(address) for address in addresses)
+    return head + question[12 : end + 4] + b"".join(records)
+
+
+def listening_ports(pid: int) -> list[int]:
+    """Return the TCP ports on which anything listens in the network of a process."""
+    ports = set()
+    for table in ("tcp", "tcp6"):
+        with contextlib.suppress(OSError):
+            rows = [line.split() for line in Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]]
+            ports |= {int(row[1].rpartition(":")[2], 16) for row in rows if row[3] == _LISTENING}
+    return sorted(ports)
+
+
+def refused_connections(pid: int) -> int:
+    """Return how many connections have failed in the network of a process."""
+    with contextlib.suppress(OSError, ValueError):
+        lines = Path(f"/proc/{pid}/net/snmp").read_text().splitlines()
+        names, counts = (line.split() for line in lines if line.startswith("Tcp:"))
+        return int(counts[names.index("AttemptFails")])
+    return 0
+
+
+def _raise_loopback() -> None:
+    if sys.platform != "linux":
+        return
+    import fcntl
+
+    with socket.socket() as any_socket:
+        fcntl.ioctl(any_socket, _SET_FLAGS, struct.pack("16sH14s", b"lo", _UP, b""))
+
+
+def _ip(*commands: str) -> bool:
+    """Run commands of iproute2 in the network of this thread; return whether all of them worked."""
+    tool = shutil.which("ip") or shutil.which("ip", path="/usr/sbin:/sbin")
+    if tool is None:
+        return False
+    try:
+        done = subprocess.run(
+            [tool, "-batch", "-"],
+            input="\n".join([*commands, ""]).encode(),
+            capture_output=True,
+            env=system_environment(),
+            timeout=IP_SECONDS,
+            check=False,
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+    return done.returncode == 0

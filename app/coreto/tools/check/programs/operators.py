@@ -1,0 +1,148 @@
+"""Operates a client under test: types lines, and reads its output."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from coreto.texts import _
+from coreto.tools.check.program_record import Act, Exchange
+from coreto.tools.check.programs.program import Program, last_error
+from coreto.tools.check.programs.recorder import Recorder
+from coreto.tools.check.programs.typed_answers import Goal, Typist, open_question
+from coreto.tools.check.rules.screen_rules import COMPLAINT, is_raw, is_shown
+
+QUIET_SECONDS = 0.15
+"""An idle program that has printed nothing for this time probably waits for input."""
+DUMB_SECONDS = 1.5
+"""If a program prints nothing after a line, or is never idle, it gets the next line after this many seconds."""
+QUESTION_SECONDS = 4.0
+"""A question that the typist cannot answer ends the attempt after this many seconds."""
+COMPLAINT_SECONDS = 3.0
+"""Maximum wait until the client reports a refusal."""
+INPUTS_MAX = 8
+"""Maximum lines typed for one goal."""
+
+
+class Operator(Protocol):
+    """Operates the client under test."""
+
+    is_tireless: bool
+    """Whether the client may be restarted and its screen checked many times; False if a person has to do that."""
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether the client is running."""
+
+    def start(self) -> None:
+        """Start the client."""
+
+    def stop(self) -> None:
+        """Kill the client, if it was started."""
+
+    def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
+        """Operate the client until `reached` returns a true value; return False if that takes too long."""
+
+    def excuse(self) -> str:
+        """Return the reason why the check cannot continue."""
+
+    def offers(self, goal: Goal) -> bool:
+        """Whether the client lets its user do this."""
+
+    def look(self, act: Act, seconds: float) -> bool:
+        """Return whether the client shows a test message within `seconds`. `act` describes the message."""
+
+    def settle(self) -> None:
+        """Wait until the client has printed what it has to say."""
+
+    def read_complaint(self, reason: str) -> None:
+        """Wait until the client has had time to show that a message was refused."""
+
+
+class TypingOperator:
+    """Operates the client automatically."""
+
+    is_tireless = True
+    _program: Program
+    _typist: Typist
+
+    def __init__(self, start: Callable[[], tuple[Program, Typist]], recorder: Recorder) -> None:
+        self._start = start
+        self._recorder = recorder
+        self._has_started = False
+
+    @property
+    def is_alive(self) -> bool:
+        return self._program.is_alive
+
+    def start(self) -> None:
+        self._program, self._typist = self._start()
+        self._has_started = True
+
+    def stop(self) -> None:
+        if self._has_started:
+            self._program.kill()
+
+    def pursue(self, goal: Goal, text: str, reached: Callable[[Exchange], object], seconds: float) -> bool:
+        program, typed, self._typist.has_chosen = self._program, 0, False
+        puzzled = None
+
+        def is_done(seen: Exchange) -> bool:
+            nonlocal typed, puzzled
+            if reached(seen) or not program.is_alive:
+                return True
+            if not self._waits_for_input(is_dumb=typed > 0 and not program.screen):
+                puzzled = None
+            elif not reached(self._recorder.exchange()):
+                answer = self._typist.reply(program.screen, goal, text) if typed < INPUTS_MAX else None
+                if answer is not None:
+                    program.type(answer)
+                    typed += 1
+                elif open_question(program.screen):
+                    puzzled = puzzled or self._recorder.patience(QUESTION_SECONDS)
+                    return puzzled.is_over
+            return False
+
+        self._recorder.wait(seconds, is_done)
+        return bool(reached(self._recorder.exchange()))
+
+    def excuse(self) -> str:
+        screen = self._program.screen
+        if ended := self._program.why_ended():
+            return _("The program exited: {reason}", reason=ended)
+        if question := open_question(screen):
+            return _("The program asked a question that Coreto cannot answer ({question}). Answer it yourself with "
+                     "--by-hand, or add the question and its answer to 'type' in check.toml.",
+                     question=question)  # fmt: skip
+        if not screen.strip():
+            return _("The program sent no messages and no requests.")
+        return _("The program did not send the next request in time. If it is slow to start, use --patience 3. Its "
+                 "last line was: {line}", line=last_error(screen)[:200])  # fmt: skip
+
+    def offers(self, goal: Goal) -> bool:
+        self.settle()
+        return self._typist.offers(self._program.screen, goal)
+
+    def look(self, act: Act, seconds: float) -> bool:
+        def has_reacted(seen: Exchange) -> bool:
+            printed = seen.printed(act.time)
+            return is_shown(printed, act) or is_raw(printed) or not self.is_alive
+
+        self._recorder.wait(seconds, has_reacted)
+        return is_shown(self._recorder.exchange().printed(act.time), act)
+
+    def settle(self) -> None:
+        self._recorder.pause(QUIET_SECONDS)
+        self._recorder.wait(DUMB_SECONDS, lambda _seen: not self.is_alive or self._waits_for_input(is_dumb=False))
+
+    def read_complaint(self, reason: str) -> None:
+        program = self._program
+        self._recorder.wait(
+            COMPLAINT_SECONDS, lambda _seen: COMPLAINT.search(program.screen) or reason in program.screen
+        )
+
+    def _waits_for_input(self, *, is_dumb: bool) -> bool:
+        program = self._program
+        if is_dumb:
+            return program.is_quiet(DUMB_SECONDS) and program.is_idle()
+        return program.is_quiet(QUIET_SECONDS) and (program.is_quiet(DUMB_SECONDS) or program.is_idle())

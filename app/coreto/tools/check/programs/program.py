@@ -1,0 +1,232 @@
+"""Runs the program under test in its own terminal, with limits.
+
+On Linux and macOS, the program gets a pseudo-terminal, so that it prints without delay and shows its prompts. On
+Windows, the program gets pipes.
+"""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import os
+import re
+import select
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, BinaryIO, NamedTuple
+
+from coreto.launcher.spawn import apart
+from coreto.output.control_characters import without_escapes
+from coreto.texts import _
+from coreto.tools.check.program_record import Ended, Printed, Typed
+from coreto.tools.check.programs.limits import Limits, ProcessTree
+from coreto.tools.check.programs.recorder import Recorder
+from coreto.tools.check.programs.sandbox import APP, Cell, enter, in_own_thread
+from coreto.tools.check.programs.shell import ON_WINDOWS, CommandError
+
+READ_BYTES = 65536
+END_SECONDS = 2.0
+"""Maximum wait until a killed process has exited."""
+ROWS, COLUMNS = 50, 200
+"""Size of the terminal."""
+
+_ERROR = re.compile(r"(Exception in thread \S+ |Uncaught )?[\w.]*(Error|Exception|panic)\b.*:|.*\berror( \w+)?: ")
+"""Matches a line that names an error. Node.js, Java and Go print other lines after it."""
+_LACKING = re.compile(
+    r"Read-only file|EROFS|Permission denied|EACCES|No such file|ENOENT|No module named|Cannot find (module|package)|"
+    r"ClassNotFound|NoClassDefFound|already in use|EADDRINUSE|command not found|start new thread|No space left"
+)
+"""Matches an error that the check's environment may have caused."""
+
+
+class Launch(NamedTuple):
+    """Everything that is needed to start a process."""
+
+    command: Sequence[str]
+    root: Path
+    """The folder with all files that the program can write. The program runs in its subfolder `APP`."""
+    environment: Mapping[str, str]
+    cell: Cell | None = None
+    mentioned: Sequence[str] = ()
+    """See `enclosure.enter`."""
+
+
+class Program:
+    """One process with its children."""
+
+    def __init__(
+        self, name: str, launch: Launch, limits: Limits, recorder: Recorder, *, has_terminal: bool = True
+    ) -> None:
+        """Start the program; raise `CommandError` or `EnclosureError` if it cannot be run. Without a terminal, the
+        program's input is empty."""
+        self.name = name
+        self.root = launch.root
+        self.screen = ""
+        """What the program has printed since the latest line was typed."""
+        self.printed_at = time.monotonic()
+        """The time of the latest output, in monotonic seconds."""
+        self.exceeded = ""
+        """The limit for which the program was killed."""
+        self._recorder = recorder
+        self._wanted = False
+        """Whether the checker killed the program on purpose."""
+        self._begun = threading.Event()
+        self._tree = ProcessTree(limits, self._stop_for, lambda: recorder.machine_time)
+        self._reader = threading.Thread(target=self._read, name=f"coreto-read-{name}", daemon=True)
+        self._reader.start()
+        try:
+            self._process, self._input, self._output = in_own_thread(lambda: _start(launch, has_terminal=has_terminal))
+        except (OSError, ValueError) as error:
+            self._tree.close()
+            reason = error.strerror if isinstance(error, OSError) else error
+            raise CommandError(
+                _("{program} cannot be started: {reason}", program=launch.command[0], reason=reason)
+            ) from None
+        self._tree.follow(self._process)
+        self._begun.set()
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    @property
+    def status(self) -> int | None:
+        """The exit status, or None while the program is running."""
+        return self._process.poll()
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether the first process of the program is still running."""
+        return self._process.poll() is None
+
+    def processor_seconds(self) -> float:
+        """Return the processor time that the running processes of the program have used; 0 except on Linux."""
+        return sum(process.seconds for process in self._tree.members()) if sys.platform == "linux" else 0.0
+
+    def why_ended(self) -> str:
+        """Return why the program has exited by itself, or an empty string if it has not."""
+        if self.is_alive or self._wanted:
+            return ""
+        self._reader.join(END_SECONDS)
+        return self.exceeded or self._last_words()
+
+    def is_idle(self) -> bool:
+        """Whether all output has been read, and no thread of the program runs or waits for a processor."""
+        if sys.platform != "linux":
+            return True
+        return not select.select([self._output], [], [], 0)[0] and not self._tree.is_running()
+
+    def is_quiet(self, seconds: float) -> bool:
+        """Whether the program has printed nothing in the last `seconds`."""
+        return time.monotonic() - self.printed_at >= seconds
+
+    def type(self, text: str) -> None:
+        self._recorder.note(Typed(time=0.0, program=self.name, text=text))
+        self.screen = ""
+        self.printed_at = time.monotonic()
+        with contextlib.suppress(OSError, ValueError):
+            self._input.write(text.encode() + (b"\n" if ON_WINDOWS else b"\r"))
+            self._input.flush()
+
+    def wait(self) -> None:
+        """Wait until the program has exited, or was killed for exceeding a limit."""
+        self._process.wait()
+
+    def terminate(self) -> None:
+        """Ask the program to exit, as `docker stop` does, and kill it if it does not."""
+        self._wanted = True
+        self._tree.terminate()
+        self._recorder.wait(END_SECONDS, lambda _seen: not self.is_alive)
+        self.kill()
+
+    def kill(self) -> None:
+        """Kill the program and all its children."""
+        self._wanted = self._wanted or self.is_alive
+        self._tree.kill()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._process.wait(END_SECONDS)
+        self._reader.join(END_SECONDS)
+        self._tree.close()
+        for end in (self._input, self._output):
+            with contextlib.suppress(OSError):
+                end.close()
+
+    def _stop_for(self, reason: str) -> None:
+        self.exceeded = reason
+        self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=True))
+        self._tree.kill()
+
+    def _read(self) -> None:
+        self._begun.wait()
+        decoder = codecs.getincrementaldecoder("utf-8")("replace")
+        while raw := _read_some(self._output):
+            text = without_escapes(decoder.decode(raw))
+            self.screen = (self.screen + text)[-READ_BYTES:]
+            self.printed_at = time.monotonic()
+            self._recorder.note(Printed(time=0.0, program=self.name, text=text))
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._process.wait(END_SECONDS)
+        if not self.exceeded:
+            reason = "" if self._wanted else self._last_words()
+            self._recorder.note(Ended(time=0.0, program=self.name, reason=reason, is_ours=is_lacking(reason)))
+
+    def _last_words(self) -> str:
+        said = last_error(self.screen)[:COLUMNS] or _("it printed nothing")
+        return _("status {status}, {said}", status=self._process.returncode, said=said)
+
+
+def is_lacking(error: str) -> bool:
+    """Whether the environment of the check may have caused an error."""
+    return _LACKING.search(error) is not None
+
+
+def last_error(screen: str) -> str:
+    """Return the last line that names an error, or the last line of all if none does."""
+    lines = [line.strip() for line in screen.splitlines() if line.strip()]
+    errors = [line for line in lines if _ERROR.match(line)]
+    return (errors or lines or [""])[-1]
+
+
+def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[bytes], BinaryIO, BinaryIO]:
+    """Start the process from this thread; return it with the streams for its input and its output."""
+    if launch.cell is not None:
+        enter(launch.cell, launch.mentioned)
+    command = launch.command
+    shared: dict[str, Any] = {"cwd": f"/{APP}" if launch.cell else launch.root / APP, "env": launch.environment}
+    if sys.platform == "win32" or not has_terminal:
+        pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process: subprocess.Popen[bytes] = subprocess.Popen(command, **pipes, **shared, **apart())
+        assert process.stdin is not None
+        assert process.stdout is not None
+        if not has_terminal:
+            process.stdin.close()
+        return process, process.stdin, process.stdout  # type: ignore[return-value]  # both are binary
+    import termios
+
+    ours, theirs = os.openpty()
+    mode = termios.tcgetattr(theirs)
+    mode[3] &= ~termios.ECHO
+    termios.tcsetattr(theirs, termios.TCSANOW, mode)
+    termios.tcsetwinsize(theirs, (ROWS, COLUMNS))
+    try:
+        process = subprocess.Popen(
+            command, stdin=theirs, stdout=theirs, stderr=theirs, start_new_session=True, **shared
+        )
+    except OSError:
+        os.close(ours)
+        raise
+    finally:
+        os.close(theirs)
+    return process, os.fdopen(os.dup(ours), "wb"), os.fdopen(ours, "rb", buffering=0)
+
+
+def _read_some(stream: BinaryIO) -> bytes:
+    """Return the next bytes of the output, or no bytes at the end."""
+    try:
+        return os.read(stream.fileno(), READ_BYTES)
+    except (OSError, ValueError):  # a terminal reports the end of the output as an error
+        return b""

@@ -1,0 +1,203 @@
+"""Records the messages of a client, and injects faults into them.
+
+Theory of operation. A client under test connects to a `RequestTap` and a `PublicationTap` instead of the real broker
+and proxy. The taps record and forward each message. They also do what `Interference` says: they translate, refuse or
+ignore a request, and drop or repeat a publication. The steps of a check run in another thread. They change
+`Interference`, and wait for the expected messages in the record.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+
+import msgspec
+import zmq
+
+from coreto.net.request_frames import DELIMITER
+from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_socket, send
+from coreto.net.worker import Worker
+from coreto.roles.role import DRAIN_MAX
+from coreto.tools.check.dialects import WRITES, learn
+from coreto.tools.check.program_record import Message, Subscribed, content_of, is_covered, number_at, topic_of
+from coreto.tools.check.programs.recorder import Recorder
+from coreto.wire.codec import UndecodableError
+from coreto.wire.dialect import PLAIN, Dialect, write_in
+from coreto.wire.envelope import read, read_reply, write
+from coreto.wire.publication import read_publication
+from coreto.wire.services import READERS, Shape
+
+REQUEST_SECONDS = 0.01
+"""Pause after each request, so that a bot without pauses does not fill the record."""
+LEAD = 100_000
+"""A Lamport value that the taps raise is this far ahead of all others."""
+
+
+class Interference:
+    """What the taps do to the next messages. Each fault is injected once."""
+
+    def __init__(self, dialect: Dialect = PLAIN, *, translates: bool = True) -> None:
+        self.dialect = dialect
+        self.translates = translates
+        """False if the client must get along with the server as both are."""
+        self.life = 0
+        """How often the client was started."""
+        self.hides_channels = False
+        """Answer `channels` with an empty list, until the client creates a channel."""
+        self.refuse_next = ""
+        """Refuse the program's next message with `erro` and this sentence."""
+        self.keep_next = False
+        """Never answer the program's next message."""
+        self.drop = b""
+        """Drop the publication that contains these bytes."""
+        self.repeat = b""
+        """Deliver the publication that contains these bytes twice."""
+        self.only = b""
+        """Drop all publications that do not contain these bytes, until this is reset."""
+        self.lead = b""
+        """Add `LEAD` to the Lamport value of the publication that contains these bytes."""
+
+
+class RequestTap(Worker):
+    """Forwards requests from a client to the real broker, and returns the replies."""
+
+    def __init__(
+        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, interference: Interference
+    ) -> None:
+        """`target` is the address of the real broker."""
+        super().__init__("tap-broker", context)
+        self._binds = binds
+        self._address = target
+        self._recorder = recorder
+        self._interference = interference
+        self._words = interference.dialect.requests
+        """The program's names for services and fields, where they differ from Coreto's."""
+        self._lives: dict[bytes, int] = {}
+        self._creator = b""
+        """The connection that waits for the reply to the `channel` that `hides_channels` has caused."""
+        self._shape = Shape()
+
+    def open(self) -> None:
+        self._front = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
+        self._front.router_handover = 1  # a restarted client may use the same routing id
+        self._back = self.listen(connected_socket(self._context, zmq.DEALER, self._address, patient=True))
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        for frames in self.receive(self._front, DRAIN_MAX):
+            self._from_program(frames)
+            time.sleep(REQUEST_SECONDS)
+        for frames in self.receive(self._back, DRAIN_MAX):
+            self._reply(frames[:-1], self._ahead(frames[-1]) if frames[0] == self._creator else frames[-1])
+
+    def _ahead(self, reply: bytes) -> bytes:
+        """Raise the Lamport value of a reply. A bot gets this reply once, so its next request must show whether it
+        has read the value."""
+        self._creator = b""
+        service, data = read_reply(reply)
+        if not isinstance(data.get("clock"), int):
+            return reply
+        return write(self._shape, service, data, data["clock"] + LEAD, time.time())
+
+    def _from_program(self, frames: Frames) -> None:
+        interference = self._interference
+        route = frames[: 2 if frames[1:2] == [DELIMITER] and len(frames) > 2 else 1]
+        own = frames[len(route) :]
+        raw = max(own, key=len)
+        if interference.translates:
+            self._words = learn(self._words, content_of(raw))
+        meant = Dialect(requests=self._words).read_request(raw)
+        service = content_of(meant).service
+        keeps = service in WRITES and interference.keep_next
+        self._lives[frames[0]] = interference.life
+        self._note(frames[0], own, sent=True, withheld=keeps, meant=b"" if meant == own[-1] else meant)
+        if interference.hides_channels and service == "channel":
+            interference.hides_channels = False
+            if interference.translates:  # the server is ours
+                self._creator, self._shape = frames[0], read(meant).shape
+        if keeps:
+            interference.keep_next = False
+        elif (data := self._own_answer(service)) is not None:
+            clock = min(number_at(content_of(raw)) or 0, 2**62) + 1
+            self._reply(route, write(read(raw).shape, service, data, clock, time.time()))
+        else:
+            send(self._back, [*route, meant])
+
+    def _own_answer(self, service: str) -> dict[str, object] | None:
+        interference = self._interference
+        if service in WRITES and interference.refuse_next:
+            reason, interference.refuse_next = interference.refuse_next, ""
+            return {"status": "erro", "message": reason, "description": reason, "code": "refused"}
+        if service == "channels" and interference.hides_channels:
+            return {"channels": [], "users": []}
+        if service and service not in READERS and interference.translates:
+            return {"status": "sucesso"}  # a service that the group has added, and that its own server knows
+        return None
+
+    def _reply(self, route: Frames, raw: bytes) -> None:
+        reply = self._interference.dialect.write_reply(raw)
+        self._note(route[0], [reply], sent=False)
+        send(self._front, [*route, reply])
+
+    def _note(self, peer: bytes, frames: Frames, *, sent: bool, withheld: bool = False, meant: bytes = b"") -> None:
+        connection = f"{self._lives.get(peer, 0)}:{peer.hex()}"
+        message = Message(time=0.0, hop="broker", sent=sent, frames=tuple(frames), connection=connection)
+        self._recorder.note(msgspec.structs.replace(message, withheld=withheld, meant=meant))
+
+
+class PublicationTap(Worker):
+    """Forwards publications from the real proxy to the client, if the client has subscribed to their topic."""
+
+    def __init__(
+        self, context: Context, binds: Sequence[str], target: str, recorder: Recorder, interference: Interference
+    ) -> None:
+        """`target` is the address where the real proxy publishes."""
+        super().__init__("tap-proxy", context)
+        self._binds = binds
+        self._address = target
+        self._recorder = recorder
+        self._interference = interference
+        self._followed: list[str] = []
+
+    def open(self) -> None:
+        self._front = self.listen(bound_socket(self._context, zmq.XPUB, self._binds, "--base-port"))
+        self._front.xpub_verboser = 1
+        self._back = self.listen(connected_socket(self._context, zmq.SUB, self._address))
+        self._back.subscribe(b"")
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        for change, *_rest in self.receive(self._front, DRAIN_MAX):
+            if change[:1] in (b"\0", b"\1"):
+                self._subscribe(change[1:].decode("utf-8", "replace"), on=change[0] == 1)
+        for frames in self.receive(self._back, DRAIN_MAX):
+            self._publish(frames)
+
+    def _subscribe(self, topic: str, *, on: bool) -> None:
+        if on:
+            self._followed.append(topic)
+        elif topic in self._followed:
+            self._followed.remove(topic)
+        self._recorder.note(Subscribed(time=0.0, topic=topic, on=on))
+
+    def _publish(self, frames: Frames) -> None:
+        interference, body = self._interference, frames[-1]
+        said = Message(time=0.0, hop="proxy", sent=False, frames=self._reshaped(frames))
+        if interference.only not in body or not is_covered(topic_of(said), self._followed):
+            return
+        if interference.drop and interference.drop in body:
+            interference.drop = b""
+            self._recorder.note(msgspec.structs.replace(said, withheld=True))
+            return
+        for _time in range(2 if interference.repeat and interference.repeat in body else 1):
+            self._recorder.note(said)
+            send(self._front, said.frames)
+
+    def _reshaped(self, frames: Frames) -> tuple[bytes, ...]:
+        interference = self._interference
+        lead = LEAD if interference.lead and interference.lead in frames[-1] else 0
+        if not lead and interference.dialect.publications == PLAIN.publications:
+            return tuple(frames)
+        try:
+            item = read_publication(frames[0], frames[-1])
+        except UndecodableError:
+            return tuple(frames)
+        return write_in(interference.dialect.publications, msgspec.structs.replace(item, clock=item.clock + lead), None)

@@ -1,0 +1,116 @@
+"""The description of a check (`Job`), and its result (`CheckReport`)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Literal
+
+import msgspec
+
+from coreto.tools.check.editions import Edition, read_edition
+from coreto.tools.check.program_record import Exchange
+from coreto.tools.check.programs.limits import Limits
+from coreto.tools.check.rules.client_rules import CLIENT_RULES
+from coreto.tools.check.rules.judging import ProgramRule, ProgramVerdict
+from coreto.tools.check.rules.reference_rules import REFERENCE_RULES
+from coreto.tools.check.rules.rule import due_rules
+from coreto.tools.check.rules.server_rules import SERVER_RULES
+from coreto.wire.dialect import PLAIN, Dialect
+
+Kind = Literal["client", "server", "reference", "pair", "build"]
+"""A job of the kind `build` only builds its program."""
+DEFAULT_EDITION = "2025"
+RULES: dict[Kind, tuple[ProgramRule, ...]] = {
+    "client": CLIENT_RULES,
+    "server": SERVER_RULES,
+    "reference": REFERENCE_RULES,
+    "pair": CLIENT_RULES,
+    "build": (),
+}
+ALL_RULES = {
+    rule.number: rule
+    for rules in (CLIENT_RULES, SERVER_RULES, REFERENCE_RULES)
+    for rule in sorted(rules, key=lambda rule: int(rule.number[1:]))
+}
+"""Every rule by its number."""
+
+
+class Recipe(msgspec.Struct, frozen=True):
+    """How to run one program of a group."""
+
+    run: tuple[str, ...]
+    """The command, with its placeholders filled in."""
+    folder: str = "."
+    env: dict[str, str] = {}
+    type: tuple[tuple[str, ...], ...] = ()
+    """What to type: the questions that the program asks, each with its answers in order."""
+    build: tuple[str, ...] = ()
+    """The command that prepares the program."""
+    built: str = ""
+    """A folder for the result of the build, which several checks can share. Without it, each check builds anew."""
+
+
+class Job(msgspec.Struct, frozen=True):
+    """The description of one check."""
+
+    kind: Kind
+    program: Recipe
+    server: Recipe | None = None
+    """For a pair: the server that the client uses."""
+    copies: int = 3
+    seed: int = 1
+    only: tuple[str, ...] = ()
+    """The numbers of the rules to judge. If there are none, all rules are judged."""
+    language: str = "en"
+    limits: Limits = Limits()
+    enclosed: bool = False
+    """Whether the checker runs in its own namespaces (see `enclosure`)."""
+    edition: Edition = msgspec.field(default_factory=lambda: read_edition(DEFAULT_EDITION))
+    dialect: Dialect = PLAIN
+    """The dialect in which the checker talks to the program."""
+    patience: float = 1.0
+    """The factor for all waits whose length the assignment leaves open."""
+
+
+class CheckReport(msgspec.Struct, frozen=True):
+    """The result of one check."""
+
+    kind: Kind
+    seed: int
+    verdicts: tuple[ProgramVerdict, ...] = ()
+    exchange: Exchange = Exchange()
+    trouble: str = ""
+    """Why there is no verdict at all."""
+    in_force: tuple[str, ...] = ()
+    """The restrictions that applied to the program."""
+    seconds: float = 0.0
+    stalled: float = 0.0
+    """Seconds for which the computer was too busy."""
+    began: float = 0.0
+    """Start in Unix seconds."""
+    command: str = ""
+    """The command that repeats this check."""
+    dialect: str = ""
+    """The content of a dialect file for the program, or an empty string if the program needs none."""
+
+    def count(self, result: str) -> int:
+        """Return the number of rules with this result."""
+        return sum(verdict.result == result for verdict in self.verdicts)
+
+
+def exit_status(reports: Iterable[CheckReport]) -> int:
+    """Return 1 if a rule is broken; else 3 if a program or a rule has no verdict, or there is no report; else 0."""
+    reports = list(reports)
+    if any(report.count("wrong") for report in reports):
+        return 1
+    is_judged = all(report.verdicts and not report.trouble and not report.count("no verdict") for report in reports)
+    return 0 if reports and is_judged else 3
+
+
+def needed(job: Job) -> frozenset[str]:
+    """Return the numbers of the rules that a job judges, and of all rules that they depend on."""
+    rules = {rule.number: rule for rule in due_rules(RULES[job.kind], job.edition)}
+    wanted = set(job.only or rules) & set(rules)
+    while more := {need for number in wanted for need in rules[number].needs if need in rules} - wanted:
+        wanted |= more
+    return frozenset(wanted)

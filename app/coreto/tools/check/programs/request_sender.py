@@ -1,0 +1,120 @@
+"""Sends the checker's own requests, in a manner that the program under test understands."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
+
+from coreto.net.request_frames import DELIMITER
+from coreto.net.sockets import Frames, Socket, receive_all, send
+from coreto.roles.role import DRAIN_MAX
+from coreto.tools.check.dialects import with_synonyms
+from coreto.tools.check.program_record import Content, Hop, Message, content_of, number_at
+from coreto.tools.check.programs.recorder import LOOK_SECONDS, Recorder
+from coreto.wire.codec import Encoding, encode
+from coreto.wire.dialect import Requests
+from coreto.wire.timestamps import TimestampKind, write_timestamp
+
+REPLY_SECONDS = 15.0
+"""Maximum wait for a reply. A server may first wait for a dead peer, and then hold an election."""
+OURS = b"checker-"
+"""The beginning of the routing frame of the checker's requests."""
+
+
+class Manner(NamedTuple):
+    """How requests are written."""
+
+    encoding: Encoding = "msgpack"
+    timestamp: TimestampKind = "float"
+    """The assignment leaves its type open, and a program in Go or Java reads only one."""
+    synonyms: bool = False
+    """Whether each field is also sent under the names that other programs use."""
+
+    def others(self) -> Iterator[Manner]:
+        """Yield the manners to try if a request in this one fails."""
+        if not self.synonyms:
+            yield self._replace(synonyms=True)
+        kinds: tuple[TimestampKind, ...] = ("int", "iso")
+        yield from (self._replace(timestamp=kind) for kind in kinds if kind != self.timestamp)
+        yield self._replace(encoding="json" if self.encoding == "msgpack" else "msgpack")
+
+
+class Asker:
+    """Sends requests one at a time over a DEALER socket, with its own Lamport clock."""
+
+    def __init__(self, socket: Socket, hop: Hop, program: str, recorder: Recorder) -> None:
+        """`program` is the name under which the messages are recorded. If it is empty, they are not recorded."""
+        self.socket = socket
+        self.clock = 0
+        self.manner = Manner()
+        self.words = Requests()
+        """The program's own names for services and fields."""
+        self.is_alive: Callable[[], bool] = lambda: True
+        """Returns whether the program is still running."""
+        self.forward: Callable[[Frames], object] | None = None
+        """If it is set, requests have a routing frame, as they have behind a broker. It is called with the replies to
+        other programs' requests."""
+        self.is_waiting = False
+        self.is_fresh = True
+        """Whether the program has just started. It then has twice the time for its reply."""
+        self.latest: tuple[Message, ...] = ()
+        """The latest request, and its reply if there was one."""
+        self._hop: Hop = hop
+        self._program = program
+        self._recorder = recorder
+        self._number = 0
+
+    def ask(self, service: str, /, *, jump: int = 0, **data: object) -> Content | None:
+        """Send a request whose Lamport timestamp is `jump` higher than required; return the reply, or None if none
+        arrives in time."""
+        self.clock += 1 + jump
+        seconds, self.is_fresh = REPLY_SECONDS * (2 if self.is_fresh else 1), False
+        return self.ask_raw(self.written(service, data, self.clock), self._recorder.at_least(seconds))
+
+    def written(self, service: str, data: Mapping[str, object], clock: int) -> bytes:
+        fields = with_synonyms(data) if self.manner.synonyms else dict(data)
+        fields |= {theirs: data[ours] for theirs, ours in self.words.keys.items() if ours in data}
+        fields |= {"timestamp": write_timestamp(time.time(), self.manner.timestamp), "clock": clock}
+        name = next((theirs for theirs, ours in self.words.services.items() if ours == service), service)
+        return encode({"service": name, "data": fields}, self.manner.encoding)
+
+    def ask_raw(self, raw: bytes, seconds: float, is_hopeless: Callable[[], bool] = lambda: False) -> Content | None:
+        """Send raw bytes; return the reply, or None if none arrives in time, or before `is_hopeless` returns True."""
+        self.collect()
+        self._number += 1
+        self.latest = (self._note(raw, self._number, sent=False),)
+        route = [OURS + str(self._number).encode()] if self.forward else []
+        send(self.socket, (*route, DELIMITER, raw))
+        self.is_waiting, patience = True, self._recorder.patience(seconds)
+        while len(self.latest) == 1:
+            is_over = patience.is_over or not self.is_alive() or is_hopeless()
+            self.socket.poll(int(LOOK_SECONDS * 1000))
+            self.collect()
+            self._recorder.meanwhile()
+            if is_over:
+                break
+        self.is_waiting = False
+        if len(self.latest) == 1:
+            return None
+        self.is_fresh = False
+        reply = content_of(self.latest[1].frames[-1])
+        clock = number_at(reply)
+        self.clock = max(self.clock, clock if clock is not None and clock < 2**31 else 0)
+        return reply
+
+    def collect(self) -> None:
+        """Take the replies that have arrived."""
+        for frames in receive_all(self.socket, DRAIN_MAX):
+            number = frames[0].removeprefix(OURS)
+            if self.forward and not (frames[0].startswith(OURS) and number.isdigit()):
+                self.forward(frames)
+            elif self.is_waiting and len(self.latest) == 1 and (not self.forward or int(number) == self._number):
+                self.latest += (self._note(frames[-1], self._number, sent=True),)
+
+    def _note(self, raw: bytes, number: int, *, sent: bool) -> Message:
+        now, name = self._recorder.now, self._program
+        message = Message(time=now, program=name, hop=self._hop, sent=sent, frames=(raw,), connection=str(number))
+        if self._program:
+            self._recorder.note(message)
+        return message

@@ -1,0 +1,44 @@
+"""Starts the checker in its own process, isolated from the rest of the computer if possible."""
+
+from __future__ import annotations
+
+import contextlib
+import tempfile
+from pathlib import Path
+
+import msgspec
+
+from coreto.launcher.spawn import run_child
+from coreto.texts import _, activate
+from coreto.tools.check.programs.checker import run_check
+from coreto.tools.check.programs.report import CheckReport, Job
+from coreto.tools.check.programs.sandbox import enclosing_command
+
+JOB, REPORT = "job.json", "report.json"
+LONGER = 6.0
+"""Maximum duration of a check, as a multiple of the program's time limit."""
+
+
+def run_enclosed(job: Job) -> CheckReport:
+    """Run a check and return its report. This function never raises an error."""
+    before = enclosing_command()
+    job = msgspec.structs.replace(job, enclosed=bool(before))
+    with tempfile.TemporaryDirectory(prefix="coreto-check-", ignore_cleanup_errors=True) as name:
+        folder = Path(name)
+        (folder / JOB).write_bytes(msgspec.json.encode(job))
+        limit = job.limits.seconds * LONGER
+        finished = run_child(["check", "client", "--prepared", name], limit, before=before)
+        if finished is None:
+            return CheckReport(job.kind, job.seed, trouble=_("The check took more than {limit} s.", limit=int(limit)))
+        with contextlib.suppress(OSError, msgspec.DecodeError):
+            return msgspec.json.decode((folder / REPORT).read_bytes(), type=CheckReport)
+        lines = finished.errors.splitlines()
+        return CheckReport(job.kind, job.seed, trouble=lines[-1] if lines else _("The checker exited."))
+
+
+def run_prepared(folder: Path) -> None:
+    """Run the check that is described in a folder, and write the report there."""
+    job = msgspec.json.decode((folder / JOB).read_bytes(), type=Job)
+    activate(job.language)
+    report = run_check(job, folder)
+    (folder / REPORT).write_bytes(msgspec.json.encode(report))

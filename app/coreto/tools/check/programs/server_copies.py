@@ -1,0 +1,98 @@
+"""Starts the copies of a server, on one host or on a host each.
+
+A server that was written for a compose file needs a host of its own: its copies bind the same ports. A server that was
+written for one computer needs the opposite: it looks for the others at 127.0.0.1. So the first copy starts on its own
+host. If it then only knocks at its own loopback, all copies share the checker's host.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from coreto.texts import _
+from coreto.tools.check.programs.network import Network, listening_ports, refused_connections
+from coreto.tools.check.programs.program import Program, last_error
+from coreto.tools.check.programs.recorder import Recorder, StuckError
+
+START_SECONDS = 60.0
+"""Maximum wait until a copy is connected to the broker. Maven and Gradle compile before they run."""
+GONE_SECONDS = 10.0
+"""Maximum wait until the connection of a killed copy has closed."""
+OWN_PORT_SECONDS = 4.0
+"""A server that listens on a port of the broker, and has not connected to it after this time, serves clients itself."""
+BROKER_PORTS = (5555, 5556)
+REFUSALS = 2
+
+
+class Wiring(NamedTuple):
+    """How the copies are started and reached; each function takes the number of a copy."""
+
+    launch: Callable[[int, int], Program]
+    """Also takes the number of the copy whose files it uses."""
+    is_connected: Callable[[int], bool]
+    connect: Callable[[int, str], object]
+    """Connects the broker to a server that listens at this address."""
+
+
+class ServerCopies:
+    """The running copies of one server."""
+
+    def __init__(self, wiring: Wiring, recorder: Recorder, network: Network | None) -> None:
+        self.network = network
+        self.share_files = False
+        """Whether all copies use the files of the first, like containers with one volume."""
+        self._wiring = wiring
+        self._recorder = recorder
+        self._starting = 1
+        self._dialled: set[int] = set()
+
+    def number_at(self, address: str) -> int:
+        """Return the copy that connects from an IP address."""
+        network = self.network
+        numbers = range(1, network.copies + 1) if network and network.are_apart else ()
+        return next((one for one in numbers if network and network.address_of_copy(one) == address), self._starting)
+
+    def start(self, number: int) -> Program:
+        """Start a copy, and wait until it is connected to the broker; raise `StuckError` if it never is."""
+        recorder, is_connected = self._recorder, self._wiring.is_connected
+        self._starting = number
+        recorder.wait(GONE_SECONDS, lambda _seen: not is_connected(number))
+        program = self._wiring.launch(number, 1 if self.share_files else number)
+        listening = None
+
+        def is_settled(_seen: object) -> bool:
+            nonlocal listening
+            if (address := self._own_address(number, program)) and number not in self._dialled:
+                listening = listening or recorder.patience(OWN_PORT_SECONDS)
+                if listening.is_over:
+                    self._dialled.add(number)
+                    self._wiring.connect(number, address)
+            return is_connected(number) or not program.is_alive or self._wants_loopback(program)
+
+        recorder.wait(recorder.at_least(START_SECONDS), is_settled)
+        if is_connected(number):
+            return program
+        if self.network and self._wants_loopback(program):
+            program.kill()
+            self.network.are_apart = False
+            return self.start(number)
+        if ended := program.why_ended():
+            raise StuckError(_("The program exited: {reason}", reason=ended))
+        line = last_error(program.screen)[:200] or _("it printed nothing")
+        program.kill()
+        raise StuckError(_("Copy {number} of the server did not connect to the broker. If it is slow to start, use "
+                           "--patience 3. Its last line was: {line}", number=number, line=line))  # fmt: skip
+
+    def _wants_loopback(self, program: Program) -> bool:
+        network = self.network
+        return bool(
+            network and network.are_apart and not network.asked and refused_connections(program.pid) >= REFUSALS
+        )
+
+    def _own_address(self, number: int, program: Program) -> str:
+        network = self.network
+        if network is None or not network.are_apart:
+            return ""
+        ports = [port for port in listening_ports(program.pid) if port in BROKER_PORTS]
+        return f"tcp://{network.address_of_copy(number)}:{ports[0]}" if ports else ""

@@ -1,0 +1,399 @@
+"""The steps for checking what the copies of a server do together: clocks, election and replication."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from pathlib import Path
+
+from coreto.client.direct_requests import ask_direct
+from coreto.client.errors import ClientError
+from coreto.net.sockets import Context
+from coreto.texts import _
+from coreto.tools.check.dialects import coordinator_in, listed_names
+from coreto.tools.check.program_record import Exchange, Message, topic_of
+from coreto.tools.check.programs.network import refused_connections
+from coreto.tools.check.programs.recorder import Recorder, StuckError
+from coreto.tools.check.programs.report import Job
+from coreto.tools.check.programs.server_calls import Caller
+from coreto.tools.check.programs.server_copies import ServerCopies
+from coreto.tools.check.programs.stand_ins import Eavesdropper, StandInBroker, StandInReference
+from coreto.tools.check.rules.group_rules import CLOCK_RIGHT
+from coreto.wire.publication import SERVERS_TOPIC
+
+NAME_SECONDS = 2.0
+"""Maximum wait until a copy has asked for its rank, before the next one starts."""
+ASK_AGAIN_SECONDS = 0.25
+"""Seconds between two requests to a copy while the checker waits for something."""
+SPREAD_SECONDS = 35.0
+"""Maximum wait until all copies have what was sent to one of them. Some servers exchange their data every 30 s."""
+CLOCK_SECONDS = 25.0
+"""Maximum wait for a message about the time. The copies may have to elect a coordinator first."""
+ELECTION_SECONDS = 45.0
+"""Maximum wait for a new coordinator. Many servers notice a dead one only after 20 to 35 s."""
+SETTLE_SECONDS, SETTLE_ROUNDS = 1.5, 6
+"""The election is over if no other name is announced for this time; the checker waits that long at most so often."""
+CLOCK_WRONG = 5.0
+"""Seconds by which the checker sets a server's clock ahead."""
+FILE_BYTES_MAX, FILES_MAX = 50_000_000, 5000
+"""Larger or further files are not searched for messages."""
+
+
+class Group:
+    """The copies of a server, and what the checker has told them."""
+
+    def __init__(
+        self,
+        context: Context,
+        copies: ServerCopies,
+        broker: StandInBroker,
+        reference: StandInReference,
+        recorder: Recorder,
+        seed: int,
+    ) -> None:
+        self.context = context
+        self.copies = copies
+        self.reference = reference
+        network = copies.network
+        self.eavesdropper = Eavesdropper(lambda one: bool(network and network.is_with_reference(one, reference.ports)))
+        self.callers = {n: Caller(line, recorder, partial(copies.start, n)) for n, line in broker.lines.items()}
+        # Unusual names, because groups hand in the files of their own tests.
+        self.user, self.other, self.channel = (f"{name}{7300 + seed % 100}" for name in ("ana", "bia", "geral"))
+        self._recorder = recorder
+        self._names: dict[int, str] = {}
+        self._count = 0
+        if network is not None:
+            network.watchers.append(self.eavesdropper.see)
+
+    def start_all(self) -> None:
+        recorder, network = self._recorder, self.copies.network
+        if len(self.callers) > 1:
+            recorder.act("several")
+        for number, caller in list(self.callers.items()):
+            try:
+                self._start(number)
+            except StuckError as error:
+                if number == 1:
+                    raise
+                recorder.excuse(0.0)
+                recorder.act("alone", why=_("A second copy of the server cannot run here. {reason}", reason=error))
+                for other in list(self.callers)[1:]:
+                    self.stop(other)
+                    del self.callers[other]
+                return
+            if network and network.are_apart and any(map(_is_on_loopback, self.reference.rows.values())):
+                caller.kill()
+                network.are_apart, self.reference.rows = False, {}
+                self._start(number)
+            recorder.act("copy", name=str(number))
+
+    def _start(self, number: int) -> None:
+        reference = self.reference
+        known = set(reference.rows) - reference.dead
+        self.callers[number].restart()
+        if number == 1 or known:
+            self._recorder.wait(NAME_SECONDS, lambda _seen: set(reference.rows) - reference.dead - known)
+        self._names[number] = next(iter(set(reference.rows) - reference.dead - known), "")
+
+    def name_of(self, number: int) -> str:
+        """Return the name under which a copy has asked for its rank, or an empty string if it is unknown."""
+        network = self.copies.network
+        if network and network.are_apart and network.sees_packets:
+            return self.eavesdropper.name_at(network.address_of_copy(number), self._recorder.exchange())
+        own = (name for name in (f"servidor-{number}", f"server-{number}") if name in self.reference.rows)
+        return next(own, self._names.get(number, ""))
+
+    def stop(self, number: int, *, gently: bool = False) -> None:
+        program = self.callers[number].program
+        if program is not None:
+            program.terminate() if gently else program.kill()
+        self.reference.bury(self.name_of(number))
+
+    def revive(self) -> None:
+        for number, caller in self.callers.items():
+            if not caller.is_alive:
+                self.stop(number)
+                self._start(number)
+
+    def alive(self) -> list[Caller]:
+        return [caller for caller in self.callers.values() if caller.is_alive]
+
+    def token(self) -> str:
+        """Return a word that no message has had."""
+        self._count += 1
+        return f"caju{self._count:04}x"
+
+    def publish(self, caller: Caller) -> str:
+        """Send a message; return its unique word, or an empty string if it was not accepted."""
+        token = self.token()
+        return token if caller.accepts("publish", user=self.user, channel=self.channel, message=token) else ""
+
+    def introduce(self) -> None:
+        """Tell every copy the user and the channel, so that it accepts messages even without replication."""
+        for caller in self.alive()[1:]:
+            for service, fields in (("login", {"user": self.user}), ("channel", {"channel": self.channel})):
+                caller.ask(service, **fields)
+
+    def keep_busy(self, seconds: float, holds: Callable[[Exchange], object], *, messages: int) -> bool:
+        """Send messages to all copies until `holds` returns a true value, at first `messages` in a row to each.
+
+        Return False if that takes longer than `seconds`.
+        """
+        recorder = self._recorder
+        for _message in range(messages):
+            if holds(recorder.exchange()):
+                return True
+            for caller in self.alive():
+                self.publish(caller)
+        patience = recorder.patience(seconds)
+        while not recorder.wait(ASK_AGAIN_SECONDS, holds):
+            if patience.is_over:
+                return False
+            for caller in self.alive():
+                self.publish(caller)
+        return True
+
+    def has_in_history(self, caller: Caller, token: str) -> bool:
+        """Whether a server returns a message for `history`, a service that the assignment does not require."""
+        reply = caller.ask_odd(caller.line.written("history", {"channel": self.channel}, caller.line.clock))
+        return reply is not None and token in str(reply.fields)
+
+    def refused_connections(self) -> int:
+        is_enclosed = self.copies.network is not None
+        return sum(refused_connections(one.program.pid) for one in self.alive() if one.program and is_enclosed)
+
+    def doubt(self, refused: int) -> str:
+        """Return why the absence of a message proves nothing, or an empty string if it does. `refused` is an earlier
+        result of `refused_connections`."""
+        if self.refused_connections() <= refused:
+            return ""
+        return _("The server tries to connect to an address where nothing listens in this check. Use `coreto check "
+                 "system`, which runs your own compose file.")  # fmt: skip
+
+
+class GroupSteps:
+    """The steps that need several copies."""
+
+    def __init__(self, group: Group, recorder: Recorder, job: Job) -> None:
+        self._group = group
+        self._recorder = recorder
+        self._every = job.edition.numbers.sync_messages or 10
+        self._has_users = "users" in job.edition.demands
+
+    # Replication.
+
+    def spread(self) -> None:
+        group = self._group
+        group.revive()
+        if len(group.callers) > 1:
+            refused = group.refused_connections()
+            found = self._write_and_look(list(group.callers)[1:], SPREAD_SECONDS)
+            self._recorder.act("spread", **found, doubt=group.doubt(refused))
+
+    def miss_a_write(self) -> None:
+        group, spread = self._group, self._recorder.exchange().acts("spread")
+        if spread and not spread[-1].words["missing"]:
+            group.revive()
+            last = max(group.callers)
+            group.stop(last)
+            self._recorder.act("missed", **self._write_and_look([last], SPREAD_SECONDS / 2))
+
+    def share_files(self) -> None:
+        """If nothing was replicated, try whether the server relies on one volume for all copies."""
+        group, spread = self._group, self._recorder.exchange().acts("spread")
+        if not spread or spread[-1].words["missing"] not in ("users", "channels"):
+            return
+        for number in list(group.callers)[1:]:
+            group.stop(number)
+        group.copies.share_files = True
+        with contextlib.suppress(StuckError):
+            group.revive()
+            if not self._write_and_look(list(group.callers)[1:], SPREAD_SECONDS / 10)["missing"]:
+                self._recorder.act("shares files")
+
+    def _write_and_look(self, others: Sequence[int], seconds: float) -> dict[str, str]:
+        """Write to the first copy, start the copies that are down, and return what one of `others` still lacks.
+
+        A copy may miss the first write, because its SUB socket is not yet connected. So a write is repeated once.
+        """
+        group, recorder = self._group, self._recorder
+        patience, is_repeated = recorder.patience(recorder.allowed(seconds)), len(group.alive()) < len(group.callers)
+        marks, again = self._write(), recorder.patience(SETTLE_SECONDS)
+        if len(group.alive()) < len(group.callers):
+            group.revive()
+            patience = recorder.patience(recorder.allowed(seconds))
+        while True:
+            is_over = patience.is_over and is_repeated
+            lacks = ((number, kind) for number in others for kind in self._lacking(number, marks))
+            number, kind = next(lacks, (0, ""))
+            if not kind or is_over:
+                return {"missing": kind, "copy": str(number), "name": marks.get(kind, "")}
+            if not is_repeated and again.is_over:
+                marks, is_repeated = self._write(), True
+            recorder.pause(ASK_AGAIN_SECONDS)
+
+    def _write(self) -> dict[str, str]:
+        group, first = self._group, self._group.callers[1]
+        marks = {}
+        for kind, service, key in (("channels", "channel", "channel"), ("users", "login", "user")):
+            name = group.token()
+            if (kind == "channels" or self._has_users) and first.accepts(service, **{key: name}):
+                marks[kind] = name
+        return marks | ({"messages": token} if (token := group.publish(first)) else {})
+
+    def _lacking(self, number: int, marks: dict[str, str]) -> Iterator[str]:
+        caller, first = self._group.callers[number], self._group.callers[1]
+        for kind, mark in marks.items():
+            if kind != "messages":
+                reply = caller.ask(kind)
+                if reply is None or mark not in (listed_names(reply) or ()):
+                    yield kind
+            elif _has_stored(first, mark) and not _has_stored(caller, mark):  # files may be compressed
+                yield kind
+
+    # Clocks.
+
+    def watch_clocks(self) -> None:
+        """Send messages until the copies exchange the time. If a copy lets the checker set its clock, set it wrong."""
+        group, recorder, network = self._group, self._recorder, self._group.copies.network
+        group.revive()
+        if len(group.callers) < 2:
+            return
+        group.introduce()
+        refused = group.refused_connections()
+        if network is not None and network.sees_packets:
+            exchange = group.eavesdropper.time_exchange
+            group.keep_busy(recorder.allowed(CLOCK_SECONDS), exchange, messages=3 * self._every)
+            recorder.act("time exchanged", how=exchange(recorder.exchange()), doubt=group.doubt(refused))
+        with contextlib.suppress(ClientError):
+            self._set_clock_wrong()
+
+    def _set_clock_wrong(self) -> None:
+        group, coordinator = self._group, self._announced()
+        rows = [group.reference.rows.get(group.name_of(number), {}) for number in group.callers]
+        addresses = [
+            row["addr"] for row in sorted(rows, key=lambda row: row.get("name") == coordinator) if "addr" in row
+        ]
+        network = group.copies.network
+        for number in group.callers if network else ():  # the checker itself has no name server
+            addresses = [one.replace(f"//server-{number}:", f"//{network.address_of_copy(number)}:") if network else one
+                         for one in addresses]  # fmt: skip
+        if len(addresses) < 2:
+            return
+
+        def ahead() -> float:
+            own, other = (
+                ask_direct(group.context, one, "clock").ahead("time") or 0.0 for one in (addresses[0], addresses[-1])
+            )
+            return own - other
+
+        usual = ahead()
+        ask_direct(group.context, addresses[0], "clock", time=time.time() + CLOCK_WRONG)
+        before = ahead()
+        if abs(usual) < CLOCK_RIGHT and abs(before - CLOCK_WRONG) < 2 * CLOCK_RIGHT:
+            seconds = self._recorder.allowed(CLOCK_SECONDS) / 2
+            is_right = group.keep_busy(seconds, lambda _seen: abs(ahead()) <= CLOCK_RIGHT, messages=2 * self._every)
+            self._recorder.act("clock", before=f"{before:+.1f}", after="0" if is_right else f"{ahead():+.1f}")
+
+    # Election.
+
+    def end_coordinator(self) -> None:
+        """Kill the coordinator. If it is not certain which copy that is, kill every copy once."""
+        group, recorder = self._group, self._recorder
+        group.revive()
+        numbers = {group.name_of(number): number for number in group.callers}
+        if len(group.callers) < 2 or len(numbers) < len(group.callers) or "" in numbers:
+            return
+        group.introduce()
+        group.keep_busy(SETTLE_SECONDS, lambda _seen: self._announced(), messages=self._every + 1)
+        self._settle(0.0)
+        seen, coordinator, everybody = recorder.exchange(), self._announced(), list(group.callers)
+        all_up = seen.acts("copy")[-1].time
+        is_certain = coordinator in numbers and bool(_announcements(seen, all_up))
+        ends = [everybody[0], everybody[-1]][: len(everybody) - 1]
+        victims = [numbers[coordinator]] if coordinator in numbers else ends
+        has_signs = bool(coordinator or group.eavesdropper.time_exchange(seen)) or len(everybody) == 2
+        killed, told = self._kill_and_listen(victims)
+        if not told and not is_certain and (has_signs or group.copies.network is None):
+            group.revive()
+            recorder.pause(SETTLE_SECONDS)
+            more, told = self._kill_and_listen([number for number in everybody if number not in victims])
+            killed += more
+        doubts = [act.words["doubt"] for act in seen.acts("time exchanged") + seen.acts("listened")]
+        seconds = f"{recorder.allowed(ELECTION_SECONDS):.0f}"
+        recorder.act("election", tuple(told), killed=", ".join(killed), seconds=seconds, doubt=max(doubts, default=""))
+
+    def _kill_and_listen(self, victims: Sequence[int]) -> tuple[list[str], list[Message]]:
+        """Return the names of the killed copies, and the publications that name another coordinator afterwards."""
+        group, recorder = self._group, self._recorder
+        killed = [group.name_of(number) for number in victims]
+        living = [group.name_of(number).encode() for number in group.callers if number not in victims]
+        former, since = self._announced(), recorder.now  # a quick server announces itself between two kills
+        for number in victims:
+            group.stop(number)
+
+        def told(seen: Exchange) -> list[Message]:
+            return [one for one in _announcements(seen, since) if coordinator_in(one) not in (*killed, former)] or [
+                one for one in _announcements(seen, since) if coordinator_in(one).encode() in living
+            ]
+
+        if group.keep_busy(recorder.allowed(ELECTION_SECONDS), told, messages=2 * self._every + 1):
+            self._settle(since)
+            return killed, [
+                one for one in _announcements(recorder.exchange(), since) if coordinator_in(one) not in killed
+            ]
+        heard = [one for one in recorder.exchange().messages("proxy", sent=True) if one.time > since]
+        plain = (one for one in heard if topic_of(one) == SERVERS_TOPIC and one.frames[-1].endswith(tuple(living)))
+        return killed, list(plain)[-1:]
+
+    def _settle(self, since: float) -> None:
+        """Keep the copies busy until no other name is announced for a while."""
+        for _round in range(SETTLE_ROUNDS):
+            name, began = self._announced(), self._recorder.now
+
+            def has_changed(seen: Exchange, name: str = name, began: float = began) -> bool:
+                return any(coordinator_in(one) != name for one in _announcements(seen, began))
+
+            if not self._group.keep_busy(SETTLE_SECONDS, has_changed, messages=self._every + 1 if since else 0):
+                return
+
+    def _announced(self) -> str:
+        """Return the coordinator that was announced last, or an empty string."""
+        return "".join(map(coordinator_in, _announcements(self._recorder.exchange(), 0.0)[-1:]))
+
+
+def _announcements(seen: Exchange, since: float) -> list[Message]:
+    return [one for one in seen.messages("proxy", sent=True) if one.time > since and coordinator_in(one)]
+
+
+def _has_stored(caller: Caller, word: str) -> bool:
+    return caller.program is not None and is_on_disk(caller.program.root, word)
+
+
+def _is_on_loopback(row: dict[str, object]) -> bool:
+    return any(host in str(value) for value in row.values() for host in ("127.0.0.1", "localhost"))
+
+
+def _files(root: Path) -> Iterator[Path]:
+    paths = (Path(place, name) for place, _folders, names in os.walk(root) for name in names)
+    return (path for _count, path in zip(range(FILES_MAX), paths, strict=False) if not path.is_symlink())
+
+
+def file_sizes(root: Path) -> dict[Path, tuple[int, int]]:
+    """Return the size and the time of the last change of each file that a program can write."""
+    sizes = {}
+    for path in _files(root):
+        with contextlib.suppress(OSError):
+            sizes[path] = path.stat().st_size, path.stat().st_mtime_ns
+    return sizes
+
+
+def is_on_disk(root: Path, word: str) -> bool:
+    for path in _files(root):
+        with contextlib.suppress(OSError):
+            if path.is_file() and path.stat().st_size <= FILE_BYTES_MAX and word.encode() in path.read_bytes():
+                return True
+    return False

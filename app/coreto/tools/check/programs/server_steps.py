@@ -1,0 +1,175 @@
+"""The steps for checking a server, as far as one copy shows them. `GroupSteps` has the steps for several copies.
+
+Theory of operation. The checker acts as the broker, so it can write to one copy and read from another. It also kills
+copies, and starts them again with the same files. The rules judge the servers afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coreto.texts import _
+from coreto.tools.check.dialects import listed_names, outcome_of, server_name
+from coreto.tools.check.program_record import Exchange, body_of
+from coreto.tools.check.programs.program import is_lacking, last_error
+from coreto.tools.check.programs.recorder import Recorder, StuckError
+from coreto.tools.check.programs.report import Job
+from coreto.tools.check.programs.server_group_steps import Group, GroupSteps, file_sizes, is_on_disk
+from coreto.tools.check.programs.steps import Step
+from coreto.tools.check.rules.server_rules import BURST
+
+PUBLISHED_SECONDS = 3.0
+"""Maximum wait for a publication after the reply."""
+WARM_UPS = 3
+"""Messages that a server may lose at its start, because its PUB socket is not yet connected."""
+HEARTBEAT_SECONDS = 75.0
+"""Maximum wait for two heartbeats of one server."""
+SAVE_SECONDS = 12.0
+"""Maximum wait until a server has written to its disk, or has read from it."""
+
+
+class ServerSteps:
+    """The steps of one check."""
+
+    def __init__(self, group: Group, recorder: Recorder, job: Job) -> None:
+        self._group = group
+        self._first = group.callers[1]
+        self._recorder = recorder
+        self._job = job
+        self._publishes = "publish" in job.edition.demands
+
+    def steps(self) -> Iterator[Step]:
+        together = GroupSteps(self._group, self._recorder, self._job)
+        yield Step(self._begin)
+        yield Step(self._publish, {"S2", "S3", "S5", "S6", "S12"})
+        yield Step(self._ask_the_impossible, {"S1", "S4"})
+        yield Step(together.spread, {"S11"})
+        yield Step(together.watch_clocks, {"S8"}, tries=1)
+        yield Step(self._hear_heartbeats, {"S7"}, tries=1)
+        yield Step(together.end_coordinator, {"S9"}, tries=1)
+        yield Step(together.miss_a_write, {"S11"}, tries=1)
+        yield Step(self._restart_all, {"S10"})
+        yield Step(together.share_files, {"S11"}, tries=1)
+        yield Step(lambda: self._first.disturb("publish"), {"S1"})
+        yield Step(self._poison, {"S13"}, tries=1)  # afterwards, the channel may exist
+
+    def _begin(self) -> None:
+        """Start the copies, and send the requests on which all others build."""
+        group, first = self._group, self._first
+        group.start_all()
+        requests: list[tuple[str, dict[str, str]]] = [("login", {"user": group.user}), ("login", {"user": group.other})]
+        requests += [("channel", {"channel": group.channel})]
+        if self._publishes:
+            requests += [("publish", {"user": group.user, "channel": group.channel, "message": "oi"})]
+        if "direct" in self._job.edition.demands:
+            requests += [("message", {"src": group.user, "dst": group.other, "message": "oi"})]
+        for service, fields in requests:
+            if not first.insist(service, **fields) and service != "message":
+                raise StuckError(_("The server did not accept '{service}'.", service=service))
+        for caller in group.callers.values():
+            caller.line.manner = first.line.manner
+        for service, name in (("users", group.user), ("channels", group.channel)):
+            if first.ask(service) is not None:
+                self._recorder.act("listed", first.line.latest, service=service, name=name)
+        self._recorder.act("working")
+
+    def _publish(self) -> None:
+        if not self._publishes:
+            return
+        group, recorder = self._group, self._recorder
+        for _message in range(WARM_UPS):
+            if self._is_published(group.publish(self._first), PUBLISHED_SECONDS / 3):
+                break
+        tokens = [token for _message in range(BURST) if (token := group.publish(self._first))]
+        recorder.wait(PUBLISHED_SECONDS, lambda seen: all(map(seen.publications, reversed(tokens))))
+        if tokens:
+            words = {"service": "publish", "topic": group.channel, "user": group.user}
+            recorder.act("published", token=tokens[-1], tokens=",".join(tokens), **words)
+        if "direct" in self._job.edition.demands:
+            token = group.token()
+            if self._first.accepts("message", src=group.user, dst=group.other, message=token):
+                self._is_published(token, PUBLISHED_SECONDS)
+                recorder.act(
+                    "published", service="message", topic=group.other, user=group.user, token=token, tokens=token
+                )
+
+    def _is_published(self, token: str, seconds: float) -> bool:
+        return bool(token) and self._recorder.wait(seconds, lambda seen: seen.publications(token))
+
+    def _ask_the_impossible(self) -> None:
+        user, demands = self._group.user, self._job.edition.demands
+        asked: tuple[tuple[str, str, str, dict[str, str]], ...] = (
+            (_("a message to a channel that does not exist"), "publish", "publish",
+             {"user": user, "channel": "nao-existe", "message": "oi"}),
+            (_("a message to a user that does not exist"), "direct", "message",
+             {"src": user, "dst": "ninguem", "message": "oi"}),
+            (_("a channel that already exists"), "channels", "channel", {"channel": self._group.channel}),
+        )  # fmt: skip
+        for what, demand, service, fields in asked:
+            if demand in demands and self._first.ask(service, **fields) is not None:
+                self._recorder.act("impossible", self._first.line.latest, what=what, demand=demand)
+        self._recorder.act("asked everything")
+
+    def _hear_heartbeats(self) -> None:
+        """Wait for two heartbeats of one server. Some servers count messages instead of seconds, so send some too."""
+        group, recorder = self._group, self._recorder
+        group.revive()
+        refused, seconds = group.refused_connections(), recorder.allowed(HEARTBEAT_SECONDS)
+        group.keep_busy(seconds, _has_heartbeats, messages=3 * (self._job.edition.numbers.heartbeat_messages or 10))
+        recorder.act("listened", seconds=f"{seconds:.0f}", doubt=group.doubt(refused))
+
+    def _restart_all(self) -> None:
+        """Write, give the server time to save, stop all copies, and see what the first one still has."""
+        group, first, recorder = self._group, self._first, self._recorder
+        group.revive()
+        assert first.program is not None
+        root = first.program.root
+        sizes = file_sizes(root)
+        token = group.publish(first) if self._publishes else ""
+        was_saved = recorder.wait(
+            recorder.allowed(SAVE_SECONDS), lambda _seen: is_on_disk(root, token or group.channel)
+        )
+        screen = first.program.screen
+        for number in group.callers:
+            group.stop(number, gently=not was_saved)
+        has_grown = file_sizes(root) != sizes
+        group.revive()
+        lost, patience = self._missing(), recorder.patience(recorder.allowed(SAVE_SECONDS) / 2)
+        while lost and not patience.is_over:
+            recorder.pause(1.0)
+            lost = self._missing()
+        evidence = first.line.latest
+        if not lost and token and not is_on_disk(root, token) and (was_saved or not has_grown):
+            lost = "" if group.has_in_history(first, token) else "messages"
+        doubt = next((line for line in screen.splitlines() if is_lacking(line)), "") or _other_store(group)
+        recorder.act("restarted", evidence, lost=lost, user=group.user, channel=group.channel, doubt=last_error(doubt))
+
+    def _missing(self) -> str:
+        """Return the first list that lacks the name that was stored."""
+        for service, name in (("users", self._group.user), ("channels", self._group.channel)):
+            reply = self._first.ask(service) if service in self._job.edition.demands else None
+            if reply is not None and name not in (listed_names(reply) or ()):
+                return service
+        return ""
+
+    def _poison(self) -> None:
+        first = self._first
+        reply = first.ask_odd(first.line.written("channel", {"channel": "servers"}, first.line.clock))
+        if reply is not None and outcome_of(reply):
+            self._recorder.act("reserved name", first.line.latest)
+        first.ask_odd(first.line.written("users", {}, 2**62))
+        if first.ask_odd(first.line.written("users", {}, first.line.clock)) is not None:
+            self._recorder.act("huge clock", first.line.latest[1:])
+        self._recorder.act("poisoned")
+
+
+def _has_heartbeats(seen: Exchange) -> bool:
+    asked = map(body_of, seen.messages("reference", sent=True))
+    names = [server_name(content.data) for content in asked if content.service == "heartbeat"]
+    return len(set(names)) < len(names)
+
+
+def _other_store(group: Group) -> str:
+    """Return the name of a database that the server has looked for, which its compose file would have started."""
+    asked = group.copies.network.asked if group.copies.network else ()
+    return next((name for name in asked if any(word in name for word in ("db", "redis", "sql", "postgres"))), "")

@@ -1,0 +1,236 @@
+"""What a server under test talks to: a broker, a proxy, a reference, and a listener to its packets."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import re
+import socket
+import threading
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import zmq
+
+from coreto.net.own_address import LOOPBACK
+from coreto.net.sockets import Context, Socket, bound_socket, receive_all, send
+from coreto.net.worker import Worker
+from coreto.roles.role import DRAIN_MAX
+from coreto.texts import _
+from coreto.tools.capture.meaning.words import WORDS
+from coreto.tools.check.dialects import server_name
+from coreto.tools.check.program_record import Exchange, Message, content_of, number_at
+from coreto.tools.check.programs.network import Packet
+from coreto.tools.check.programs.recorder import Recorder
+from coreto.tools.check.programs.request_sender import Asker
+from coreto.wire.envelope import read, write
+
+SERVERS_MAX = 1000
+"""Maximum names that the reference remembers."""
+PACKETS_MAX = 2000
+"""Maximum packets of each kind that are kept."""
+
+_CLOCK = re.compile(rb'service(\xa5|": ?")clock\b')
+"""Matches the assignment's request for the time, or its reply, in MessagePack or JSON."""
+_TIME = re.compile(
+    rb'(service|type|action|event|[\xa2-\xbf"_](?:op\w*|cmd))(?:[\xa0-\xbf]|": ?")[\w-]*(%b)'
+    rb'|\xa4time|"time"' % WORDS["time request"].encode(),
+    re.I,
+)
+"""Matches other messages that may be about the time. A short key must begin a word."""
+_NUMBER = re.compile(rb"(?<=\w)(?:[\xcb\xcf\xd3].{8}|[\xca\xce\xd2].{4}|[\xcd\xd1]..)", re.S)
+"""Matches a MessagePack number after its key. The bytes of a timestamp spell a short word now and then."""
+
+LATE_SECONDS = 2.0
+"""The first heartbeat within this time after a kill may have been on its way already, so it is no sign of life."""
+
+
+class StandInProxy(Worker):
+    """A proxy that records all publications."""
+
+    def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], recorder: Recorder) -> None:
+        super().__init__("proxy", context)
+        self._binds = xsub, xpub
+        self._recorder = recorder
+
+    def open(self) -> None:
+        self._xsub = self.listen(bound_socket(self._context, zmq.SUB, self._binds[0], "--base-port"))
+        self._xsub.subscribe(b"")
+        self._xpub = bound_socket(self._context, zmq.PUB, self._binds[1], "--base-port")
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        for frames in self.receive(self._xsub, DRAIN_MAX):
+            self._recorder.note(Message(time=0.0, program="server", hop="proxy", sent=True, frames=tuple(frames)))
+            send(self._xpub, frames)
+
+    def close(self) -> None:
+        self._xpub.close()
+
+
+class StandInReference(Worker):
+    """A reference that suits any server.
+
+    It lists a server until the checker kills it, however rare its heartbeats are. Whatever else a server tells about
+    itself, such as its port, comes back in the list, as it would from the group's own reference.
+    """
+
+    def __init__(self, context: Context, binds: Sequence[str], recorder: Recorder) -> None:
+        super().__init__("reference", context)
+        self.rows: dict[str, dict[str, Any]] = {}
+        """The entry of each server, in the order of their ranks. Other threads may read it: it is only replaced."""
+        self.dead: set[str] = set()
+        self._killed_at: dict[str, float] = {}
+        self.ports = {int(bind.rpartition(":")[2]) for bind in binds}
+        self._binds = binds
+        self._recorder = recorder
+        self._clock = 0
+
+    def open(self) -> None:
+        self._socket = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
+
+    def turn(self, ready: set[Socket], now: float) -> None:
+        for *route, raw in self.receive(self._socket, DRAIN_MAX):
+            asked = content_of(raw)
+            self._clock = max(self._clock, min(number_at(asked) or 0, 2**31)) + 1
+            reply = write(
+                read(raw).shape, asked.service, self._serve(asked.service, asked.data), self._clock, time.time()
+            )
+            for frame, sent in ((raw, True), (reply, False)):
+                message = Message(time=0.0, program="server", hop="reference", sent=sent, frames=(frame,),
+                                  connection=route[0].hex())  # fmt: skip
+                self._recorder.note(message)
+            send(self._socket, (*route, reply))
+
+    def bury(self, name: str) -> None:
+        """Take a killed server off the list."""
+        self._killed_at[name] = time.monotonic()
+        self.dead.add(name)
+
+    def _serve(self, service: str, data: dict[Any, Any]) -> dict[str, Any]:
+        name = server_name(data)
+        if service == "list":
+            return {"list": [row for name, row in self.rows.items() if name not in self.dead]}
+        if service in ("rank", "heartbeat") and name and (name in self.rows or len(self.rows) < SERVERS_MAX):
+            former = self.rows.get(name, {"rank": len(self.rows) + 1})
+            told = {key: value for key, value in data.items() if key not in ("timestamp", "clock", "user", "rank")}
+            if isinstance(address := data.get("address"), str):
+                told["addr"] = address if "://" in address else f"tcp://{address}"
+            self.rows = {**self.rows, name: {**former, **told, "name": name}}
+            if service == "rank" or time.monotonic() > self._killed_at.pop(name, -LATE_SECONDS) + LATE_SECONDS:
+                self._killed_at.pop(name, None)
+                self.dead.discard(name)
+            return {"status": "OK", "rank": former["rank"]}
+        return {"status": "OK", "time": time.time()} | ({"election": "OK"} if service == "election" else {})
+
+
+class StandInBroker:
+    """A broker with a separate line to each copy of a server. It belongs to the thread that runs the steps.
+
+    Some servers reach each other through the broker, as clients do. Such a request goes to the next copy that is free.
+    """
+
+    def __init__(self, context: Context, front: str, count: int, recorder: Recorder) -> None:
+        self._front = bound_socket(context, zmq.ROUTER, [front], "--base-port")
+        self._turns = itertools.cycle(range(1, count + 1))
+        self.lines: dict[int, Asker] = {}
+        self.ports: dict[int, int] = {}
+        for number in range(1, count + 1):
+            line = bound_socket(context, zmq.DEALER, [f"tcp://{LOOPBACK}:*"], "")
+            line.immediate = 1  # the line is writable only while a server is connected
+            self.ports[number] = int(line.get_string(zmq.LAST_ENDPOINT).rpartition(":")[2])
+            self.lines[number] = Asker(line, "broker", _("copy {number}", number=number), recorder)
+            self.lines[number].forward = lambda frames: send(self._front, frames)
+        recorder.meanwhile = self._relay
+
+    def is_connected(self, number: int) -> bool:
+        return bool(self.lines[number].socket.poll(0, zmq.POLLOUT))
+
+    def close(self) -> None:
+        for line in self.lines.values():
+            line.socket.close()
+        self._front.close()
+
+    def _relay(self) -> None:
+        for frames in receive_all(self._front, DRAIN_MAX):
+            lines = (self.lines[next(self._turns)] for _line in self.lines)
+            any(not line.is_waiting and send(line.socket, frames) for line in lines)
+        for line in self.lines.values():
+            line.collect()
+
+
+class Eavesdropper:
+    """Keeps the packets that show which copy has which name, and whether the copies exchange the time."""
+
+    def __init__(self, is_with_reference: Callable[[Packet], bool]) -> None:
+        """The packets of the reference are known by their addresses, because they are seen before it records them."""
+        self._is_with_reference = is_with_reference
+        self._ranks: list[Packet] = []
+        self._times: list[bytes] = []
+
+    def see(self, packet: Packet) -> None:
+        if b"rank" in packet.payload and b"list" not in packet.payload and len(self._ranks) < PACKETS_MAX:
+            self._ranks.append(packet)
+        if len(self._times) < PACKETS_MAX and _is_about_time(packet.payload) and not self._is_with_reference(packet):
+            self._times.append(packet.payload)
+
+    def name_at(self, address: str, reference: Exchange) -> str:
+        """Return the name with which the host at `address` has last asked for a rank, or an empty string."""
+        sent = [packet.payload for packet in self._ranks if packet.source == address]
+        for message in reversed(reference.messages("reference", sent=True)):
+            if any(message.frames[-1] in payload for payload in sent):
+                return server_name(content_of(message.frames[-1]).data)
+        return ""
+
+    def time_exchange(self, seen: Exchange) -> str:
+        """Return `clock` if the copies exchange the time as the assignment says, `other` if they do in other words, and
+        else an empty string."""
+        payloads = list(self._times)
+        if not payloads:
+            return ""
+        theirs = [one.frames[-1] for one in seen.messages("broker", sent=True) if _is_about_time(one.frames[-1])]
+        among = [payload for payload in payloads if not any(frame in payload for frame in theirs)]
+        return "clock" if any(map(_CLOCK.search, among)) else "other" if among else ""
+
+
+def _is_about_time(raw: bytes) -> bool:
+    return bool(_TIME.search(_NUMBER.sub(b"\0", raw)))
+
+
+class PortForwarder:
+    """Forwards connections from one port to another.
+
+    Each copy of a server is forwarded to a different port, so the checker can tell the copies apart.
+    """
+
+    def __init__(self, host: str, port: int, target: Callable[[str], int]) -> None:
+        """`target` returns the port for a connection from an IP address. Raise `OSError` if `port` is in use."""
+        self._target = target
+        self._listener = socket.create_server((host, port))
+        threading.Thread(target=self._accept, name="coreto-forwarder", daemon=True).start()
+
+    def close(self) -> None:
+        """Stop accepting connections."""
+        self._listener.close()
+
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                near, (source, _port) = self._listener.accept()
+                try:
+                    far = socket.create_connection((LOOPBACK, self._target(source)))
+                except OSError:
+                    near.close()
+                    continue
+                for ends in ((near, far), (far, near)):
+                    ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                    threading.Thread(target=_pump, args=ends, daemon=True).start()
+
+
+def _pump(source: socket.socket, sink: socket.socket) -> None:
+    with source:
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)  # the other thread still reads from it

@@ -1,0 +1,75 @@
+"""The steps of a check.
+
+If a rule fails while the computer is busy, the step is repeated, and only the last attempt counts. If the check
+ends early through no fault of the program, no rule with a step left to take is called ok.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from typing import NamedTuple
+
+from coreto.texts import _
+from coreto.tools.check.programs.cpu_deadlines import TooSlowError
+from coreto.tools.check.programs.recorder import Recorder, StuckError
+from coreto.tools.check.programs.report import RULES, Job, needed
+from coreto.tools.check.rules.judging import judge
+
+TRIES = 2
+"""Attempts of one step on a busy computer."""
+GARBAGE = b"\xc1\xff\x00\xfe no message"
+"""Bytes that are neither MessagePack nor JSON: both forbid c1 as the first byte."""
+JUMP = 1000
+"""The Lamport clocks of the checker's own clients are this far ahead. This shows whose clock a program follows."""
+
+
+class _OurFaultError(Exception):
+    """Raised if the check's own limits or environment have ended a program."""
+
+
+class Step(NamedTuple):
+    """One step of a check."""
+
+    run: Callable[[], object]
+    rules: Collection[str] = ()
+    """The rules that need this step; if there are none, the step always runs."""
+    tries: int = TRIES
+
+
+def take_steps(job: Job, steps: Iterable[Step], recorder: Recorder) -> None:
+    """Run the steps that the job's rules need. Raise `StuckError` if the check cannot go on."""
+    remaining = iter(steps)
+    for step in remaining:
+        try:
+            _take_until_certain(job, step, recorder)
+        except (TooSlowError, _OurFaultError) as error:
+            recorder.drop_step()
+            untried = {rule for one in (step, *remaining) for rule in one.rules}
+            recorder.act("untried", rules=",".join(sorted(untried)))
+            raise StuckError(str(error)) from None
+
+
+def _take_until_certain(job: Job, step: Step, recorder: Recorder) -> None:
+    concerned = tuple(needed(job).intersection(step.rules))
+    if step.rules and not concerned:
+        return
+    for attempts_left in reversed(range(step.tries)):
+        _take(step, recorder)
+        if not attempts_left or not concerned or not recorder.was_busy:
+            break
+        verdicts = judge(RULES[job.kind], recorder.exchange(), job.edition, concerned)
+        if not {verdict.result for verdict in verdicts} & {"wrong", "fragile", "no verdict"}:
+            break
+        recorder.drop_step()
+
+
+def _take(step: Step, recorder: Recorder) -> None:
+    """Run a step. If the check's own limits or environment ended a program meanwhile, the step proves nothing."""
+    recorder.begin_step()
+    began = recorder.now
+    try:
+        step.run()
+    finally:
+        ours = next((ended for ended in recorder.exchange().ends(began) if ended.is_ours), None)
+        if ours is not None:
+            raise _OurFaultError(_("The program exited: {reason}", reason=ours.reason))

@@ -1,0 +1,82 @@
+"""Reads a `check.toml`: the commands that build and start a group's programs, and the answers to the questions that the
+programs ask."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Literal, get_args
+
+import msgspec
+
+from coreto.texts import _
+from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.tools.check.programs.report import Recipe
+from coreto.tools.check.programs.shell import CommandError, words_of
+
+FILE = "check.toml"
+BYTES_MAX = 100_000
+
+Sort = Literal["client", "server", "reference"]
+
+
+class SubmissionError(Exception):
+    """Raised if a `check.toml` is invalid, or if a folder contains no programs to check."""
+
+
+class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One program of a group."""
+
+    run: str | tuple[str, ...]
+    build: str | tuple[str, ...] = ""
+    """A command that is run once to prepare the program."""
+    env: dict[str, str | int] = {}
+    type: tuple[tuple[str | int, ...], ...] = ()
+
+    def recipe(self, folder: Path) -> Recipe:
+        """Return how to run this program."""
+        env = {name: str(value) for name, value in self.env.items()}
+        answers = tuple(tuple(map(str, row)) for row in self.type)
+        return Recipe(words_of(self.run), str(folder), env, answers, words_of(self.build))
+
+
+class Submission(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The programs of a group."""
+
+    client: Part | None = None
+    server: Part | None = None
+    reference: Part | None = None
+    tap: dict[str, Any] = {}
+    """Corrections for `coreto tap`, which reads this table itself."""
+
+    def part(self, sort: Sort) -> Part | None:
+        """Return the program of this kind, or None if the group has none."""
+        found: Part | None = getattr(self, sort)
+        return found
+
+
+def read_submission(folder: Path) -> Submission | None:
+    """Read the `check.toml` in a folder; return None if there is none. Raise `SubmissionError` if it cannot be used."""
+    path = folder / FILE
+    if not path.is_file():
+        return None
+    try:
+        file = read_toml_file(path, BYTES_MAX)
+        submission: Submission = file.convert(Submission)
+        parts = {sort: part for sort in get_args(Sort) if (part := submission.part(sort))}
+        file.refuse([((sort, key), text) for sort, part in parts.items() for key, text in _problems(part)])
+    except TomlError as error:
+        raise SubmissionError(str(error)) from None
+    return submission
+
+
+def _problems(part: Part) -> Iterator[tuple[str, str]]:
+    """Yield each key of a program that cannot be used, with the reason."""
+    for key, command in (("run", part.run), ("build", part.build)):
+        try:
+            if not any(words_of(command)) and key == "run":
+                yield key, _("write the command that starts the program")
+        except CommandError as error:
+            yield key, str(error)
+    if any(len(row) < 2 or row[0] == "" for row in part.type):
+        yield "type", _('each row needs a question and at least one answer, such as ["Nome", "ana"]')

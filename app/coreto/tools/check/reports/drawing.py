@@ -1,0 +1,136 @@
+"""Draws the moment of a verdict, and converts the record of a program's check into journal events."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from coreto.journal.event import Event
+from coreto.journal.events import CoordinatorNamed, FaultChanged, HostSeen, RoleEnded, RoleStarted
+from coreto.journal.traffic_events import Message as Traced
+from coreto.journal.traffic_events import Received, Sent
+from coreto.texts import _
+from coreto.tools.check.classes.group import Report
+from coreto.tools.check.program_record import Ended, Message, body_of, number_at
+from coreto.tools.check.programs.report import CheckReport
+from coreto.tools.check.reports.text_report import moment
+from coreto.tools.check.rules.rule import AnyVerdict
+from coreto.tools.check.system.report import SystemReport, SystemVerdict
+from coreto.views.picture.coordinates import place
+from coreto.views.picture.draw import draw_svg, picture_of
+from coreto.views.picture.event_selection import DiagramFilter, Window
+from coreto.views.picture.svg import write_svg
+from coreto.wire.limits import CLOCK_MAX
+from coreto.wire.names import printable
+
+CLIENTS = "clients"
+"""The name that stands for all clients in events."""
+TRIP_SECONDS = 0.0002
+"""Seconds between sending and receiving a message in a diagram."""
+AROUND_SECONDS = 0.02
+"""Seconds that a diagram shows before and after the messages of a failure."""
+EVENTS_MAX = 40
+CITED_MAX, NEIGHBOURS, KINDS_MAX = 4, 3, 6
+"""Maximum messages in the picture of a system: cited ones, others near them, and others if none is cited."""
+AFTER_SECONDS = 30.0
+"""How long after its moment the picture of a verdict without messages looks for some."""
+ROUNDED_SECONDS = 0.1
+"""The precision of a verdict's moment."""
+MARK = "►"
+_STORY = (HostSeen, CoordinatorNamed, FaultChanged, RoleEnded, RoleStarted)
+
+
+def events_of(report: CheckReport) -> list[Event]:
+    """Return the events to draw: each message sent or received, and each unexpected exit of a program."""
+    return list(_events(report))
+
+
+def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
+    """Return a space-time diagram of a verdict's moment as SVG, or an empty string if it has none."""
+    if isinstance(report, SystemReport):
+        return report.pictures.get(verdict.rule, "")
+    if not verdict.messages:
+        return ""
+    times = [report.began + message.time for message in verdict.messages]
+    window = Window(min(times) - AROUND_SECONDS, max(times) + AROUND_SECONDS)
+    return draw_svg(events_of(report), DiagramFilter(window=window, most=EVENTS_MAX), verdict.rule)
+
+
+def with_pictures(report: SystemReport, events: Sequence[Event], began: float) -> SystemReport:
+    """Draw the moment of each verdict that is not `ok`. `events` are those of the replay, which starts at `began`."""
+    due = [one for one in report.verdicts if one.result not in ("ok", "not reached") and one.time is not None]
+    return replace(report, pictures={one.rule: svg for one in due if (svg := _draw_moment(one, events, began))})
+
+
+def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], began: float) -> str:
+    time = began + (verdict.time or 0.0)
+    cited = [message.message for message in verdict.messages[:CITED_MAX]]
+    shown = _messages_around(cited, time, [event for event in events if isinstance(event, Sent)])
+    if not shown:
+        return ""
+    times = [message.time for message in shown.values()] + ([] if cited else [time - ROUNDED_SECONDS])
+    window = Window(min(times), max(times) + AROUND_SECONDS)
+    kept: list[Event] = [
+        _labelled(event, is_cited=event.message in cited) if isinstance(event, Traced) else event
+        for event in events
+        if (event.message in shown if isinstance(event, Traced) else isinstance(event, _STORY))
+    ]
+    kinds = tuple({event.kind for event in kept if isinstance(event, Traced)})
+    picture = picture_of(kept, DiagramFilter(window=window, kinds=kinds), verdict.rule)
+    subtitle = _("starting at {moment}; other messages are left out", moment=moment(window.since - began))
+    footer = (_("{mark} marks the messages that the verdict cites.", mark=MARK),) if cited else ()
+    arrows = tuple(replace(arrow, sort="other") if arrow.sort == "heartbeats" else arrow for arrow in picture.arrows)
+    return write_svg(place(replace(picture, subtitle=subtitle, footer=footer, arrows=arrows)))
+
+
+def _labelled(event: Traced, *, is_cited: bool) -> Traced:
+    """A broker has no clock of its own, but the value that it passes on may be the point of the verdict."""
+    clock = event.stamp if isinstance(event, Sent) else event.clock
+    return replace(event, clock=clock, kind=f"{MARK} {event.kind}" if is_cited else event.kind)
+
+
+def _messages_around(cited: Sequence[str], time: float, sent: Sequence[Sent]) -> dict[str, Sent]:
+    """Return the cited messages, what they caused, and their neighbours between the same programs. If nothing is cited,
+    the verdict is about something that did not happen: return what the servers did instead, each kind once."""
+    own = [message for message in sent if message.message in cited]
+    if own:
+        ways = {frozenset((message.lane, message.peer)) for message in own}
+        near = [one for one in sent if frozenset((one.lane, one.peer)) in ways and one.pattern != "subscription"]
+        near.sort(key=lambda one: min(abs(one.time - message.time) for message in own))
+        caused = [one for one in sent if one.cause in cited]
+        context = [one for one in (*caused, *near) if one.message not in cited]
+        return {message.message: message for message in (*own, *context[:NEIGHBOURS])}
+    kinds: dict[tuple[str, ...], Sent] = {}
+    for one in sent:
+        if time <= one.time <= time + AFTER_SECONDS and one.role == "server" and one.pattern != "subscription":
+            kinds.setdefault((one.lane, one.peer, one.kind), one)
+    return {message.message: message for message in list(kinds.values())[:KINDS_MAX]}
+
+
+def _events(report: CheckReport) -> Iterator[Event]:
+    for number, happening in enumerate(report.exchange.happenings):
+        time = report.began + happening.time
+        if isinstance(happening, Message):
+            yield from _ends(happening, number, time)
+        elif isinstance(happening, Ended) and happening.reason:
+            reason, name = happening.reason, happening.program
+            yield RoleEnded(role="cluster", lane="cluster", time=time, name=name, reason="crashed", detail=reason)
+
+
+def _ends(message: Message, number: int, time: float) -> Iterator[Event]:
+    content = body_of(message)
+    clock = number_at(content) or 0
+    stamp = clock if 0 < clock <= CLOCK_MAX else 0
+    kind = printable(content.service or "?")
+    checker = message.hop
+    program = CLIENTS if message.program == "client" else message.program  # the lane of all clients
+    source, target = (program, checker) if message.sent else (checker, program)
+    roles = {checker: checker, program: program if program in (CLIENTS, "reference") else "server"}
+    shared: dict[str, Any] = {"kind": kind, "message": f"m{number}", "stamp": stamp}
+    name = f"{source}:1:{number}"
+    yield Sent(role=roles[source], lane=source, peer=target, time=time, id=name, clock=stamp, **shared)
+    if not message.withheld:
+        name = f"{target}:1:{number}"
+        yield Received(role=roles[target], lane=target, peer=source, time=time + TRIP_SECONDS, id=name, **shared)

@@ -1,0 +1,204 @@
+"""Writes reports for other programs: as JSON, as JUnit, and for Gradescope."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from html import escape
+from pathlib import Path
+from typing import Annotated, Any
+
+import msgspec
+
+from coreto.texts import N_, _
+from coreto.texts.toml_file import TomlError, read_toml_file
+from coreto.texts.user_text import reason_of
+from coreto.tools.check.classes.grades import grade_of
+from coreto.tools.check.classes.group import Report
+from coreto.tools.check.program_record import Message, body_of, topic_of
+from coreto.tools.check.reports.text_report import verdict_lines
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.tools.check.rules.judging import ProgramVerdict
+from coreto.tools.check.rules.rule import PASSED, AnyVerdict
+from coreto.tools.check.system.report import SystemReport
+from coreto.wire.names import printable
+
+WEIGHTS_BYTES_MAX = 100_000
+POINTS_MAX = 1_000_000
+_NOT_XML = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+COURSE_POINTS = (
+    (0.25, (5, 6, 7, 8, 9, 10, 15, 21)),  # the client: 2 points
+    (0.3, (16, 17, 18, 19, 34)),  # the bot: 1.5
+    (0.25, (4, 13)),  # broker and proxy: 0.5
+    (0.25, (24, 25)),  # the reference: 0.5
+    (0.1, (1, 2, 3, 11, 12, 14, 20, 26, 33, 35)),  # the server's library and messages: 1
+    (0.25, (22, 23)),  # its logical clock: 0.5
+    (0.75, (27,)),  # its physical clock: 0.75
+    (0.25, (28, 29, 30)),  # its election: 0.75
+    (0.75, (31,)),  # its replication: 1
+    (0.25, (32,)),
+)
+"""For `--weights course`. The sum for each program is from the marking sheet of 2025; the split within it is ours."""
+
+
+class FormatError(Exception):
+    """Raised if a report cannot be written."""
+
+
+def write_file(path: Path, text: str, tell: Callable[[str], None] | None = None) -> None:
+    """Write a report to a file; raise `FormatError` if that fails."""
+    try:
+        path.write_text(text, "utf-8", "replace", newline="")
+    except OSError as error:
+        raise FormatError(_("{file} cannot be written: {reason}", file=path, reason=reason_of(error))) from None
+    if tell:
+        tell(_("Saved in {file}.", file=path))
+
+
+# JSON.
+
+
+def report_data(report: Report) -> dict[str, Any]:
+    """Return the JSON of a report. Programs and systems were released with different keys."""
+    if isinstance(report, SystemReport):
+        data: dict[str, Any] = msgspec.to_builtins(report)
+        del data["pictures"]
+        return data
+    return {
+        "kind": report.kind,
+        "seed": report.seed,
+        "trouble": report.trouble,
+        "rules": [_verdict_data(verdict) for verdict in report.verdicts],
+        "limits": list(report.in_force),
+        "seconds": report.seconds,
+        "stalled": report.stalled,
+        "again": report.command,
+        "dialect": report.dialect,
+    }
+
+
+def _verdict_data(verdict: ProgramVerdict) -> dict[str, Any]:
+    rule = EVERY_RULE[verdict.rule]
+    return {
+        "rule": verdict.rule,
+        "passed": PASSED.get(verdict.result),
+        "result": verdict.result,
+        "title": _(rule.title),
+        "part": verdict.part,
+        "demand": verdict.demand,
+        "cause": verdict.cause,
+        "help": "" if verdict.result == "ok" else _(rule.do),
+        "needs": list(verdict.needs),
+        "messages": [_message_data(message) for message in verdict.messages],
+        "checked": verdict.checked,
+        "remark": verdict.remark,
+    }
+
+
+def _message_data(message: Message) -> dict[str, Any]:
+    content = body_of(message)
+    return {
+        "time": round(message.time, 4),
+        "way": "sent" if message.sent else "got",
+        "topic": topic_of(message) if message.hop == "proxy" else "",
+        "hex": [frame.hex() for frame in message.frames],
+        "decoded": _for_json(content.fields),
+    }
+
+
+def _for_json(value: object) -> object:
+    if isinstance(value, Mapping):
+        return {printable(key): _for_json(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_for_json(item) for item in value]
+    if value is None or isinstance(value, bool | int | str) or (isinstance(value, float) and abs(value) < 1e300):
+        return value
+    return printable(value)
+
+
+# JUnit.
+
+
+def xml_text(text: str) -> str:
+    """Return text for an element or attribute of XML. Characters that XML does not allow become `?`."""
+    return escape(_NOT_XML.sub("?", text))
+
+
+def junit(reports: Iterable[tuple[str, Report]]) -> str:
+    """Return reports as JUnit XML, each with the name of its group.
+
+    A broken rule becomes a failure. A rule without a verdict becomes an error.
+    """
+    lines = ['<?xml version="1.0" encoding="UTF-8"?>', "<testsuites>"]
+    for group, report in reports:
+        name, troubles = xml_text(f"{group} {report.kind}".strip()), int(bool(report.trouble))
+        counts = f'tests="{len(report.verdicts) + troubles}" failures="{report.count("wrong")}"'
+        counts += f' errors="{report.count("no verdict") + troubles}" skipped="{report.count("not reached")}"'
+        lines.append(f'<testsuite name="{name}" {counts} time="{report.seconds:g}">')
+        lines += [_case(verdict, report, name) for verdict in report.verdicts]
+        if report.trouble:
+            error = f'<error message="{xml_text(report.trouble)}"></error>'
+            lines.append(f'<testcase classname="{name}" name="{report.kind}">{error}</testcase>')
+        lines.append("</testsuite>")
+    return "\n".join([*lines, "</testsuites>", ""])
+
+
+def _case(verdict: AnyVerdict, report: Report, suite: str) -> str:
+    tag = {"wrong": "failure", "no verdict": "error", "not reached": "skipped"}.get(verdict.result, "")
+    words = xml_text(_explanation(verdict, report))
+    inner = f'<{tag} message="{xml_text(verdict.cause)}">{words}</{tag}>' if tag else ""
+    inner = f"<system-out>{words}</system-out>" if not tag and words else inner
+    return f'<testcase classname="{suite}" name="{xml_text(f"{verdict.rule} {verdict.title}")}">{inner}</testcase>'
+
+
+def _explanation(verdict: AnyVerdict, report: Report) -> str:
+    return "\n".join(verdict_lines(verdict, report)) if verdict.cause or verdict.checked else ""
+
+
+# Points.
+
+
+def read_weights(path: str | None) -> dict[str, float]:
+    """Read the points for each rule from a TOML file; without a file, each rule has 1 point. Raise `FormatError` if
+    the file cannot be used."""
+    if path is None:
+        return dict.fromkeys(EVERY_RULE, 1.0)
+    if path == "course" and not Path(path).is_file():
+        return {f"P{number}": points for points, numbers in COURSE_POINTS for number in numbers}
+    try:
+        file = read_toml_file(Path(path), WEIGHTS_BYTES_MAX)
+        found: dict[str, float] = file.convert(dict[str, Annotated[float, msgspec.Meta(ge=0, le=POINTS_MAX)]])
+        numbers = [rule.upper() for rule in found]
+        unknown = [rule for rule in found if rule.upper() not in EVERY_RULE]
+        twice = [rule for rule in found if numbers.count(rule.upper()) > 1]
+        lacking = N_("There is no rule {rule}: see `coreto check list`.")
+        file.refuse([((rule,), _(lacking, rule=printable(rule))) for rule in unknown])
+        file.refuse([((rule,), _("this rule has points twice")) for rule in twice[1:]])
+    except TomlError as error:
+        raise FormatError(str(error)) from None
+    if not any(found.values()):
+        raise FormatError(_("{file} gives no rule any points. Write a line for each rule, such as: C6 = 2", file=path))
+    return dict(zip(numbers, found.values(), strict=True))
+
+
+def gradescope(report: Report, weights: Mapping[str, float]) -> str:
+    """Return a report in the format of Gradescope's results.json.
+
+    A rule that was not judged gets no score. Gradescope rejects such a file unless it has a total, so the total is that
+    of the other rules, and the output says so.
+    """
+    verdicts: Sequence[AnyVerdict] = report.verdicts
+    tests = [_graded(verdict, report, weights[verdict.rule]) for verdict in verdicts if verdict.rule in weights]
+    grade = grade_of({verdict.rule: verdict.result for verdict in verdicts}, weights)
+    data: dict[str, Any] = {"score": grade.certain, "tests": tests, "execution_time": report.seconds}
+    if report.trouble or grade.open or not verdicts:
+        warning = _("This score is incomplete: not every rule got a verdict. A person must look at this submission.")
+        data["output"] = f"{warning}\n{report.trouble}".strip()
+    return msgspec.json.format(msgspec.json.encode(data)).decode()
+
+
+def _graded(verdict: AnyVerdict, report: Report, points: float) -> dict[str, Any]:
+    passed = PASSED.get(verdict.result)
+    score = {} if passed is None else {"score": points if passed else 0.0, "status": "passed" if passed else "failed"}
+    output = _explanation(verdict, report)
+    return {"number": verdict.rule, "name": verdict.title, "max_score": points, "output": output, **score}

@@ -1,0 +1,144 @@
+"""The results of a class together with the teacher's decisions, and the files that are written from both."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from coreto.texts import ExplainedError, _
+from coreto.tools.capture.corrections import Corrections
+from coreto.tools.check.classes.decisions import (
+    FILE,
+    Choice,
+    Decision,
+    RowCorrection,
+    add_decisions,
+    corrections_with_lines,
+    one_line,
+    read_decisions,
+    read_row_corrections,
+)
+from coreto.tools.check.classes.group import Group
+from coreto.tools.check.reports import pages, tables
+from coreto.tools.check.reports.formats import write_file
+from coreto.tools.check.system import record
+from coreto.tools.check.system.report import judge
+from coreto.tools.compose.folders import listed
+
+INDEX, TABLE = "index.html", "table.csv"
+
+
+class Outputs(msgspec.Struct, frozen=True, kw_only=True):
+    """Where and how the results of a class are written."""
+
+    folder: Path
+    weights: Mapping[str, float]
+    excel: bool = False
+    older: bool = False
+    files: Mapping[str, Path] = {}
+    """Further files, by their kind: `csv`, `html` or `junit`."""
+
+
+class Gradebook:
+    """The file is the only place of the decisions, so a teacher may edit it at any time."""
+
+    def __init__(self, checked: Sequence[Group], outputs: Outputs) -> None:
+        """Raise `DecisionsError` if the file of decisions cannot be used."""
+        self.outputs = outputs
+        self.path = outputs.folder / FILE
+        self._recorded = checked
+        self._corrected: dict[str, tuple[Corrections, Group]] = {}
+        self._written: dict[str, Group] = {}
+        self.read()
+
+    def read(self) -> None:
+        """Bring `groups` up to date with the file; raise `DecisionsError` if that cannot be used."""
+        self._decisions = read_decisions(self.path)
+        self._correction_lines = corrections_with_lines(self.path)
+        corrections = read_row_corrections(self.path)
+        self._checked = [self._with(group, corrections.get(one_line(group.name))) for group in self._recorded]
+        self.groups = [group.decided(self._decisions.get(one_line(group.name), {})) for group in self._checked]
+
+    def decide(self, name: str, result: Choice, remarks: Mapping[str, str]) -> None:
+        """Save a decision about the rules in `remarks`. Raise `KeyError` if there is no such group or rule, and
+        `DecisionsError` if it cannot be saved."""
+        group = {group.name: group for group in self._checked}[name]
+        checked = {verdict.rule: verdict.result for verdict in (*group.verdicts(), *group.untried)}
+        add_decisions(
+            self.path, [Decision(name, rule, result, remarks[rule], checked[rule], group.hand_in) for rule in remarks]
+        )
+        self.read()
+
+    def correct(self, name: str, key: str, meaning: str | None) -> None:
+        """Save what a row of the reading means, or with None take that back. The errors are those of `decide`."""
+        system = {group.name: group.system for group in self._checked}[name]
+        if system is None or meaning not in {row.key: (None, *row.choices) for row in system.reading}[key]:
+            raise KeyError(meaning)
+        add_decisions(self.path, [RowCorrection(name, key, meaning)])
+        self.read()
+
+    def _with(self, group: Group, corrections: Corrections | None) -> Group:
+        if corrections is None:
+            return group
+        if group.name not in self._corrected or self._corrected[group.name][0] != corrections:
+            self._corrected[group.name] = corrections, self._judged_again(group, corrections)
+        return self._corrected[group.name][1]
+
+    def _judged_again(self, group: Group, corrections: Corrections) -> Group:
+        """A verdict that changes loses its picture: drawing needs the whole replay, and the teacher is waiting."""
+        if group.system is None:
+            return group
+        try:
+            saved = record.read_record((self.outputs.folder / group.page).with_name(record.FILE))
+        except ExplainedError as error:
+            return replace(group, notes=(*group.notes, _("Your corrections were not applied. {reason}", reason=error)))
+        report = judge(saved, teacher=corrections)
+        changed = {verdict.rule for verdict in group.system.verdicts if verdict not in report.verdicts}
+        pictures = {rule: svg for rule, svg in group.system.pictures.items() if rule not in changed}
+        notes = tuple(note for note in group.notes if note.partition(":")[0] not in changed)
+        return replace(group, system=replace(report, pictures=pictures), notes=notes)
+
+    def unused(self) -> Iterator[str]:
+        """Yield a sentence if the file has decisions that belong to no verdict of this class, and one for each
+        correction that belongs to no row."""
+        there = {(one_line(group.name), one.rule) for group in self.groups for one in group.verdicts()}
+        pairs = [(name, rule) for name, own in self._decisions.items() for rule in own if (name, rule) not in there]
+        if pairs:
+            names = listed([f"{name} {rule}" for name, rule in pairs])
+            yield _("These decisions match no group and rule of this check, and stay in {file}: {names}.",
+                    file=self.path, names=names)  # fmt: skip
+        systems = {one_line(group.name): group.system for group in self.groups}
+        for line, entry in self._correction_lines:
+            if (system := systems.get(entry.group)) is None:
+                yield f"{self.path}:{line}: " + _("no group with this name has a system in this check.")
+            elif {entry.row, f"{entry.row}/"}.intersection(system.unmatched):
+                what = _("the reading has no such row, or the row cannot have this meaning")
+                yield f"{self.path}:{line}: {what}."
+
+    def csv(self) -> str:
+        return tables.folder_csv(self.groups, self.outputs.weights, excel=self.outputs.excel, older=self.outputs.older)
+
+    def write_pages(self) -> None:
+        """Write the page of each group whose results have changed; raise `FormatError` if that fails."""
+        for group in self.groups:
+            if group.page and self._written.get(group.name) != group:
+                write_file(self.outputs.folder / group.page, pages.group_page(group, self.outputs.weights))
+                self._written[group.name] = group
+
+    def write(self, tell: Callable[[str], None] | None = None) -> None:
+        """Write all files; raise `FormatError` if that fails. A table comes last: a spreadsheet may have locked it."""
+        folder, weights = self.outputs.folder, self.outputs.weights
+        self.write_pages()
+        write_file(folder / INDEX, pages.index_page(self.groups, weights))
+        makers: dict[str, Callable[[], str]] = {
+            "html": lambda: pages.folder_page(self.groups, weights),
+            "junit": lambda: tables.folder_junit(self.groups),
+            "csv": self.csv,
+        }
+        for kind, make in makers.items():
+            if kind in self.outputs.files:
+                write_file(self.outputs.files[kind], make(), tell)
+        write_file(folder / TABLE, self.csv())

@@ -1,0 +1,66 @@
+"""Describes the rules, for `coreto check list` and for the manual."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from coreto.texts import N_, _
+from coreto.tools.check.editions import Edition
+from coreto.tools.check.programs.report import RULES
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.tools.check.rules.rule import AnyRule, Result, due_rules, parts_of
+from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
+
+FAMILIES = {"C": N_("Clients"), "S": N_("Servers"), "R": N_("References"), "P": N_("Whole systems")}
+
+
+class Description(msgspec.Struct, frozen=True):
+    """A rule in the reader's language."""
+
+    rule: str
+    title: str
+    part: str
+    why: str
+    do: str
+    example: str
+    result: Result
+    demands: list[str]
+
+
+def describe(for_programs: Edition, for_systems: Sequence[Edition], number: str = "") -> list[Description]:
+    """Describe the rules that apply in these editions; or the one with this number, whether it applies or not."""
+    due: list[tuple[Edition, Sequence[AnyRule]]]
+    due = [(for_programs, due_rules(rules, for_programs)) for kind, rules in RULES.items() if kind != "pair"]
+    due += [(edition, due_rules(SYSTEM_RULES.values(), edition)) for edition in for_systems]
+    found = []
+    for rule in EVERY_RULE.values():
+        having = [edition for edition, rules in due if rule in rules]
+        if rule.number == number or (having and not number):
+            usual = for_systems[-1] if rule.number.startswith("P") else for_programs
+            found.append(_description(rule, having, having[-1] if having else usual))
+    return found
+
+
+def _description(rule: AnyRule, having: Sequence[Edition], last: Edition) -> Description:
+    demands = [edition.cite(demand) for edition in having for demand in rule.demands if demand in edition.demands]
+    why, do = (_(text) if text else "" for text in (rule.why, rule.do))
+    part = parts_of(rule.demands, last)
+    return Description(rule.number, _(rule.title), part, why, do, rule.example, rule.result, demands)
+
+
+def list_lines(rules: Sequence[Description]) -> Iterator[str]:
+    for letter, heading in FAMILIES.items():
+        if lines := [f"  {one.rule:<4}{one.title}" for one in rules if one.rule.startswith(letter)]:
+            yield from (_(heading), *lines, "")
+    yield _("Why, how and an example: coreto check list C6")
+
+
+def rule_lines(rule: Description) -> Iterator[str]:
+    yield f"{rule.rule}  {rule.title}"
+    yield from (f"    {line}" for line in rule.demands or [rule.part])
+    if rule.why:
+        yield from ("", f"    {rule.why}", "    " + _("Fix:") + f" {rule.do}")
+    if rule.example:
+        yield from ("", *(f"        {line}" for line in rule.example.splitlines()))

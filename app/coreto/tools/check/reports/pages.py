@@ -1,0 +1,280 @@
+"""Writes reports as HTML: a verdict, the report on a program or a system, a group, and the table of a class."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from html import escape
+from importlib import resources
+from urllib.parse import quote
+
+from coreto.texts import N_, _
+from coreto.texts.html_page import html_start
+from coreto.tools.check.classes.grades import Grade
+from coreto.tools.check.classes.group import Group, Report
+from coreto.tools.check.reports import reading, tables
+from coreto.tools.check.reports.drawing import picture_of_verdict
+from coreto.tools.check.reports.text_report import (
+    PROPOSAL,
+    SHOWN,
+    decided,
+    evidence_lines,
+    headline,
+    helps,
+    moment,
+    summary,
+    trouble_lines,
+)
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.tools.check.rules.rule import MARKS, RESULTS, AnyVerdict
+from coreto.tools.check.system.report import ReadingRow, SystemReport
+
+REPLAY = "replay.jsonl"
+_SECTIONS = (
+    (N_("What to fix"), ("wrong",)),
+    (N_("Worth a look, and no points are lost"), ("fragile", "differs")),
+    (N_("What the check could not decide"), ("no verdict", "not reached")),
+    (N_("What works"), ("ok",)),
+)
+
+Card = Callable[[AnyVerdict, Report | None], str]
+"""Writes a verdict. The report is None for a rule of something that could not be run."""
+
+
+def style_sheet() -> str:
+    return resources.files(__package__).joinpath("style.css").read_text("utf-8")
+
+
+def document(title: str, body: str, head: str = "") -> str:
+    """Return a whole page. Unless `head` names other files, it needs none."""
+    return html_start(title, head or f"<style>{style_sheet()}</style>") + f"{body}\n"
+
+
+def report_page(report: Report) -> str:
+    title = f"coreto check {report.kind}"
+    return document(title, tag("h1", title) + "".join(_report(report, anchored_card)))
+
+
+def group_page(group: Group, weights: tables.Weights | None = None) -> str:
+    """Return a page that names no other group. Without `weights`, it has no points."""
+    return document(group.name, _group_heading(group, weights) + group_body(group, anchored_card))
+
+
+def index_page(groups: Sequence[Group], weights: tables.Weights) -> str:
+    """Return the table, with a link to each group's page."""
+    table = class_table(groups, weights, lambda group: quote(group.page))
+    return document(_("The class"), tag("h1", _("The class")) + table + class_notes(groups))
+
+
+def folder_page(groups: Sequence[Group], weights: tables.Weights) -> str:
+    """Return one document: the table, then every report."""
+    parts = [tag("h1", _("The class")), class_table(groups, weights, lambda _group: ""), class_notes(groups)]
+    parts += [_group_heading(group, weights) + group_body(group, card) for group in groups]
+    return document(_("The class"), "".join(parts))
+
+
+# A verdict.
+
+
+def card(
+    verdict: AnyVerdict,
+    report: Report | None,
+    *,
+    attributes: str = "",
+    form: str = "",
+    embed: Callable[[str], str] = str,
+) -> str:
+    """Return a verdict with its cause, its evidence, its picture and its fix. `form` is HTML for its end, and `embed`
+    turns an SVG document into HTML."""
+    rule = EVERY_RULE[verdict.rule]
+    words = [
+        tag("p", decided(verdict), "teacher"),
+        tag("p", verdict.remark and f"“{verdict.remark}”", "teacher remark"),
+    ]
+    needed = [one for one in report.verdicts if one.rule in verdict.needs] if report else []
+    words += [tag("p", verdict.cause), *(tag("p", f"{one.rule} ({one.title}): {one.cause}") for one in needed)]
+    words += [tag("p", verdict.demand, "soft")]
+    labelled = helps(verdict, report) if report else []
+    if verdict.result in SHOWN and rule.why:
+        labelled.insert(len(verdict.findings), (_("Why it matters:"), _(rule.why)))
+    words += [f"<p>{tag('b', label)} {escape(text)}</p>" for label, text in labelled]
+    words += [block(rule.example.splitlines()) if verdict.result in SHOWN else ""]
+    if evidence := block(evidence_lines(verdict)):
+        words += [tag("p", _("What the check saw:"), "soft"), evidence]
+    picture = picture_of_verdict(verdict, report) if report else ""
+    figure = f"<figure>{embed(picture)}</figure>" if picture else ""
+    is_open = verdict.result != "ok" or verdict.checked
+    number = tag("b", f"{MARKS[verdict.result]}{'*' if verdict.checked else ''} {verdict.rule}")
+    return (
+        f'<details class="{_class(verdict)}"{" open" if is_open else ""}{attributes}>'
+        f"<summary>{number} {escape(headline(verdict))}{tag('span', verdict.part, 'soft')}</summary>"
+        f'<div class="sides"><div>{"".join(words)}</div>{figure}</div>{form}</details>'
+    )
+
+
+def anchored_card(verdict: AnyVerdict, report: Report | None) -> str:
+    return card(verdict, report, attributes=f' id="{verdict.rule}"')
+
+
+# A group.
+
+
+def grade_sentence(grade: Grade | None) -> str:
+    if grade is None:
+        return ""
+    certain, total = tables.number_text(grade.certain), tables.number_text(grade.total)
+    if not grade.open:
+        return _("Proposed points: {points} of {total}.", points=certain, total=total)
+    more = tables.number_text(grade.possible - grade.certain)
+    return _(
+        "Proposed points: {points} of {total}, and {more} more for the teacher to decide.",
+        points=certain,
+        total=total,
+        more=more,
+    )
+
+
+def group_body(group: Group, write: Card, *, with_untried: bool = False) -> str:
+    """`with_untried` also shows the rules that could not be tried, and that the teacher has not decided."""
+    reports = group.every_report()
+    told = [text for report in reports for text in (report.trouble, *(one.cause for one in report.verdicts)) if text]
+    parts = [tag("p", note) for note in group.notes if not any(" ".join(text.split()) in note for text in told)]
+    for report in reports:
+        parts += [tag("h1", report.kind) if group.reports else "", *_report(report, write)]
+    parts += [write(verdict, None) for verdict in group.untried if with_untried or verdict.checked]
+    return "".join(parts)
+
+
+def _group_heading(group: Group, weights: tables.Weights | None) -> str:
+    grade = tag("b", grade_sentence(group.grade(weights))) if weights else ""
+    return f"{tag('h1', group.name)}<p>{grade} {escape(_(PROPOSAL))}</p>{_reading(group.system)}"
+
+
+def _reading(report: SystemReport | None) -> str:
+    if report is None or not report.reading:
+        return ""
+    table = reading_table(report.reading, lambda row: tag("code", reading.offered_line(row)))
+    return tag("h2", _("What Coreto understood")) + table + own_corrections(report) + tag("p", reading.how_to_correct())
+
+
+def reading_table(rows: Iterable[ReadingRow], correction: Callable[[ReadingRow], str]) -> str:
+    """`correction` returns the HTML with which a person corrects a row. Rows in doubt come first."""
+    heads = (_("message or container"), _("example"), _("taken for"), _("to correct it"))
+    lines = [
+        f'<tr class="basis-{row.basis}"><td>{tag("b", reading.name_of(row))} {tag("span", reading.way_of(row), "soft")}'
+        f"<td>{tag('code', reading.example_of(row))}"
+        f"<td>{tag('b', reading.meaning_text(row, row.meaning))} {tag('div', _(reading.BASES[row.basis]), 'soft')}"
+        f"<td>{correction(row)}"
+        for row in sorted(rows, key=lambda row: row.basis == "shown")
+    ]
+    table = f"<table><thead><tr>{''.join(tag('th', head) for head in heads)}<tbody>{''.join(lines)}</table>"
+    return f'<div class="reading" tabindex="0">{table}</div>'
+
+
+def own_corrections(report: SystemReport) -> str:
+    lines = "; ".join(report.corrections)
+    return tag("p", lines and _("The group corrected the reading itself: {lines}", lines=lines), "notice")
+
+
+def _report(report: Report, write: Card) -> Iterator[str]:
+    yield tag("p", summary(report))
+    if report.trouble:
+        yield block(trouble_lines(report))
+        return
+    if isinstance(report, SystemReport):
+        yield from (tag("p", remark) for remark in report.remarks)
+        yield tag("h2", _("What stopped, and when")) + stops(report) if report.stops else ""
+    for heading, results in _SECTIONS:
+        if cards := [write(one, report) for result in results for one in report.verdicts if one.result == result]:
+            yield from (tag("h2", _(heading)), *cards)
+    if isinstance(report, SystemReport):
+        yield from _system_end(report)
+    elif report.in_force:
+        yield tag("p", _("Limits during the check: {limits}.", limits=", ".join(report.in_force)))
+
+
+def stops(report: SystemReport) -> str:
+    return "".join(
+        f'<div class="stop">{tag("b", moment(stop.time))} {escape(stop.text)}{block(stop.lines)}</div>'
+        for stop in report.stops
+    )
+
+
+def _system_end(report: SystemReport) -> Iterator[str]:
+    if report.findings:
+        yield tag("h2", _("What the tap found"))
+        yield from (tag("p", finding) for finding in report.findings)
+    if report.beyond:
+        yield tag("h2", _("Beyond the assignment, and in no grade"))
+        yield from (tag("p", line) for line in report.beyond)
+    yield tag("h2", _("What happened"))
+    yield block(f"{moment(time)}  {what}" for time, what in report.events)
+    replay = _("To see every message, run this in the folder of this page. The times above count from its beginning.")
+    yield tag("p", replay) + block([f"coreto open {REPLAY}"])
+
+
+# A class.
+
+
+def class_table(groups: Sequence[Group], weights: tables.Weights, link: Callable[[Group], str]) -> str:
+    """Return the points and results of all groups. Programs and systems get a table each, so that both fit a laptop's
+    screen. `link` gives the address of a group's page, or an empty string."""
+    rules = tables.rules_in(groups)
+    of_systems = [rule for rule in rules if rule.startswith("P")]
+    of_programs = [rule for rule in rules if rule not in of_systems]
+    parts = [_table(groups, of_systems or of_programs, weights, link)]
+    if of_systems and of_programs:
+        parts.append(_table([group for group in groups if group.reports], of_programs, weights, link))
+    legend = "".join(tag("li", line) for line in (*tables.legend(groups), _(PROPOSAL)))
+    return f'{"".join(parts)}<ul class="legend">{legend}</ul>'
+
+
+def class_notes(groups: Sequence[Group]) -> str:
+    notes = [f"<li>{tag('b', group.name)}: {escape(note)}" for group in groups for note in tables.remarks(group)]
+    return "".join(tag("p", line) for line in tables.subject_lines(groups)) + f"<ul>{''.join(notes)}</ul>"
+
+
+def _table(groups: Sequence[Group], rules: Sequence[str], weights: tables.Weights, link: Callable[[Group], str]) -> str:
+    heads = [f'<th scope="col">{escape(head)}' for head in (_("group"), _("points"), _("wrong"), _("to decide"))]
+    heads += [
+        f'<th scope="col" class="rule"><abbr title="{escape(_(EVERY_RULE[rule].title))}">{rule}</abbr>'
+        for rule in rules
+    ]
+    rows, unjudged = [], escape(_("not judged"))
+    for group in groups:
+        grade, address = group.grade(weights), link(group)
+        verdicts = {verdict.rule: verdict for verdict in group.verdicts()}
+        name = f'<a href="{escape(address)}">{escape(group.name)}</a>' if address else escape(group.name)
+        numbers = (tag("b", tables.points_text(grade)), group.count("wrong"), len(grade.open)) if grade else ()
+        cells = "".join(f"<td>{number}" for number in numbers) or f'<td colspan="3" class="soft">{unjudged}'
+        cells += "".join(_cell(verdicts.get(rule), address) for rule in rules)
+        rows.append(f'<tr><th scope="row" title="{escape(group.name)}">{name}{cells}')
+    title = escape(_("The class"))
+    table = f"<table><thead><tr>{''.join(heads)}<tbody>{''.join(rows)}</table>"
+    return f'<div class="wide" role="region" aria-label="{title}" tabindex="0">{table}</div>'
+
+
+def _cell(verdict: AnyVerdict | None, address: str) -> str:
+    if verdict is None:
+        return '<td class="mark">'
+    hint = escape(f"{verdict.rule} {verdict.title}: {decided(verdict) or _(RESULTS[verdict.result])}")
+    mark = MARKS[verdict.result] + ("*" if verdict.checked else "")
+    # A keyboard would need a thousand steps to get past the table.
+    mark = f'<a href="{escape(address)}#{verdict.rule}" tabindex="-1">{mark}</a>' if address else mark
+    return f'<td class="mark {_class(verdict)}{" decided" if verdict.checked else ""}" title="{hint}">{mark}'
+
+
+# Elements.
+
+
+def tag(name: str, text: str, kind: str = "") -> str:
+    """Return an element with this text and class, or nothing if there is no text."""
+    attributes = f' class="{kind}"' if kind else ""
+    return f"<{name}{attributes}>{escape(text)}</{name}>" if text else ""
+
+
+def block(lines: Iterable[str]) -> str:
+    return tag("pre", "\n".join(lines))
+
+
+def _class(verdict: AnyVerdict) -> str:
+    return verdict.result.replace(" ", "-")

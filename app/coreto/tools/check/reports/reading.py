@@ -1,0 +1,97 @@
+"""The words for the reading of a system, in text and on pages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coreto.texts import N_, _
+from coreto.tools.check.system.reading import Basis, correction_line
+from coreto.tools.check.system.report import ReadingRow, SystemReport
+from coreto.wire.names import printable
+
+NAME_MAX, EXAMPLE_MAX = 40, 110
+
+BASES: dict[Basis, str] = {
+    "shown": N_("shown by behaviour"),
+    "guessed": N_("a guess"),
+    "unknown": N_("not understood"),
+    "group": N_("set by the group"),
+    "teacher": N_("set by the teacher"),
+}
+_MEANINGS = {
+    "login": N_("login"),
+    "users": N_("list of users"),
+    "list": N_("list of channels"),
+    "create": N_("new channel"),
+    "publish": N_("request to publish"),
+    "direct": N_("direct message"),
+    "post": N_("publication"),
+    "rank": N_("request for a rank"),
+    "servers": N_("list of servers"),
+    "heartbeat": N_("heartbeat"),
+    "time": N_("request for the time"),
+    "election": N_("call to an election"),
+    "announcement": N_("coordinator announced"),
+    "copy": N_("replication"),
+    "success": N_("success"),
+    "refusal": N_("refusal"),
+    "client": N_("client"),
+    "server": N_("server"),
+    "reference": N_("reference"),
+    "unknown": N_("something else"),
+    "": N_("something else"),
+}
+
+
+def name_of(row: ReadingRow) -> str:
+    setting, _slash, name = row.key.partition("/")
+    name = printable(name, NAME_MAX)
+    return {"lamport": _("logical clock"), "replies": _("reply {status}", status=name)}.get(setting, name)
+
+
+def way_of(row: ReadingRow) -> str:
+    return f"{row.senders} → {row.receivers}" if row.senders and row.key != "lamport/" else ""
+
+
+def example_of(row: ReadingRow) -> str:
+    if row.example is None:
+        return ""
+    return (f"[{row.example.topic}] " if row.example.topic else "") + (row.example.content or row.example.hex)
+
+
+def meaning_text(row: ReadingRow, meaning: str) -> str:
+    if row.key == "lamport/":
+        return _("field {name}", name=printable(meaning, NAME_MAX)) if meaning else _("no field")
+    return _(_MEANINGS[meaning]) if meaning in _MEANINGS else meaning
+
+
+def offered_line(row: ReadingRow) -> str:
+    """Return the line that sets a row, with its other values in a comment."""
+    others = ", ".join(printable(one, NAME_MAX) for one in row.choices if one not in ("", row.meaning))
+    return correction_line(row.key, row.meaning) + (f"  # {others}" if others else "") if row.choices else ""
+
+
+def how_to_correct() -> str:
+    return _(
+        "To correct a row, save [tap] and the row's line as check.toml in the folder of results, and check that "
+        "folder. That needs no containers. Add the same lines to your project's check.toml before you hand it in."
+    )
+
+
+def reading_lines(report: SystemReport) -> Iterator[str]:
+    """The page has an example and a line for every row; the text only for those in doubt."""
+    rows = [row for row in report.reading if row.example or row.basis != "shown"]
+    if not rows:
+        return
+    yield _("What Coreto understood")
+    cells = [(name_of(row), meaning_text(row, row.meaning), _(BASES[row.basis])) for row in rows]
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    for row, own in zip(rows, cells, strict=True):
+        yield "  ".join(["", *map(str.ljust, own, widths), way_of(row)]).rstrip()
+        if row.example and row.basis != "shown":
+            yield f"      {printable(example_of(row), EXAMPLE_MAX)}"
+    if lines := [offered_line(row) for row in rows if row.basis in ("guessed", "unknown")]:
+        yield from ("", how_to_correct(), *(f"      {line}" for line in ("[tap]", *lines)))
+    else:
+        yield _("If a row is wrong, the page has the line that corrects it.")
+    yield ""

@@ -1,0 +1,208 @@
+"""Writes the results of a class: as text, CSV, JSON and JUnit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from coreto.output.control_characters import visible, width
+from coreto.output.spreadsheet import table_csv
+from coreto.texts import N_, _, language
+from coreto.tools.check.classes.grades import Grade, grade_of
+from coreto.tools.check.classes.group import Group
+from coreto.tools.check.programs.report import CheckReport
+from coreto.tools.check.reports.formats import junit, report_data
+from coreto.tools.check.reports.text_report import PROPOSAL
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.tools.check.rules.rule import MARKS, PASSED, RESULTS
+
+SUBJECT_SHARE = 1 / 3
+"""A rule is a subject for a lesson if at least this share of the groups with a verdict on it broke it."""
+SUBJECT_GROUPS = 2
+NAME_COLUMNS = 24
+RULES_SHOWN = 5
+"""Maximum rules with the same result in a line of the text table."""
+
+Weights = Mapping[str, float]
+Cell = str | float | None
+
+
+def _numbers(**last: int) -> frozenset[str]:
+    return frozenset(f"{letter}{number + 1}" for letter, count in last.items() for number in range(count))
+
+
+FIRST_RULES, OLDER_FIRST_RULES = _numbers(C=17, S=13, R=4, P=33), _numbers(C=16, S=13, R=4)
+"""The rules whose CSV columns come before `wrong`. Scripts count columns, so every later rule is appended."""
+_HEADS = {
+    "group": N_("group"),
+    "wrong": N_("wrong"),
+    "fragile": N_("fragile"),
+    "points": N_("points"),
+    "note": N_("remarks"),
+    "points_min": N_("certain points"),
+    "points_max": N_("possible points"),
+    "points_total": N_("out of"),
+    "open": N_("to decide"),
+    "teacher": N_("decided by the teacher"),
+}
+
+
+def folder_lines(groups: Sequence[Group], weights: Weights) -> Iterator[str]:
+    """Yield the table of all groups, their remarks, and the rules that many groups broke."""
+    rows = [(_("group"), _("points"), _("rules that are not ok"))]
+    rows += [(_shortened(group.name), points_text(group.grade(weights)), _not_ok(group)) for group in groups]
+    widths = [max(width(row[column]) for row in rows) for column in range(2)]
+    for row in rows:
+        padded = (cell + " " * (size - width(cell)) for cell, size in zip(row, widths, strict=False))
+        yield "  ".join([*padded, row[-1]]).rstrip()
+    yield ""
+    if lines := list(legend(groups)):
+        yield from (*lines, "")
+    for group in groups:
+        yield from (f"{group.name}: {note}" for note in remarks(group))
+    yield from subject_lines(groups)
+    yield _(PROPOSAL)
+
+
+def points_text(grade: Grade | None) -> str:
+    """Return a grade such as `21 / 30`, or with its range."""
+    if grade is None:
+        return ""
+    span = f"{number_text(grade.certain)}\u2013{number_text(grade.possible)}"
+    return f"{span if grade.open else number_text(grade.certain)} / {number_text(grade.total)}"
+
+
+def number_text(number: float) -> str:
+    return f"{number:.10g}".replace(".", "," if language() == "pt" else ".")
+
+
+def subjects(groups: Sequence[Group]) -> list[tuple[str, int, int]]:
+    """Return the rules that many groups broke, most frequent first: each with the number of groups that broke it, and
+    of those that got a verdict on it."""
+    found, every = [], [group.results() for group in groups]
+    for rule in rules_in(groups):
+        results = [result for own in every if (result := own.get(rule)) in PASSED]
+        if results.count("wrong") >= max(SUBJECT_GROUPS, SUBJECT_SHARE * len(results)):
+            found.append((rule, results.count("wrong"), len(results)))
+    return sorted(found, key=lambda row: -row[1])
+
+
+def folder_csv(groups: Sequence[Group], weights: Weights, *, excel: bool = False, older: bool = False) -> str:
+    """Return the table as CSV. With `excel` it is for people, and its headings are in their language. `older` gives
+    the columns and the numbers of the first release that had this table."""
+    rules, early = rules_in(groups), OLDER_FIRST_RULES if older else FIRST_RULES
+    name, *totals = _HEADS
+    columns = [name, *(rule for rule in rules if rule in early), *totals, *(one for one in rules if one not in early)]
+    heads = [_(_HEADS[column]) if excel and column in _HEADS else column for column in columns]
+    cells = [_cells(group, weights) | (_older_cells(group, weights) if older else {}) for group in groups]
+    return table_csv([heads, *([row.get(column) for column in columns] for row in cells)], excel=excel)
+
+
+def _cells(group: Group, weights: Weights) -> dict[str, Cell]:
+    decisions = (f"{one.rule} {one.result}: {one.remark}" for one in group.verdicts() if one.checked)
+    cells: dict[str, Cell] = {
+        "group": group.name,
+        **group.results(),
+        "wrong": group.count("wrong"),
+        "fragile": group.count("fragile"),
+        "note": "; ".join(remarks(group)),
+        "teacher": "; ".join(decision.removesuffix(": ") for decision in decisions),
+    }
+    if grade := group.grade(weights):
+        cells |= {"points": grade.points, "points_min": grade.certain, "points_max": grade.possible}
+        cells |= {"points_total": grade.total, "open": " ".join(grade.open)}
+    return cells
+
+
+def _older_cells(group: Group, weights: Weights) -> dict[str, Cell]:
+    """That release had a number in every row, and counted only the rules that it had."""
+    results = {rule: result for rule, result in group.results().items() if rule != "C17"}
+    every = list(results.values())
+    return {"wrong": every.count("wrong"), "fragile": every.count("fragile"),
+            "points": grade_of(results, weights).certain}  # fmt: skip
+
+
+def folder_data(groups: Sequence[Group], weights: Weights) -> dict[str, Any]:
+    rows = [
+        {
+            "group": group.name,
+            "notes": list(group.notes),
+            "reports": [report_data(report) for report in group.reports],
+            "system": group.system and report_data(group.system),
+            "judged": group.is_judged(),
+            "points": grade.points if grade else None,
+            "page": group.page,
+            "grade": msgspec.to_builtins(grade),
+            "decisions": [
+                {"rule": one.rule, "result": one.result, "checked": one.checked, "remark": one.remark}
+                for one in group.verdicts()
+                if one.checked
+            ],
+        }
+        for group, grade in ((group, group.grade(weights)) for group in groups)
+    ]
+    return {"groups": rows, "subjects": [{"rule": rule, "groups": count} for rule, count, _judged in subjects(groups)]}
+
+
+def folder_junit(groups: Sequence[Group]) -> str:
+    """A group of which nothing could be run is a suite with one error."""
+    empty = [group for group in groups if not group.is_whole or not group.every_report()]
+    return junit(
+        [
+            *((group.name, report) for group in groups for report in group.reports),
+            *((group.name, CheckReport("client", 0, trouble=" ".join(group.notes))) for group in empty),
+            *((group.name, group.system) for group in groups if group.system),
+        ]
+    )
+
+
+def legend(groups: Sequence[Group]) -> Iterator[str]:
+    used = {result for group in groups for result in group.results().values()}
+    yield from (f"{MARKS[result]} {_(meaning)}" for result, meaning in RESULTS.items() if result in used)
+    if any(verdict.checked for group in groups for verdict in group.verdicts()):
+        yield "* " + _("decided by the teacher")
+
+
+def remarks(group: Group) -> list[str]:
+    """Return a group's notes, without those that explain a rule which the teacher has since decided."""
+    settled = tuple(f"{verdict.rule}: " for verdict in group.verdicts() if verdict.checked)
+    notes = list(group.notes) if group.is_judged() else [group.summary(), *group.notes[1:]]
+    notes = [note for note in notes if not note.startswith(settled)]
+    if group.system and group.system.corrections:
+        notes.append(_("The group corrected the reading itself: {lines}", lines="; ".join(group.system.corrections)))
+    notes += group.warnings()
+    return notes
+
+
+def subject_lines(groups: Sequence[Group]) -> Iterator[str]:
+    for rule, count, judged in subjects(groups):
+        yield _(
+            "{count} of {groups} groups broke {rule}. A subject for the next lesson: {title}",
+            rule=rule,
+            count=count,
+            groups=judged,
+            title=_(EVERY_RULE[rule].title),
+        )
+
+
+def rules_in(groups: Sequence[Group]) -> list[str]:
+    there = {rule for group in groups for rule in group.results()}
+    return [rule for rule in EVERY_RULE if rule in there]
+
+
+def _not_ok(group: Group) -> str:
+    """List the rules by their result. One that is `ok` is listed only if the teacher says so."""
+    lists = []
+    for result in sorted(RESULTS, key=lambda result: result == "ok"):
+        own = (one for one in group.verdicts() if one.result == result and (result != "ok" or one.checked))
+        if rules := [one.rule + ("*" if one.checked else "") for one in own]:
+            more = f" +{len(rules) - RULES_SHOWN}" if len(rules) > RULES_SHOWN else ""
+            lists.append(f"{MARKS[result]} {' '.join(rules[:RULES_SHOWN])}{more}")
+    return "  ".join(lists)
+
+
+def _shortened(name: str) -> str:
+    shown = visible(name)
+    return shown if len(shown) <= NAME_COLUMNS else shown[: NAME_COLUMNS - 1] + "…"

@@ -1,0 +1,263 @@
+"""Writes the report on a program or a system as text: what stopped, the broken rules, their evidence, and the fix."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgpack
+
+from coreto.texts import N_, _
+from coreto.tools.check.classes.group import Report
+from coreto.tools.check.program_record import Message, body_of
+from coreto.tools.check.programs.report import CheckReport
+from coreto.tools.check.reports.reading import reading_lines
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+from coreto.tools.check.rules.judging import ProgramVerdict
+from coreto.tools.check.rules.rule import MARKS, RESULTS, AnyVerdict, Result
+from coreto.tools.check.system.report import Exhibit, SystemReport
+from coreto.wire.names import printable
+
+SHOWN = ("wrong", "fragile", "differs")
+"""Results that are explained, the worst first."""
+INDENT = "      "
+HEADLINE = 70
+"""Width of a headline in columns."""
+BYTES_SHOWN = 24
+BUSY_SHARE = 0.1
+"""The computer counts as busy if programs waited for a CPU during more than this share of the check."""
+PROPOSAL = N_("The verdicts and points are a proposal: the check makes mistakes, and the teacher gives the grade.")
+
+_COUNTS: dict[Result, str] = {
+    "ok": N_("{count} ok"),
+    "wrong": N_("{count} wrong"),
+    "fragile": N_("{count} fragile"),
+    "differs": N_("{count} done differently"),
+    "not reached": N_("{count} not tested"),
+    "no verdict": N_("{count} without a verdict"),
+}
+
+
+def report_lines(report: Report, journal: str = "") -> Iterator[str]:
+    """Yield the lines of a report. `journal` is the name of the file with the record of the check."""
+    if report.trouble:
+        yield summary(report)
+        yield from (f"{INDENT}{line}" for line in trouble_lines(report))
+        return
+    if isinstance(report, SystemReport):
+        yield from reading_lines(report)
+        yield from _stop_lines(report)
+    for result in SHOWN:
+        for verdict in report.verdicts:
+            if verdict.result == result:
+                yield from verdict_lines(verdict, report, journal)
+                yield ""
+    yield from _open_lines(report)
+    yield from _system_lines(report) if isinstance(report, SystemReport) else _dialect_lines(report)
+    yield summary(report)
+    if isinstance(report, CheckReport):
+        yield from _conditions(report)
+
+
+def summary(report: Report) -> str:
+    if report.trouble:
+        return _("There is no verdict: {reason}", reason=report.trouble)
+    words = []
+    for result in RESULTS:
+        if found := [verdict.rule for verdict in report.verdicts if verdict.result == result]:
+            numbers = f" ({', '.join(found)})" if result != "ok" else ""
+            words.append(_(_COUNTS[result], count=len(found)) + numbers)
+    counts = ", ".join(words) or _("No rule applies to this program in this part of the assignment")
+    if isinstance(report, SystemReport):
+        counts = _("Assignment {edition}: {counts}", edition=report.edition, counts=counts)
+    return f"{counts}. {report.seconds:g} s."
+
+
+def trouble_lines(report: Report) -> tuple[str, ...]:
+    return report.trouble_lines if isinstance(report, SystemReport) else ()
+
+
+def verdict_lines(verdict: AnyVerdict, report: Report, journal: str = "") -> Iterator[str]:
+    """Yield the lines about one rule."""
+    yield f"{MARKS[verdict.result]} {verdict.rule:<4}{headline(verdict):<{HEADLINE}} {verdict.part}".rstrip()
+    demand = verdict.demand if verdict.result == "wrong" else ""
+    yield from (f"{INDENT}{line}" for line in (decided(verdict), verdict.remark, verdict.cause, demand) if line)
+    for lines in (list(evidence_lines(verdict)), _labelled(helps(verdict, report, journal))):
+        if lines:
+            yield ""
+            yield from (f"{INDENT}{line}" for line in lines)
+
+
+def headline(verdict: AnyVerdict) -> str:
+    """A headline that accuses is for what the check has proved."""
+    rule = EVERY_RULE[verdict.rule]
+    is_broken = verdict.result in ("wrong", "fragile") and verdict.checked in (None, "wrong", "fragile")
+    return _(rule.broken if is_broken and rule.broken else rule.title)
+
+
+def decided(verdict: AnyVerdict) -> str:
+    """Return the sentence that marks a result as the teacher's, or an empty string if it is the check's."""
+    if verdict.checked is None:
+        return ""
+    checked = _(RESULTS[verdict.checked])
+    if verdict.result == "ok":
+        return _("The teacher decided: points given. The result before: {result}.", result=checked)
+    return _("The teacher decided: no points. The result before: {result}.", result=checked)
+
+
+def helps(verdict: AnyVerdict, report: Report, journal: str = "") -> list[tuple[str, str]]:
+    """Return what leads from a verdict to its fix, each with a label."""
+    found = [(_("Tap:"), finding) for finding in verdict.findings]
+    if verdict.result in SHOWN:
+        found += [(_("Fix:"), verdict.fix or _(do))] if (do := EVERY_RULE[verdict.rule].do) else []
+        found += [(_("Retry:"), again(report, verdict.rule))] if isinstance(report, CheckReport) else []
+        found += [(_("See:"), f"coreto open {journal}")] if journal else []
+    return found
+
+
+def evidence_lines(verdict: AnyVerdict) -> Iterator[str]:
+    """Yield the messages and other lines that show a verdict. A system's messages come with their bytes only if
+    the rule is about those."""
+    if verdict.messages and isinstance(verdict.messages[0], Message):
+        yield from _field_lines(verdict)
+    for message in verdict.messages:
+        if isinstance(message, Exhibit):
+            topic = f"[{message.topic}] " if message.topic else ""
+            way = f"{moment(message.time)}  {message.sender} → {message.receiver}"
+            yield f"{way}  {topic}{message.content or message.hex}"
+            if message.content and "format" in EVERY_RULE[verdict.rule].demands:
+                yield f"        {message.hex}"
+    yield from verdict.lines
+
+
+def moment(seconds: float) -> str:
+    """Return a time since the start of a system as minutes and seconds."""
+    tenths = max(0, round(seconds * 10))
+    return f"{tenths // 600}:{tenths % 600 / 10:04.1f}"
+
+
+def _labelled(rows: list[tuple[str, str]]) -> list[str]:
+    width = max((len(label) for label, _text in rows), default=0)
+    return [f"{label:<{width}} {text}" for label, text in rows]
+
+
+def _stop_lines(report: SystemReport) -> Iterator[str]:
+    if report.stops:
+        yield _("What stopped, and when")
+        for stop in report.stops:
+            yield f"  {moment(stop.time)}  {stop.text}"
+            yield from (f"{INDENT}    {stop.name} | {line}" for line in stop.lines)
+        yield ""
+
+
+def _open_lines(report: Report) -> Iterator[str]:
+    """Rules that lack a verdict for the same reason share one line."""
+    for result in ("no verdict", "not reached"):
+        alike: dict[str, list[AnyVerdict]] = {}
+        for verdict in report.verdicts:
+            if verdict.result == result:
+                alike.setdefault(verdict.cause, []).append(verdict)
+        for cause, verdicts in alike.items():
+            if len(verdicts) == 1:
+                yield from verdict_lines(verdicts[0], report)
+            else:
+                yield f"{MARKS[result]} {', '.join(verdict.rule for verdict in verdicts)}: {cause}"
+                shown = (line for one in verdicts for line in (*evidence_lines(one), *_labelled(helps(one, report))))
+                yield from (f"{INDENT}{line}" for line in dict.fromkeys(shown))
+            yield ""
+
+
+def _system_lines(report: SystemReport) -> Iterator[str]:
+    if passed := [
+        f"{MARKS['ok']} {one.rule:<4}{one.title}. {one.cause}" for one in report.verdicts if one.result == "ok"
+    ]:
+        yield from (*passed, "")
+    if report.findings:
+        yield from (_("What the tap found"), *(f"  {finding}" for finding in report.findings), "")
+    if report.beyond:
+        yield _("Beyond the assignment, and in no grade")
+        yield from (f"  {line}" for line in report.beyond)
+        yield ""
+    yield from report.remarks
+    yield _(PROPOSAL)
+
+
+def _dialect_lines(report: CheckReport) -> Iterator[str]:
+    if report.dialect:
+        yield _(
+            "The program uses names or formats of its own. With these lines in a file, Coreto can exchange "
+            "messages with it:"
+        )
+        yield ""
+        yield from (f"{INDENT}{line}" for line in report.dialect.splitlines())
+        yield ""
+        yield INDENT + _("Save these lines as ours.toml, then run: coreto up --dialect ours.toml")
+        yield ""
+
+
+def again(report: CheckReport, rule: str) -> str:
+    """Return the command that repeats the check for this rule only."""
+    before, dashes, command = report.command.partition(" -- ")
+    return f"{before} --only {rule} --seed {report.seed}{dashes}{command}"
+
+
+def _field_lines(verdict: ProgramVerdict) -> Iterator[str]:
+    """Yield the messages that led to a verdict, each with the bytes and the value of the field in question."""
+    rows = [(_way(message), _label(message), *_piece(message, verdict.key)) for message in verdict.messages]
+    widths = [max(len(row[column]) for row in rows) for column in range(3)]
+    for place, (way, label, octets, letters, meaning) in enumerate(rows):
+        is_last = place == len(rows) - 1
+        sign = "   <- " + _("here") if is_last and verdict.key else ""
+        yield f"{way:<{widths[0]}}  {label:<{widths[1]}}  {octets:<{widths[2]}}   {meaning}{sign}".rstrip()
+        if is_last and letters.strip():
+            yield f"{'':<{widths[0]}}  {'':<{widths[1]}}  {letters}"
+
+
+def _way(message: Message) -> str:
+    return _("sent") if message.sent else _("got")
+
+
+def _label(message: Message) -> str:
+    content = body_of(message)
+    service = printable(content.service) or "?"
+    if message.hop == "proxy":
+        return _("publication")
+    is_reply = message.sent == (message.program != "client" and message.hop != "reference")
+    return _("reply to {service}", service=service) if is_reply else service
+
+
+def _piece(message: Message, key: str) -> tuple[str, str, str]:
+    """Return a field in three forms: its bytes in hexadecimal, their printable characters, and the decoded value."""
+    raw = message.frames[-1] if message.frames else b""
+    content = body_of(message)
+    value = content.data.get(key, content.fields.get(key))
+    meaning = f'"{key}": {printable(value, 60)}' if key and value is not None else _whole(message)
+    name = msgpack.packb(key) if key else b""
+    place = raw.find(name) if name and content.encoding == "msgpack" else -1
+    piece = raw[:BYTES_SHOWN] if place < 0 else raw[place : place + len(name) + _length(raw[place + len(name) :])]
+    before, after = "… " if place > 0 else "", " …" if len(piece) > BYTES_SHOWN or place < 0 else ""
+    piece = piece[:BYTES_SHOWN]
+    letters = "  ".join(chr(byte) if 32 < byte < 127 else " " for byte in piece)
+    return f"{before}{piece.hex(' ')}{after}", f"{' ' * len(before)}{letters}".rstrip(), meaning
+
+
+def _length(raw: bytes) -> int:
+    """Return how many bytes the first MessagePack value takes."""
+    reader = msgpack.Unpacker(strict_map_key=False)
+    reader.feed(raw)
+    try:
+        reader.skip()
+    except (ValueError, msgpack.UnpackException):
+        return len(raw)
+    return int(reader.tell())
+
+
+def _whole(message: Message) -> str:
+    content = body_of(message)
+    return printable(content.fields, 100) if content.fields else ""
+
+
+def _conditions(report: CheckReport) -> Iterator[str]:
+    if report.in_force:
+        yield _("Limits during the check: {limits}.", limits=", ".join(report.in_force))
+    if report.stalled > BUSY_SHARE * report.seconds:
+        yield _("The machine was busy: programs waited {seconds} s for a processor.", seconds=report.stalled)

@@ -1,0 +1,437 @@
+"""The rules for the requests of clients and bots: their form, their clocks and their order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import groupby, pairwise
+
+from coreto.texts import N_, _
+from coreto.tools.check.dialects import FIELDS, WRITES, outcome_of
+from coreto.tools.check.program_record import Call, Exchange, Message, body_of, is_covered, meaning_of, number_at
+from coreto.tools.check.rules.judging import Finding, NotDueError, NotSeenError
+from coreto.tools.check.rules.rule import Rule
+from coreto.tools.check.rules.screen_rules import C10, C11, C12, C13, C14, C15, COMPLAINT
+from coreto.wire.limits import CLOCK_MAX
+from coreto.wire.names import printable
+from coreto.wire.services import READERS
+
+ROUNDS_TO_ONE_MAX = 6
+"""A bot that sends more rounds in a row to one channel does not choose. Among 8 channels, chance does that 4 times in a
+million."""
+
+
+def _requests(exchange: Exchange) -> list[Message]:
+    found = exchange.messages("broker", sent=True)
+    if not found:
+        raise NotSeenError
+    return found
+
+
+# What each request looks like.
+
+
+def _is_one_map(exchange: Exchange) -> Iterator[Finding]:
+    for message in _requests(exchange):
+        content = body_of(message)
+        if len(message.frames) != 1:
+            yield Finding(_("A request had {count} frames instead of one.", count=len(message.frames)), (message,))
+        elif not content.encoding:
+            yield Finding(_("A request was neither MessagePack nor JSON."), (message,))
+        elif "service" not in content.fields or not isinstance(content.fields.get("data", {}), dict):
+            yield Finding(_("A request was not a map with 'service' and 'data'."), (message,))
+        elif content.encoding == "json":
+            yield Finding(_("A request was in JSON, not in MessagePack."), (message,), demand="format", blocks=False)
+
+
+C1 = Rule(
+    number="C1",
+    demands=("envelope", "format"),
+    title=N_("Each request is one frame: a MessagePack map with 'service' and 'data'"),
+    broken=N_("Your requests have the wrong format."),
+    why=N_("The server of another group can read a request only if both sides agree on its format."),
+    do=N_("send each request as a single frame that contains only the MessagePack map"),
+    example='socket.send(msgpack.packb({"service": "login", "data": {"user": "ana", "timestamp": t, "clock": 1}}))',
+    judge=_is_one_map,
+)
+
+
+def _names_fields(exchange: Exchange) -> Iterator[Finding]:
+    requests = _requests(exchange)
+    used = {body_of(message).service for message in requests}
+    for message in requests:
+        service, meant = body_of(message).service, _service(message)
+        if meant in FIELDS and meant not in used:
+            sentence = _("The assignment calls this service '{right}', not '{service}'.", right=meant,
+                         service=printable(service))  # fmt: skip
+            yield Finding(sentence, (message,), "service")
+        elif service not in READERS:
+            sentence = _("The assignment has no service '{service}': the servers of other groups do not know it.",
+                         service=printable(service))  # fmt: skip
+            yield Finding(sentence, (message,), "service", "differs")
+        yield from _field_problems(message)
+
+
+def _field_problems(message: Message) -> Iterator[Finding]:
+    service, data = body_of(message).service, body_of(message).data
+    for field in FIELDS.get(service, ()):
+        if field not in data:
+            there = ", ".join(f"'{printable(key)}'" for key in data) or _("none")
+            sentence = _("'{service}' needs the field '{field}'. Fields that you sent: {there}.", service=service,
+                         field=field, there=there)  # fmt: skip
+            yield Finding(sentence, (message,), "data")
+        elif not isinstance(data[field], str):
+            sentence = _("The field '{field}' of '{service}' must be text, but it is {kind}.", field=field,
+                         service=service, kind=type(data[field]).__name__)  # fmt: skip
+            yield Finding(sentence, (message,), field)
+
+
+C2 = Rule(
+    number="C2",
+    demands=("envelope",),
+    title=N_("Services and fields are named as in the assignment; user names, channel names and messages are text"),
+    broken=N_("A service or a field has the wrong name or type."),
+    why=N_("A server looks up the fields by name. It does not find 'username' where it expects 'user'."),
+    do=N_("use the names from the assignment; in C and Java, pack text as strings, not as binary data"),
+    example='{"service": "publish", "data": {"user": "ana", "channel": "geral", "message": "oi", …}}',
+    judge=_names_fields,
+    needs=("C1",),
+)
+
+
+def _stamps(exchange: Exchange) -> Iterator[Finding]:
+    for message in _requests(exchange):
+        content = body_of(message)
+        for field, demand in (("timestamp", "timestamp"), ("clock", "clock-field")):
+            if content.data.get(field) is None:
+                sentence = _(
+                    "The request '{service}' has no '{field}' in 'data'.", service=content.service, field=field
+                )
+                has_clock = any(number_at(body_of(other)) is not None for other in _requests(exchange))
+                yield Finding(sentence, (message,), "data", demand=demand, blocks=not has_clock)
+
+
+C3 = Rule(
+    number="C3",
+    demands=("timestamp", "clock-field"),
+    title=N_("Every request has 'timestamp' and 'clock' in its data"),
+    broken=N_("A request has no timestamp or no logical clock."),
+    why=N_("Without these two values, nobody can put the messages of several machines in order."),
+    do=N_("send every request through one function, and add 'timestamp' and 'clock' there"),
+    example='data["timestamp"] = time.time(); data["clock"] = clock',
+    judge=_stamps,
+    needs=("C1",),
+)
+
+
+def _has_whole_clock(exchange: Exchange) -> Iterator[Finding]:
+    for message in _requests(exchange):
+        value = body_of(message).data.get("clock")
+        number = number_at(body_of(message))
+        if value is not None and (isinstance(value, str | bool) or number is None or not 0 <= number <= CLOCK_MAX):
+            sentence = _(
+                "In a request, 'clock' was {value}.", value=repr(value) if isinstance(value, str) else printable(value)
+            )
+            yield Finding(sentence, (message,), "clock")
+
+
+C4 = Rule(
+    number="C4",
+    demands=("clock-field",),
+    title=N_("The logical clock is a whole number, zero or greater"),
+    broken=N_("Your logical clock is not a whole number."),
+    why=N_(
+        "If a clock value is text or NaN instead of a number, max() fails or returns a wrong result in every program "
+        "that receives it."
+    ),
+    do=N_("start at 0; then only add 1, or take the larger of your own value and the received one"),
+    example="clock = 0",
+    judge=_has_whole_clock,
+    needs=("C3",),
+)
+
+
+def _rises(exchange: Exchange) -> Iterator[Finding]:
+    calls = exchange.calls("broker")
+    pairs = [pair for pair in pairwise(calls) if _is_in_order(*pair)] or list(_next_on_connection(calls))
+    if not pairs:
+        raise NotSeenError
+    for before, after in ((before.asked, after.asked) for before, after in pairs):
+        first, second = number_at(body_of(before)), number_at(body_of(after))
+        if first is not None and second is not None and second <= first:
+            sentence = _(
+                "One request had the clock value {first}, and the next one had {second}.", first=first, second=second
+            )
+            is_repeated = before.withheld and before.frames == after.frames
+            yield Finding(sentence, (before, after), "clock", "differs" if is_repeated else None)
+    # Only the first reply is certainly far ahead. Later, a client that ignores replies may hit their value by chance.
+    for earlier, later in list(_next_on_connection(calls))[:1]:
+        sent = number_at(body_of(later.asked))
+        if earlier.answer and sent is not None and sent == number_at(body_of(earlier.answer)):
+            sentence = _("A reply had the clock value {value}, and so had your next request.", value=sent)
+            yield Finding(sentence, (earlier.answer, later.asked), "clock")
+
+
+def _is_in_order(before: Call, after: Call) -> bool:
+    """Whether one process certainly sent these requests in this order. Two threads with a socket each may overtake."""
+    first, second = before.asked, after.asked
+    is_one_process = first.connection.partition(":")[0] == second.connection.partition(":")[0]
+    return first.connection == second.connection or (is_one_process and first.withheld)
+
+
+C5 = Rule(
+    number="C5",
+    demands=("clock-send",),
+    title=N_("The logical clock increases with every request"),
+    broken=N_("Your logical clock does not increase."),
+    why=N_("Two messages with the same clock value cannot be put in order."),
+    do=N_("add 1 before each message that you send, and send the new value"),
+    example="clock += 1; send(clock)",
+    judge=_rises,
+    needs=("C4", "C17"),
+)
+
+
+def _follows_replies(exchange: Exchange) -> Iterator[Finding]:
+    calls = exchange.calls("broker")
+    seen = False
+    for before, after in _next_on_connection(calls):
+        assert before.answer is not None
+        got, sent = number_at(body_of(before.answer)), number_at(body_of(after.asked))
+        if got is None or sent is None or got <= (number_at(body_of(before.asked)) or 0):
+            continue
+        seen = True
+        if sent <= got:
+            sentence = _(
+                "The clock value was {got} in the reply to {service}, and {sent} in your next request. "
+                "In the request it must be at least {least}.",
+                service=body_of(before.asked).service,
+                got=got,
+                sent=sent,
+                least=got + 1,
+            )
+            yield Finding(sentence, (before.answer, after.asked), "clock")
+    if not seen:
+        raise NotSeenError
+
+
+def _next_on_connection(calls: list[Call]) -> Iterator[tuple[Call, Call]]:
+    """Yield each pair of requests of which the second certainly followed the reply to the first.
+
+    That is so on one connection. It is also so for a client that opens a new connection for each request.
+    """
+    is_one_each = len({call.asked.connection for call in calls}) == len(calls)
+    last: dict[str, Call] = {}
+    for call in calls:
+        line = call.asked.connection.partition(":")[0] if is_one_each else call.asked.connection
+        before = last.get(line)
+        if before is not None and before.answer is not None and before.answer.time < call.asked.time:
+            yield before, call
+        last[line] = call
+
+
+_FOLLOW = N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1")
+
+C6 = Rule(
+    number="C6",
+    demands=("clock-receive",),
+    title=N_("The clock value of a request is greater than that of the last reply received"),
+    broken=N_("Your clock value is not greater than that of the last reply received."),
+    why=N_("Your next request may depend on the last reply, so it must have a greater clock value (Lamport 1978)."),
+    do=_FOLLOW,
+    example='clock = max(clock, reply["data"]["clock"])',
+    judge=_follows_replies,
+    needs=("C5",),
+)
+
+
+def _follows_publications(exchange: Exchange) -> Iterator[Finding]:
+    if exchange.acts("bot") and not exchange.acts("lead shown"):
+        raise NotDueError  # a bot need not read publications
+    for act in exchange.acts("lead shown"):
+        said = exchange.publications(act.words["token"])[:1]
+        later = [one for one in _requests(exchange) if float(act.words["since"]) <= one.time <= act.time]
+        got = number_at(body_of(said[0])) if said else None
+        if got is None:
+            raise NotDueError  # the client reads a format in which the place of the clock is unknown
+        sent = max((number_at(body_of(one)) or 0 for one in later), default=0)
+        if later and sent <= got:
+            sentence = _(
+                "The clock value was {got} in a publication that you received, and {sent} in your next "
+                "request. In the request it must be at least {least}.",
+                got=got,
+                sent=sent,
+                least=got + 1,
+            )
+            yield Finding(sentence, (said[0], later[-1]), "clock")
+        return
+    raise NotSeenError
+
+
+C7 = Rule(
+    number="C7",
+    demands=("clock-receive",),
+    title=N_("The clock value of a request is greater than that of the last publication received"),
+    broken=N_("Your clock value is not greater than that of the last publication received."),
+    why=N_("A reply must have a higher clock value than the message that it answers."),
+    do=_FOLLOW,
+    example='clock = max(clock, publication["clock"])  # the same clock as for requests',
+    judge=_follows_publications,
+    needs=("C5", "C10"),
+)
+
+
+# Names and subscriptions.
+
+
+def _logs_in(exchange: Exchange) -> Iterator[Finding]:
+    names: set[str] = set()
+    for message in _requests(exchange):
+        content = meaning_of(message)
+        key = "src" if content.service == "message" else "user"
+        name = content.data.get(key)
+        if content.service == "login":
+            names.add(str(name))
+        elif content.service in WRITES and not names:
+            sentence = _("The client sent '{service}' before 'login'.", service=content.service)
+            yield Finding(sentence, (message,), "service")
+        elif content.service in WRITES and isinstance(name, str) and "None" not in names:
+            if name.casefold() in {known.casefold() for known in (*names, *exchange.typed(), "")}:
+                continue  # the checker may have typed another name than the program asked for
+            sentence = _(
+                "You logged in as {names}, but wrote as {writer}.", names=_listed(names), writer=printable(name)
+            )
+            yield Finding(sentence, (message,), key)
+    if not names:
+        raise NotSeenError
+
+
+def _listed(names: set[str]) -> str:
+    return ", ".join(sorted(map(printable, names)))
+
+
+C8 = Rule(
+    number="C8",
+    demands=("login",),
+    title=N_("The client logs in first, and writes under that name"),
+    broken=N_("The client writes without a login, or under another name."),
+    why=N_("The server remembers who has logged in, and refuses messages from unknown users."),
+    do=N_("send 'login' once at the start, and use the same name in every message"),
+    example='ask("login", user=name)',
+    judge=_logs_in,
+    needs=("C1",),
+)
+
+
+def _subscribes(exchange: Exchange) -> Iterator[Finding]:
+    logins = [one for one in _requests(exchange) if _service(one) == "login" and one.time >= exchange.started]
+    name = meaning_of(logins[-1]).data.get("user") if logins else None
+    if not isinstance(name, str):
+        raise NotSeenError
+    topics, working = exchange.topics(), exchange.acts("working")[0]
+    if not is_covered(name, topics):
+        if said := COMPLAINT.search(exchange.printed(logins[-1].time, working.time)):
+            line = said.string[said.start() :].partition("\n")[0]
+            raise NotSeenError(_("The client reported an error after its login: {line}", line=printable(line, 100)))
+        there = ", ".join(map(repr, topics)) or _("nothing")
+        yield Finding(_("You logged in as '{user}', but subscribed to: {there}.", user=printable(name), there=there))
+    for act in exchange.acts("joined")[-1:]:
+        is_other = set(topics) - {name, "servers"}
+        if not is_other and not is_covered(act.words["channel"], topics) and not COMPLAINT.search(act.words["printed"]):
+            yield Finding(_("The client joined a channel, but did not subscribe to it."))
+    for act in exchange.acts("joins by creating"):
+        sentence = _("The client joins a channel with 'channel', and gives up if the channel exists already.")
+        yield Finding(sentence, act.evidence, result="differs")
+
+
+def _service(message: Message) -> str:
+    return meaning_of(message).service
+
+
+C9 = Rule(
+    number="C9",
+    demands=("subscribe",),
+    title=N_("The client subscribes to the topic named after its user, and to each channel that the user joins"),
+    broken=N_("The client does not subscribe to all the topics that it needs."),
+    why=N_("Publications arrive only for topics that the SUB socket has subscribed to."),
+    do=N_("after the login, subscribe to the topic named after the user, and to each channel that the user joins"),
+    example='sub.setsockopt_string(zmq.SUBSCRIBE, "ana")',
+    judge=_subscribes,
+    needs=("C8", "C17"),
+    after="working",
+    only="person",
+)
+
+
+def bot_rounds(exchange: Exchange) -> list[list[Message]]:
+    """Group the messages of the bot that was watched: each group holds consecutive messages to the same channel."""
+    watched = exchange.acts("bot watched")
+    since, until = (float(watched[0].words["since"]), watched[0].time) if watched else (exchange.started, float("inf"))
+    sent = (one for one in _requests(exchange) if _service(one) == "publish" and since <= one.time <= until)
+    return [list(row) for _channel, row in groupby(sent, lambda one: meaning_of(one).data.get("channel"))]
+
+
+def _goes_round(exchange: Exchange) -> Iterator[Finding]:
+    rounds, bot, watched = bot_rounds(exchange), exchange.acts("bot")[0], exchange.acts("bot watched")[0]
+    burst = int(bot.words["burst"])
+    there = {*bot.words["channels"].split(",")}
+    there |= {str(meaning_of(one).data.get("channel")) for one in _requests(exchange) if _service(one) == "channel"}
+    for row, after in zip(rounds, [*rounds[1:], None], strict=False):
+        name = meaning_of(row[0]).data.get("channel")
+        words = {"channel": printable(name), "count": len(row)}
+        if isinstance(name, str) and name not in there:
+            yield Finding(_("The bot wrote to '{channel}', which does not exist.", **words), (row[0],))
+        if after and burst and len(row) % burst:
+            sentence = _("The bot sent {count} messages to '{channel}' and then chose another channel.", **words)
+            yield Finding(sentence, (row[-1], after[0]), "channel")
+        if isinstance(name, str) and burst and len(row) > ROUNDS_TO_ONE_MAX * burst:
+            sentence = _("The bot sent {count} messages to '{channel}' and never chose another channel.", **words)
+            yield Finding(sentence, (row[-1],), "channel")
+    if watched.words["ended"]:
+        yield Finding(_("The bot must go on for ever. {reason}", reason=watched.words["ended"]), watched.evidence)
+    if len(rounds) < 2:
+        raise NotSeenError
+
+
+C16 = Rule(
+    number="C16",
+    demands=("bot-cycle",),
+    title=N_("A bot chooses an existing channel at random, sends 10 messages, and starts over"),
+    broken=N_("The bot does not follow the cycle described in the assignment."),
+    why=N_("Together, the bots of all groups produce the load that tests the servers."),
+    do=N_("ask for the list of channels in every round, choose one, and send exactly 10 messages to it"),
+    example='channel = random.choice(ask("channels")["channels"])',
+    judge=_goes_round,
+    needs=("C1",),
+    after="bot watched",
+    only="bot",
+    unseen=N_("The bot never chose another channel during the check."),
+)
+
+
+def _reads_replies(exchange: Exchange) -> Iterator[Finding]:
+    for act in exchange.acts("other replies"):
+        sentence = _("The client does not understand the reply to '{service}'. It works with replies in other words.",
+                     service=printable(_service(act.evidence[0])))  # fmt: skip
+        yield Finding(sentence, act.evidence, "status", blocks=False)
+    for act in exchange.acts("exited on reply") if not exchange.acts("joins by creating") else ():
+        if outcome_of(body_of(act.evidence[-1])) is not False:
+            sentence = _("The client stopped after a correct reply to '{service}'. {reason}",
+                         service=printable(_service(act.evidence[0])), reason=act.words["why"])  # fmt: skip
+            yield Finding(sentence, act.evidence, blocks=not exchange.acts("working"))
+    if not exchange.acts("working"):
+        raise NotSeenError
+
+
+C17 = Rule(
+    number="C17",
+    demands=("envelope",),
+    title=N_("The client understands the replies that the assignment defines"),
+    broken=N_("Your client fails on a correct reply."),
+    why=N_("The server of another group answers with the words of the assignment, and with no others."),
+    do=N_("read 'status' and the lists from 'data'; success is 'sucesso' for login and channel, else 'OK'"),
+    example='if reply["data"]["status"] == "sucesso": start_chat()',
+    judge=_reads_replies,
+    needs=("C1",),
+)
+
+CLIENT_RULES = (C1, C17, C2, C3, C4, C5, C6, C8, C9, C10, C7, C11, C12, C13, C14, C15, C16)

@@ -1,0 +1,117 @@
+"""How the rules judge the record of one program.
+
+Their function looks at an `Exchange`. It yields a `Finding` for each way in which the program breaks the rule, the
+clearest first. It raises `NotSeenError` if the check never reached the situation that the rule is about.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+import msgspec
+from msgspec.structs import replace
+
+from coreto.texts import _
+from coreto.tools.check.editions import Edition
+from coreto.tools.check.program_record import Exchange, Message
+from coreto.tools.check.rules.rule import Result, Rule, Verdict, due_rules, parts_of
+
+
+class Finding(msgspec.Struct, frozen=True):
+    """One way in which a program breaks a rule."""
+
+    sentence: str
+    """A sentence about what happened, with the values."""
+    evidence: tuple[Message, ...] = ()
+    """The messages that show the problem; the last message contains the error."""
+    key: str = ""
+    """The name of the field with the problem."""
+    result: Result | None = None
+    """The result, if it differs from the usual one of the rule."""
+    demand: str = ""
+    """The demand that the program breaks, if it is not the rule's first."""
+    blocks: bool = True
+    """False if the checker has worked around the problem, so that the rules that need this one can be judged."""
+
+
+class NotSeenError(Exception):
+    """Raised if the check never reached the situation that the rule is about; the message may give the reason."""
+
+
+class NotDueError(Exception):
+    """Raised if the rule does not apply to this program."""
+
+
+Judge = Callable[[Exchange], Iterator[Finding]]
+ProgramRule = Rule[Judge]
+ProgramVerdict = Verdict[Message]
+
+
+def judge(
+    rules: Iterable[ProgramRule], exchange: Exchange, edition: Edition, only: Sequence[str] = ()
+) -> tuple[ProgramVerdict, ...]:
+    """Return the verdict of every rule that applies to this program. If `only` is not empty, return only the verdicts
+    of the rules with these numbers. A rule must come after the rules that it needs."""
+    kinds = {"", "bot" if exchange.acts("bot") else "person", "copies" if exchange.acts("several") else ""}
+    found: list[ProgramVerdict] = []
+    failed: set[str] = set()
+    for rule in (rule for rule in due_rules(rules, edition) if rule.only in kinds):
+        with contextlib.suppress(NotDueError):
+            verdict, blocks = _verdict(rule, exchange, edition, failed)
+            found.append(verdict)
+            failed |= {rule.number} if blocks else set()
+    chosen = (verdict for verdict in found if not only or verdict.rule in only)
+    return tuple(sorted(chosen, key=lambda verdict: int(verdict.rule[1:])))
+
+
+def _verdict(rule: ProgramRule, exchange: Exchange, edition: Edition, failed: set[str]) -> tuple[ProgramVerdict, bool]:
+    """Return the verdict, and whether it keeps other rules from being judged."""
+    blank: ProgramVerdict = Verdict(
+        rule=rule.number, result="ok", title=_(rule.title), part=parts_of(rule.demands, edition)
+    )
+    if needs := tuple(need for need in rule.needs if need in failed):
+        cause = _("This rule depends on {rules}.", rules=", ".join(needs))
+        return replace(blank, result="not reached", cause=cause, needs=needs), True
+    try:
+        if rule.after and not exchange.acts(rule.after):
+            raise NotSeenError
+        finding = _worst(rule, exchange, edition)
+        if finding is None and any(rule.number in act.words["rules"].split(",") for act in exchange.acts("untried")):
+            return replace(blank, result="no verdict", cause=_why_not_seen(exchange)), False
+    except NotSeenError as error:
+        return replace(blank, result="no verdict", cause=str(error) or _why_not_seen(exchange) or _(rule.unseen)), True
+    if finding is None:
+        return blank, False
+    verdict = replace(
+        blank,
+        result=finding.result or rule.result,
+        cause=finding.sentence,
+        time=round(finding.evidence[-1].time, 1) if finding.evidence else None,
+        messages=finding.evidence,
+        key=finding.key,
+    )
+    if verdict.result != "wrong":
+        return verdict, False
+    demand = finding.demand or rule.demands[0]
+    return replace(verdict, demand=edition.cite(demand), part=parts_of([demand], edition)), finding.blocks
+
+
+def _worst(rule: ProgramRule, exchange: Exchange, edition: Edition) -> Finding | None:
+    """Return the first finding that breaks a demand of the edition, or else the first one that is only a remark."""
+    remark = None
+    for finding in rule.judge(exchange):
+        if (finding.result or rule.result) != "wrong":
+            remark = remark or finding
+        elif (finding.demand or rule.demands[0]) in edition.demands:
+            return finding
+    return remark
+
+
+def _why_not_seen(exchange: Exchange) -> str:
+    for stuck in exchange.acts("stuck"):
+        return stuck.words["why"]
+    for ended in exchange.ends(exchange.started):
+        if not ended.excused:
+            return _("The program exited: {reason}", reason=ended.reason)
+    return ""

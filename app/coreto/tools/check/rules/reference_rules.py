@@ -1,0 +1,110 @@
+"""The rules for references, R1 to R4."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+
+from coreto.texts import N_, _
+from coreto.tools.check.program_record import Content, Exchange, Message, body_of, number_at
+from coreto.tools.check.rules.judging import Finding, NotSeenError
+from coreto.tools.check.rules.rule import Rule
+from coreto.tools.check.rules.server_rules import S1, S3, manner_findings
+from coreto.wire.names import printable
+
+
+def _ranks(exchange: Exchange) -> Iterator[Finding]:
+    yield from manner_findings(exchange)
+    ranks: dict[str, tuple[int, Message]] = {}
+    for act in exchange.acts("ranked"):
+        name, answer = act.words["name"], act.evidence[-1]
+        rank = number_at(body_of(answer), "rank")
+        if rank is None:
+            sentence = _("The rank of '{name}' is missing, or is not a whole number.", name=name)
+            yield Finding(sentence, (answer,), "rank")
+            return
+        former = ranks.get(name)
+        if former is not None and former[0] != rank:
+            sentence = _("'{name}' had rank {former}, and later {rank}.", name=name, former=former[0], rank=rank)
+            yield Finding(sentence, (former[1], answer), "rank")
+        for other, (taken, message) in ranks.items():
+            if taken == rank and other != name:
+                sentence = _("'{name}' and '{other}' both got rank {rank}.", name=name, other=other, rank=rank)
+                yield Finding(sentence, (message, answer), "rank")
+        ranks[name] = rank, answer
+    if not ranks:
+        raise NotSeenError
+
+
+R1 = Rule(
+    number="R1",
+    demands=("rank", "envelope", "format"),
+    title=N_("Each name has its own rank, a whole number, and keeps it"),
+    broken=N_("With these ranks, an election has no clear winner."),
+    why=N_("The ranks decide the election. If they are equal or change, there can be two coordinators, or none."),
+    do=N_("keep a table of names and ranks, and give a new name the next number"),
+    example="rank = ranks.setdefault(name, len(ranks) + 1)",
+    judge=_ranks,
+)
+
+
+def rows_of(reply: Content) -> list[list[object]] | None:
+    """Return the values of each server in a reply to `list`, or None if it has no list. The assignment says only that
+    an entry has a name and a rank."""
+    fields = {**reply.fields, **reply.data}
+    found = fields.get("list", next((value for value in fields.values() if isinstance(value, list)), None))
+    if isinstance(found, dict):
+        found = [[name, *_values(row)] for name, row in found.items()]
+    return [_values(row) for row in found] if isinstance(found, list) else None
+
+
+def _values(row: object) -> list[object]:
+    values = [*row.keys(), *row.values()] if isinstance(row, dict) else row if isinstance(row, list) else [row]
+    return [value for value in values if isinstance(value, str | int | float)]
+
+
+def _lists(exchange: Exchange) -> Iterator[Finding]:
+    for act in exchange.acts("list"):
+        reply = body_of(act.evidence[0])
+        rows, found = rows_of(reply), reply.data.get("list")
+        if rows is None or not all(any(isinstance(value, int | float) for value in row) for row in rows):
+            sentence = _(
+                "'list' must give the name and the rank of each server; it was {found}.", found=printable(found)
+            )
+            yield Finding(sentence, act.evidence, "list")
+            return
+        for name in act.words["there"].split(","):
+            count = sum(name in row for row in rows)
+            if count == 0:
+                sentence = _("'{name}' is alive, but the reference does not list it.", name=name)
+                yield Finding(sentence, act.evidence, "list")
+            if count > 1:
+                yield Finding(_("'{name}' is in the list {count} times.", name=name, count=count), act.evidence, "list")
+        if found is None:
+            yield Finding(_("The reply to 'list' has no field 'list' in 'data'."), act.evidence, demand="envelope")
+        elif not all(isinstance(row, dict) and {"name", "rank"} <= set(row) for row in found):
+            sentence = _("Other references give each server as a map with 'name' and 'rank'.")
+            yield Finding(sentence, act.evidence, "list", "differs")
+    for act in exchange.acts("never removed"):
+        sentence = _("'{name}' has sent no heartbeat for {seconds} s, but the reference still lists it.", **act.words)
+        yield Finding(sentence, act.evidence, "list")
+
+
+R2 = Rule(
+    number="R2",
+    demands=("list",),
+    title=N_("The reference lists every live server with its name and rank, and removes a server that stays silent"),
+    broken=N_("The reference's list does not match the live servers."),
+    why=N_("The servers elect their coordinator from this list. A server that is down must not win."),
+    do=N_("store the time of each heartbeat, and remove a server from the list after a few seconds without one"),
+    example='[{"name": n, "rank": r} for n, r in ranks.items() if now - heard[n] < 10]',
+    judge=_lists,
+    needs=("R1", "R3"),
+    after="list",
+)
+
+R3 = msgspec.structs.replace(S1, number="R3", demands=("rank", "list", "heartbeat"))
+R4 = msgspec.structs.replace(S3, number="R4", demands=("clock-field", "clock-receive"))
+
+REFERENCE_RULES = (R1, R3, R2, R4)

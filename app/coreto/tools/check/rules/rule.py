@@ -1,0 +1,142 @@
+"""What a rule is, and its verdict: the same for single programs (C, S, R) and for whole systems (P).
+
+Only the assignment makes something wrong: a rule applies only if the edition contains its demand.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, Generic, Literal, TypeVar
+
+import msgspec
+
+from coreto.texts import N_, _
+from coreto.tools.check.editions import Edition
+
+J_co = TypeVar("J_co", covariant=True)
+M = TypeVar("M")
+
+Result = Literal["ok", "wrong", "fragile", "differs", "not reached", "no verdict"]
+
+RESULTS: dict[Result, str] = {
+    "ok": N_("follows the rule"),
+    "wrong": N_("does not follow the assignment"),
+    "fragile": N_("works until something fails"),
+    "differs": N_("the assignment does not define this, and other programs do it differently"),
+    "not reached": N_("depends on a rule that failed"),
+    "no verdict": N_("the check could not be sure"),
+}
+MARKS: dict[Result, str] = {
+    "ok": "✓",
+    "wrong": "✗",
+    "fragile": "!",
+    "differs": "~",
+    "not reached": "-",
+    "no verdict": "?",
+}
+PASSED = {"ok": True, "fragile": True, "differs": True, "wrong": False}
+"""Whether a rule with this result earns its points. The other results count neither as passed nor as failed."""
+
+
+class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
+    """One rule and its explanation. The explanation is translated when it is shown."""
+
+    number: str
+    demands: tuple[str, ...] = ()
+    """The demands of the assignment that the rule checks (see `editions`). A rule without any is only advice."""
+    title: str
+    """A description of a program that follows the rule."""
+    judge: J_co
+    """Looks at the record of a program (see `judging`) or of a system (see `system.rule`)."""
+    needs: tuple[str, ...] = ()
+    """Rules without which this one cannot be judged."""
+    broken: str = ""
+    """The headline of a failure, if it is not the title."""
+    why: str = ""
+    """What goes wrong in a system that breaks the rule."""
+    do: str = ""
+    """What a programmer should do to follow the rule."""
+    example: str = ""
+    habit: str = ""
+    """The defect that the tests plant to see the rule broken. For a program, it has the rule's number."""
+    result: Result = "wrong"
+    """The usual result if the rule is broken."""
+    unless: str = ""
+    """A demand with which the rule does not apply."""
+
+    # For programs.
+    advice_for: str = ""
+    """For advice: a demand without which the edition never brings the program into this situation."""
+    after: str = ""
+    """The name of an `Act`; if the record contains no such act, the rule cannot be judged."""
+    unseen: str = N_("The situation that this rule is about never occurred.")
+    """Why there is no verdict, if the reason is not in the record."""
+    only: Literal["", "person", "bot", "copies"] = ""
+    """Limits the rule to clients that a person uses, to bots, or to several copies of a server."""
+
+    # For systems.
+    reads: tuple[str, ...] = ()
+    """The purposes of the messages that the rule is about. A question shows an example of each."""
+    contradicted_by: tuple[str, ...] = ()
+    """The codes of the tap's findings that turn its `ok` into a question."""
+    findings: tuple[str, ...] = ()
+    """The codes of the tap's findings that can explain why the rule is not followed."""
+    counts: bool = False
+    """Whether it accuses because messages are missing, which proves nothing if the capture has gaps."""
+    about: tuple[str, ...] = ()
+    """Roles. A finding explains the rule only if it names a host with one; with `server` alone, only if it names no
+    client, broker or reference."""
+
+
+class Verdict(msgspec.Struct, Generic[M], frozen=True, kw_only=True):
+    """The result of one rule, in the reader's language. `M` is the type of its messages."""
+
+    rule: str
+    result: Result
+    title: str = ""
+    part: str = ""
+    """The parts of the assignment that the verdict concerns."""
+    demand: str = ""
+    """The demand, as the edition words it."""
+    cause: str = ""
+    """A sentence about what happened, with the values."""
+    time: float | None = None
+    """Its moment, in seconds since the first program started."""
+    messages: tuple[M, ...] = ()
+    """The messages that show it; the last one contains the error."""
+    lines: tuple[str, ...] = ()
+    """Other evidence, such as lines of a log."""
+    needs: tuple[str, ...] = ()
+    """The failed rules on which this one depends."""
+    key: str = ""
+    """The name of the field with the problem."""
+    findings: tuple[str, ...] = ()
+    """What the tap found that explains it."""
+    fix: str = ""
+    """The advice for this cause, if it is not the rule's usual one."""
+    rows: tuple[str, ...] = ()
+    """The keys of the rows of the reading whose correction could answer a question."""
+    checked: Result | None = None
+    """If `result` is the teacher's decision: the result of the check."""
+    remark: str = ""
+    """The teacher's words."""
+
+
+def due_rules(rules: Iterable[Rule[J_co]], edition: Edition) -> list[Rule[J_co]]:
+    """Return the rules that have a demand in this edition, and the advice that belongs to them."""
+    due: dict[str, Rule[J_co]] = {}
+    for rule in rules:
+        is_advice = not rule.demands and due.keys() >= set(rule.needs) and rule.advice_for in ("", *edition.demands)
+        if (is_advice or edition.demands.keys() & set(rule.demands)) and rule.unless not in edition.demands:
+            due[rule.number] = rule
+    return list(due.values())
+
+
+def parts_of(demands: Iterable[str], edition: Edition) -> str:
+    """Return the headings of the parts that contain these demands."""
+    parts = sorted({edition.demands[demand].part for demand in demands if demand in edition.demands})
+    return "; ".join(map(edition.title, parts)) or _("advice, not a demand")
+
+
+AnyRule = Rule[Any]
+AnyVerdict = Verdict[Any]

@@ -1,0 +1,335 @@
+"""The rules for servers, S1 to S13."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coreto.texts import N_, _
+from coreto.tools.capture.delivery import matches
+from coreto.tools.check.dialects import STATUSES, listed_names, outcome_of
+from coreto.tools.check.program_record import Act, Call, Content, Exchange, Hop, Message, body_of, number_at, topic_of
+from coreto.tools.check.rules.group_rules import S7, S8, S9, S11
+from coreto.tools.check.rules.judging import Finding, NotDueError, NotSeenError
+from coreto.tools.check.rules.rule import Rule
+from coreto.wire.limits import CLOCK_MAX
+from coreto.wire.names import printable
+
+ASKERS: tuple[Hop, ...] = ("broker", "server")
+"""The checker sends requests in these roles: as the broker to a server, and as a server to a reference."""
+BURST = 50
+"""Number of messages that are sent in a row; all of them must be published."""
+
+
+def _answered(exchange: Exchange) -> list[tuple[Call, Content]]:
+    calls = [call for hop in ASKERS for call in exchange.calls(hop, asked_by_program=False)]
+    found = [(call, body_of(call.answer)) for call in calls if call.answer is not None]
+    if not found:
+        raise NotSeenError
+    return found
+
+
+def _answers_everything(exchange: Exchange) -> Iterator[Finding]:
+    for act in exchange.acts("unanswered"):
+        sentence = _("There was no reply to the request '{service}'.", service=act.words["service"])
+        demand = act.words["service"] if act.words["service"] in ("rank", "list", "heartbeat") else ""
+        yield Finding(_with_end(sentence, act), act.evidence, demand=demand, blocks=not exchange.acts("working"))
+    for act in exchange.acts("no reply to nonsense"):
+        service = body_of(act.evidence[0]).service
+        sentence = (
+            _("There was no reply to bytes that are not a request.")
+            if not service
+            else _("There was no reply to '{service}' without its fields, or to an unknown service.", service=service)
+        )
+        yield Finding(_with_end(sentence, act), act.evidence, result="fragile")
+    if not exchange.acts("disturbed") and not exchange.acts("rejected"):
+        _answered(exchange)
+
+
+def _with_end(sentence: str, act: Act) -> str:
+    ended = act.words["ended"]
+    return f"{sentence} " + _("The program exited: {reason}", reason=ended) if ended else sentence
+
+
+S1 = Rule(
+    number="S1",
+    demands=("replies",),
+    title=N_(
+        "Every request gets a reply; a robust program also answers an unknown service, a missing field, or bytes that "
+        "make no sense"
+    ),
+    broken=N_("A request got no reply."),
+    why=N_("A REP socket that does not answer one request can never receive another, and the client waits for ever."),
+    do=N_("put everything between receiving and sending into one `try` block; in the `except` block, send 'erro'"),
+    example="try: reply = handle(unpackb(raw))\nexcept Exception as e: reply = error(str(e))",
+    judge=_answers_everything,
+)
+
+
+def manner_findings(exchange: Exchange) -> Iterator[Finding]:
+    """Yield the findings on valid requests that a program refused, or accepted only in other words."""
+    for act in exchange.acts("rejected"):
+        sentence = _("The program refused a correct '{service}': {said}", **act.words)
+        yield Finding(sentence, act.evidence, "status", blocks=act.words["service"] != "message")
+    for act in exchange.acts("manner"):
+        if act.words["names"]:
+            sentence = _("The program accepts '{service}' only with fields that the assignment does not have: {said}",
+                         **act.words)  # fmt: skip
+            yield Finding(sentence, act.evidence, demand="envelope", blocks=False)
+    for call, reply in _answered(exchange):
+        if reply.encoding == "json":
+            yield Finding(_("A reply was in JSON, not in MessagePack."), call.evidence, demand="format", blocks=False)
+        elif not reply.encoding:
+            yield Finding(_("A reply was neither MessagePack nor JSON."), call.evidence, demand="format")
+        if reply.encoding and ("service" not in reply.fields or not isinstance(reply.fields.get("data"), dict)):
+            sentence = _("A reply was not a map with 'service' and 'data'.")
+            yield Finding(sentence, call.evidence, demand="envelope", blocks=False)
+
+
+def _uses_statuses(exchange: Exchange) -> Iterator[Finding]:
+    yield from manner_findings(exchange)
+    for act in exchange.acts("listed"):
+        service, reply = act.words["service"], body_of(act.evidence[-1])
+        names = next((reply.data[key] for key in (service, "users") if key in reply.data), None)
+        if act.words["name"] not in (listed_names(reply) or ()):
+            sentence = _("'{name}' was accepted, but is missing from the reply to '{service}'.", **act.words)
+            yield Finding(sentence, act.evidence, service, demand=service)
+        elif names is None:
+            sentence = _("The reply to '{service}' has its list under another name.", service=service)
+            yield Finding(sentence, act.evidence, "data", blocks=False)
+        elif not isinstance(names, list) or not all(isinstance(name, str) for name in names):
+            sentence = _("Other servers answer '{service}' with a list of names; this one returned {found}.",
+                         service=service, found=printable(names))  # fmt: skip
+            yield Finding(sentence, act.evidence, service, "differs")
+    for call, reply in _answered(exchange):
+        service, status = body_of(call.asked).service, reply.data.get("status")
+        if service in STATUSES and status not in STATUSES[service]:
+            sentence = _("The status of '{service}' was {status}. It must be '{good}' or 'erro'.", service=service,
+                         status=repr(status), good=STATUSES[service][0])  # fmt: skip
+            yield Finding(sentence, call.evidence, "status", blocks=False)
+    if not exchange.acts("working"):
+        raise NotSeenError
+
+
+S2 = Rule(
+    number="S2",
+    demands=("envelope", "login", "channels", "users", "format"),
+    title=N_("The server accepts the requests of the assignment, and answers with 'sucesso', 'OK', 'erro' or a list"),
+    broken=N_("A reply does not follow the assignment."),
+    why=N_("The clients of other groups compare the status letter by letter."),
+    do=N_("answer 'sucesso' to login and channel, 'OK' to publish and message, and 'erro' to requests that you refuse"),
+    example='{"service": "login", "data": {"status": "sucesso", "timestamp": t, "clock": 7}}',
+    judge=_uses_statuses,
+    needs=("S1",),
+)
+
+
+def _stamps_replies(exchange: Exchange) -> Iterator[Finding]:
+    for call, reply in _answered(exchange):
+        asked, got, evidence = number_at(body_of(call.asked)), number_at(reply), call.evidence
+        if "timestamp" not in {**reply.fields, **reply.data}:
+            yield Finding(_("A reply had no 'timestamp'."), evidence, "timestamp", demand="timestamp")
+        if got is None:
+            sentence = _("In a reply, 'clock' was missing or was not a whole number.")
+            yield Finding(sentence, evidence, "clock", demand="clock-field")
+        elif asked is not None and got <= asked:
+            sentence = _("The clock value was {asked} in the request and {got} in the reply. In the reply it must be "
+                         "at least {least}.", asked=asked, got=got, least=asked + 1)  # fmt: skip
+            yield Finding(sentence, evidence, "clock", demand="clock-send" if got == asked else "clock-receive")
+    for act in exchange.acts("published"):
+        for message in _delivered(exchange, act, act.words["token"]):
+            if body_of(message).fields and b"clock" not in message.frames[-1]:
+                yield Finding(_("A publication had no 'clock'."), (message,), demand="clock-field")
+
+
+S3 = Rule(
+    number="S3",
+    demands=("timestamp", "clock-field", "clock-receive"),
+    title=N_("Every reply has a 'timestamp', and a 'clock' greater than the one in the request"),
+    broken=N_("The timestamp or the clock of a reply is missing or wrong."),
+    why=N_("The reply comes after the request, so its logical clock must be greater."),
+    do=N_("on receipt  clock = max(clock, received);  before sending  clock = clock + 1"),
+    example='clock = max(clock, request["data"]["clock"]) + 1',
+    judge=_stamps_replies,
+)
+
+
+def _refuses(exchange: Exchange) -> Iterator[Finding]:
+    for act in exchange.acts("impossible"):
+        if outcome_of(body_of(act.evidence[-1])):
+            sentence = _("{what}: the reply reported success.", what=act.words["what"])
+            is_open = act.words["demand"] == "channels"
+            yield Finding(sentence, act.evidence, "status", "differs" if is_open else None, act.words["demand"])
+
+
+S4 = Rule(
+    number="S4",
+    demands=("publish", "direct"),
+    title=N_(
+        "The reply is 'erro' if a request names a channel or user that does not exist, or tries to create a channel "
+        "that already exists"
+    ),
+    broken=N_("The server accepts impossible requests."),
+    why=N_("The user believes that the message was delivered, but nobody gets it."),
+    do=N_("before you publish, check that the channel or the recipient exists"),
+    example='if channel not in channels: return {"status": "erro", "message": "canal não existe"}',
+    judge=_refuses,
+    needs=("S2",),
+    after="asked everything",
+)
+
+
+def _delivered(exchange: Exchange, act: Act, token: str) -> list[Message]:
+    """Return the publications of a message that reach the subscribers of its topic."""
+    return [one for one in exchange.publications(token) if matches(act.words["topic"].encode(), one.frames[0])]
+
+
+def _publishes(exchange: Exchange) -> Iterator[Finding]:
+    for act in exchange.acts("published"):
+        topic, user, tokens = act.words["topic"], act.words["user"], act.words["tokens"].split(",")
+        demand = "direct" if act.words["service"] == "message" else "publish"
+        right = [found[0] for token in tokens if (found := _delivered(exchange, act, token))]
+        astray = [one for one in exchange.publications(tokens[-1]) if topic in topic_of(one)]
+        if not right and astray:
+            sentence = _("A message to '{topic}' was published on the topic '{found}'.", topic=topic,
+                         found=printable(topic_of(astray[0])))  # fmt: skip
+            yield Finding(sentence, (astray[0],), demand=demand, blocks=demand == "publish")
+        elif len(right) <= len(tokens) / 2:
+            sentence = _("Messages to '{topic}' were accepted, but not published on that topic.", topic=topic)
+            yield Finding(sentence, demand=demand, blocks=demand == "publish")
+        elif user.encode() not in b"".join(right[0].frames):
+            sentence = _("The publication does not say that '{user}' wrote it.", user=user)
+            yield Finding(sentence, (right[0],), "user", demand="display", blocks=False)
+        elif body_of(right[0]).encoding != "msgpack":
+            yield Finding(_("A publication was not in MessagePack."), (right[0],), demand="format", blocks=False)
+
+
+S5 = Rule(
+    number="S5",
+    demands=("publish", "direct", "display"),
+    title=N_("The server publishes each message on the topic of its channel or recipient, with sender and text"),
+    broken=N_("A message does not reach the subscribers of its channel."),
+    why=N_("Clients subscribe only to the topics of their channels and to the topic with their own name."),
+    do=N_(
+        "send two frames through the PUB socket: the channel or the recipient as topic, and the message in MessagePack"
+    ),
+    example='pub.send_multipart([channel.encode(), msgpack.packb({"user": u, "channel": c, "message": m, …})])',
+    judge=_publishes,
+    needs=("S2",),
+    after="published",
+)
+
+
+def _publishes_all(exchange: Exchange) -> Iterator[Finding]:
+    act = exchange.acts("published")[0]
+    tokens = act.words["tokens"].split(",")
+    missing = [number for number, token in enumerate(tokens, 1) if not _delivered(exchange, act, token)]
+    if missing:
+        yield Finding(_("{lost} of {count} messages that were answered with 'OK' were never published. The first one "
+                        "is number {number}.", lost=len(missing), count=len(tokens), number=missing[0]))  # fmt: skip
+
+
+S6 = Rule(
+    number="S6",
+    demands=("publish",),
+    title=N_("All 50 messages that were answered with 'OK' arrive"),
+    broken=N_("Messages that were answered with 'OK' are lost."),
+    why=N_(
+        "A PUB socket drops messages that are sent before its connection is ready. With a new socket for each "
+        "message, most messages are lost."
+    ),
+    do=N_("open the PUB socket once at the start, and keep it open"),
+    example='pub = context.socket(zmq.PUB); pub.connect("tcp://proxy:5557")  # once',
+    judge=_publishes_all,
+    needs=("S5",),
+    after="published",
+)
+
+
+def _remembers(exchange: Exchange) -> Iterator[Finding]:
+    act = exchange.acts("restarted")[0]
+    lost = act.words["lost"]
+    if lost and act.words["doubt"]:
+        reason = act.words["doubt"]
+        raise NotSeenError(_("The program lacks something that it has in its container: {reason}", reason=reason))
+    if lost == "messages":
+        sentence = _("The server was stopped and started again. After that, the messages were neither in 'history' nor "
+                     "in its files.")  # fmt: skip
+        yield Finding(sentence, demand="message-storage")
+    elif lost:
+        sentence = _("The server was stopped and started again. After that, '{name}' was missing from '{service}'.",
+                     name=act.words["user" if lost == "users" else "channel"], service=lost)  # fmt: skip
+        yield Finding(sentence, act.evidence[1:], lost)
+
+
+S10 = Rule(
+    number="S10",
+    demands=("storage", "message-storage"),
+    title=N_("After a restart, users, channels and messages are still there"),
+    broken=N_("The server forgets everything when it stops."),
+    why=N_(
+        "A server can crash without a chance to save, so everything that it has confirmed must already be on the disk."
+    ),
+    do=N_("write to a file or database, and close or flush it, before you send the reply"),
+    example='db.execute("INSERT INTO users VALUES (?)", (user,)); db.commit(); reply(ok)',
+    judge=_remembers,
+    needs=("S2",),
+    after="restarted",
+    unseen=N_("The server could not be started again."),
+)
+
+
+def _keeps_private(exchange: Exchange) -> Iterator[Finding]:
+    acts = [act for act in exchange.acts("published") if act.words["service"] == "message"]
+    if not acts:
+        raise NotDueError
+    topic = acts[0].words["topic"]
+    for message in exchange.publications(acts[0].words["token"]):
+        if topic not in topic_of(message):
+            sentence = _("A direct message for '{topic}' was also published on '{found}'.", topic=topic,
+                         found=printable(topic_of(message)))  # fmt: skip
+            yield Finding(sentence, (message,))
+
+
+S12 = Rule(
+    number="S12",
+    title=N_("A direct message is published only on the topic of its recipient"),
+    broken=N_("Others can read direct messages."),
+    why=N_("Anybody can subscribe to every topic on the proxy, so messages that servers exchange there are public."),
+    do=N_("send messages between servers through separate sockets, not through the proxy"),
+    example="peer = context.socket(zmq.REQ); peer.connect(address_of_the_other_server)",
+    judge=_keeps_private,
+    needs=("S5",),
+    result="fragile",
+    after="published",
+)
+
+
+def _resists(exchange: Exchange) -> Iterator[Finding]:
+    for act in exchange.acts("reserved name"):
+        yield Finding(_("The server accepted a channel called 'servers'."), act.evidence, "status")
+    for act in exchange.acts("huge clock"):
+        clock = number_at(body_of(act.evidence[0]))
+        if clock is not None and clock > CLOCK_MAX:
+            sentence = _(
+                "A request had the clock value 2^62, and now the server's own clock reads {clock}.", clock=clock
+            )
+            yield Finding(sentence, act.evidence, "clock")
+
+
+S13 = Rule(
+    number="S13",
+    title=N_("The server refuses a channel called 'servers', and ignores a clock value of 2^62"),
+    broken=N_("A single invalid request can disrupt every program."),
+    why=N_(
+        "The servers announce their coordinator on the topic 'servers', and the messages of a channel with that name "
+        "would arrive there too. And a clock value of 2^62 spreads: every program that receives it keeps it."
+    ),
+    do=N_("refuse the names that servers use; ignore a clock value far above your own"),
+    example="if received < clock + 1_000_000: clock = max(clock, received)",
+    judge=_resists,
+    needs=("S2",),
+    result="fragile",
+    after="poisoned",
+)
+
+SERVER_RULES = (S1, S2, S3, S4, S5, S6, S7, S8, S9, S10, S11, S12, S13)

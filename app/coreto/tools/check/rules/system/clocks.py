@@ -1,0 +1,149 @@
+"""Rules about logical clocks. Arrival is not processing, and threads race, so these accuse only where one message
+certainly follows another, and only of a habit."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+
+from coreto.texts import _
+from coreto.tools.check.rules.system.messages import examples, lacking
+from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, checked, names, question, wrong
+from coreto.tools.check.system.causality import (
+    Pair,
+    after_publications,
+    asked_and_published,
+    echoed_clock,
+    have_clocks,
+    in_sequence,
+    in_turn,
+    jumps,
+    may_have_clock,
+    posts_in_turn,
+    published_and_answered,
+    rises,
+    setbacks,
+    with_unclear_clock,
+)
+from coreto.tools.check.system.facts import Facts
+
+HABIT_SHARE = 0.25
+"""Share of a program's messages of one kind that must break a rule."""
+
+
+def has_clock(facts: Facts) -> Conclusion:
+    messages = [message for message in facts.clocked if message.is_transparent]
+    if without := lacking(messages, lambda one: facts.clock_of(one) is None and not may_have_clock(facts, one)):
+        sentence = _("Messages without a logical clock: {count} of {total}, from {names}.", count=len(without),
+                     total=len(messages), names=names(message.author for message in without))  # fmt: skip
+        return wrong(sentence, *examples(facts, without))
+    if unclear := with_unclear_clock(facts):
+        found = question(_("It is not certain which field is the logical clock."), *examples(facts, unclear))
+        return found._replace(rows=["lamport/"])
+    return checked([message for message in messages if facts.clock_of(message) is not None], needs="P9")
+
+
+def ticks(facts: Facts) -> Conclusion:
+    if echo := echoed_clock(facts):
+        sentence = _("{name} sends back the clock value of each request, and never adds 1.", name=echo[1].sender)
+        return wrong(sentence, *echo)
+    posts = [pair for pair in asked_and_published(facts) if have_clocks(facts, pair)]
+    if habit := _habit(facts, posts, [pair for pair in posts if _has_only_theirs(facts, pair)]):
+        sentence = _("{name} publishes the clock value of the client's request, and not its own. Such cases: {count}.",
+                     name=habit[0][1].sender, count=_count(habit))  # fmt: skip
+        return _accusation(sentence, habit)
+    pairs = [pair for pair in (*in_sequence(facts), *in_turn(facts), *posts_in_turn(facts)) if have_clocks(facts, pair)]
+    if habit := _habit(facts, pairs, [pair for pair in pairs if not rises(facts, pair)]) or _falls(facts):
+        sentence = _(
+            "{name} sent the clock value {second} after {first}. Such cases: {count}.",
+            name=habit[0][1].sender,
+            first=facts.clock_of(habit[0][0]),
+            second=facts.clock_of(habit[0][1]),
+            count=_count(habit),
+        )
+        return _accusation(sentence, habit)
+    twins = [pair for pair in published_and_answered(facts) if have_clocks(facts, pair)]
+    if habit := _habit(
+        facts, twins, [(one, other) for one, other in twins if facts.clock_of(one) == facts.clock_of(other)]
+    ):
+        sentence = _("{name} sent two messages with the clock value {value}. Such cases: {count}.",
+                     name=habit[0][1].sender, value=facts.clock_of(habit[0][0]), count=_count(habit))  # fmt: skip
+        return _accusation(sentence, habit)
+    return checked([second for _first, second in pairs], CASES_MIN, needs="P21")
+
+
+def _falls(facts: Facts) -> list[Pair]:
+    """A race between threads repeats a value. It does not keep setting a clock back, so any share counts."""
+    falls = setbacks(facts)
+    counts = Counter(later.sender for _earlier, later in falls)
+    return [pair for pair in falls if counts[pair[1].sender] >= CASES_MIN]
+
+
+def _has_only_theirs(facts: Facts, pair: Pair) -> bool:
+    theirs = facts.clock_of(pair[0]) or 0
+    return facts.clock_of(pair[1]) == theirs and all(leaf.value <= theirs for leaf in pair[1].content.counters)  # type: ignore[operator]
+
+
+def takes_maximum(facts: Facts) -> Conclusion:
+    cases = jumps(facts)
+    habit = _habit(facts, cases, [pair for pair in cases if not rises(facts, pair)])
+    # Only the edition with fixed names demands a logical clock of the reference.
+    demanded = [pair for pair in habit if facts.has_fixed_names or pair[1].sender != facts.reference]
+    if habit := demanded or habit:
+        received, sent = habit[0]
+        sentence = _("{name} received the clock value {first}, and then sent {second}. Such cases: {count}.",
+                     name=sent.sender, first=facts.clock_of(received), second=facts.clock_of(sent),
+                     count=_count(habit))  # fmt: skip
+        return _accusation(sentence, habit)._replace(result="wrong" if demanded else "differs")
+    if untested := _busy_programs(facts) - {sent.sender for _received, sent in cases}:
+        return question(
+            _("No message showed that the maximum is taken by {names}.", names=names(untested)), needs="P21"
+        )
+    if untested := _untested_subscribers(facts):
+        return question(
+            _("No message showed that the clock of a publication is taken by {names}.", names=names(untested))
+        )
+    return checked([sent for _received, sent in cases], CASES_MIN, needs="P21")
+
+
+def _busy_programs(facts: Facts) -> set[str]:
+    """A bot that only the broker answers receives no clock."""
+    servers = {name for name, served in facts.served.items() if len(served) > CASES_MIN}
+    answered = {call.request.sender for call in facts.calls if call.reply and call.reply.author in facts.servers}
+    return servers | {name for name, calls in facts.bots.items() if len(calls) > CASES_MIN and name in answered}
+
+
+def _untested_subscribers(facts: Facts) -> set[str]:
+    reached = {one.receiver for one in facts.deliveries if facts.clock_of(one) is not None and facts.has_mark(one)}
+    return {
+        bot
+        for bot in reached & facts.bots.keys()
+        if not any(rises(facts, pair) for pair in after_publications(facts, bot))
+    }
+
+
+def _count(habit: list[Pair]) -> int:
+    return sum(second.sender == habit[0][1].sender for _first, second in habit)
+
+
+def _accusation(sentence: str, habit: list[Pair]) -> Conclusion:
+    """Show the first case, and one of another program."""
+    others = [pair for pair in habit if pair[1].sender != habit[0][1].sender]
+    if others:
+        sentence += " " + _("So did {names}.", names=names(second.sender for _first, second in others))
+    return wrong(sentence, *habit[0], *(others[0] if others else ()))
+
+
+def _habit(facts: Facts, cases: list[Pair], broken: list[Pair]) -> list[Pair]:
+    """Return the broken cases of each program and kind of message for which they are a habit."""
+
+    def grouped(pairs: Iterable[Pair]) -> dict[object, list[Pair]]:
+        found: dict[object, list[Pair]] = defaultdict(list)
+        for pair in pairs:
+            cause = pair[0].author == facts.reference != pair[1].author, pair[0].pattern == "publication"
+            found[pair[1].sender, pair[1].pattern, facts.purpose(pair[1]), cause].append(pair)
+        return found
+
+    totals = grouped(cases)
+    habits = (own for key, own in grouped(broken).items() if len(own) >= max(CASES_MIN, HABIT_SHARE * len(totals[key])))
+    return [pair for own in habits for pair in own]

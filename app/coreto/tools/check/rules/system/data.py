@@ -1,0 +1,441 @@
+"""Rules about what servers keep in their files. A file may be caught half written, so a mark counts as missing only if
+no look found it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from coreto.texts import _
+from coreto.tools.capture.corrections import Act as Purpose
+from coreto.tools.check.rules.system.rule import (
+    CASES_MIN,
+    Conclusion,
+    fragile,
+    last_lines,
+    names,
+    ok,
+    question,
+    too_few_servers,
+    worst,
+    wrong,
+)
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.record import Stored, held
+from coreto.tools.check.system.requests import Call
+from coreto.tools.check.system.steps import SETTLE_SECONDS
+from coreto.tools.check.system.stored_data import (
+    absent,
+    changed_files,
+    first_used,
+    held_by_others,
+    holders,
+    lacks,
+    looks,
+    own,
+    probes,
+    shared_files,
+    standby_files,
+    users_of,
+    written,
+)
+from coreto.tools.check.system.timeline import NEVER, Outage
+from coreto.tools.check.system.traffic import MARK
+
+FILES_SHOWN = 6
+LOST_SHARE = 0.25
+"""A server that lacks more than this share of the messages does not store them; one that lacks fewer loses some."""
+
+
+def _file_lines(facts: Facts) -> list[str]:
+    """Describe the files that hold marks, or that changed."""
+    lines = []
+    for server in facts.servers:
+        last = {file.path: file for look in looks(facts, server) for file in look.files}
+        changed = changed_files(facts, server)
+        shown = [file for file in last.values() if file.holds or file.path in changed][:FILES_SHOWN]
+        lines += [f"{server}:{file.path}  " + _("marks: {count}", count=_count(file.holds)) for file in shown]
+    return lines
+
+
+def _count(texts: Iterable[str]) -> int:
+    return sum(bool(MARK.fullmatch(text)) for text in texts)
+
+
+def _nowhere(facts: Facts, sentence: str, call: Call, *, is_overtaken: bool = False) -> Conclusion:
+    """Conclude from something that is in no file, unless it could be somewhere that the check cannot read.
+    `is_overtaken`: what the server got later is in its files, so this is in no buffer."""
+    for entry in facts.exits:
+        if entry.name in facts.servers and entry.time < call.time + SETTLE_SECONDS and facts.died_of(entry):
+            sentence += " " + _(
+                "But {name} died of a request of the check, perhaps before it could write.", name=entry.name
+            )
+            return question(sentence, call.request, lines=last_lines(facts, entry.name, entry.time))
+    every, changed = looks(facts), changed_files(facts)
+    is_hidden = any(
+        file.is_opaque and not file.holds and (file.path in changed or not file.is_mounted or not changed)
+        for look in every
+        for file in look.files
+    )
+    has_database = any(facts.presumed_role(name) == "unknown" for name in facts.unexplained)
+    has_waited = facts.act("stop") is not None and every and every[-1].time - call.time > SETTLE_SECONDS / 2
+    if is_hidden or has_database or not (has_waited or is_overtaken) or not all(look.is_complete for look in every):
+        sentence += " " + _("It may be in a database, or in a file that Coreto cannot read.")
+        return question(sentence, call.request, lines=_file_lines(facts))
+    return wrong(sentence, call.request, call.reply, lines=_file_lines(facts))
+
+
+def _by_server(facts: Facts, calls: Iterable[Call]) -> dict[str, list[Call]]:
+    """Return the calls that each server took. If servers write only when they are asked to stop, the one that the check
+    killed had no chance."""
+    wanted = set(calls)
+    is_buffered = facts.kills and {call.mark for call in wanted if call.time < facts.first_fault_time} & (
+        held(looks(facts, since=facts.time_of("stop"))) - held(looks(facts, until=facts.time_of("stop")))
+    )
+    killed = {outage.name for outage in facts.outages} if is_buffered else set()
+    found = {server: [one.call for one in facts.answered(server) if one.call in wanted] for server in facts.servers}
+    return {server: calls for server, calls in found.items() if calls and server not in killed}
+
+
+def stores_names(facts: Facts) -> Conclusion:
+    forgotten = worst([_forgets(facts, "login"), _forgets(facts, "create")])
+    reloads = [conclusion for rerun in facts.reruns if (conclusion := _reloads(facts, rerun))]
+    found = [_stores(facts, "login"), _stores_channels(facts, reloads)]
+    failed = forgotten or worst(one for one in reloads if one.result != "ok")
+    if bad := worst([*(one for one in found if isinstance(one, Conclusion)), failed]):
+        return bad
+    if not (files := [file for one in found if not isinstance(one, Conclusion) for file in one]):
+        return question(_("No accepted login was recognised."), needs="P4 P5")
+    kept = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _is_kept(files)
+    covered = " ".join(one.sentence for one in reloads) or _("Whether a server reads its files was not tested.")
+    return kept._replace(sentence=f"{kept.sentence} {covered}")
+
+
+def _stores_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[Stored]:
+    """If every server lists its channels after the restart of all, what the files leave open is no question."""
+    found = _stores(facts, "create")
+    is_open = isinstance(found, Conclusion) and found.result == "no verdict"
+    return [] if is_open and sum(one.result == "ok" for one in reloads) == len(facts.servers) else found
+
+
+def _reloads(facts: Facts, rerun: Outage) -> Conclusion | None:
+    """After a restart of all servers, each must list the check's channels that it had listed and stored."""
+    server, replies = rerun.name, facts.lists_after_rerun[rerun.name]
+    stored = own(facts, server, rerun.since)
+    owed = [one for one in facts.creations if one.server == server and one.is_listed and one.call.mark in stored]
+    if not owed or not replies:
+        return None
+    if any(reply.contains(one.call.mark) for reply in replies for one in owed):
+        return ok(_("{name} lists its channels after a restart.", name=server))
+    sentence = _(
+        "After a restart, {server} no longer lists the channel {name}, although its file had it.",
+        server=server,
+        name=owed[0].call.channel,
+    )
+    if facts.meaning.is_refusal(replies[-1].wire) or facts.has_other_status(replies[-1]):
+        return question(sentence, owed[0].later_list, replies[-1])  # it may only lack a session
+    return wrong(sentence, owed[0].later_list, replies[-1], fix=_("read the file when the server starts"))
+
+
+def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
+    """Return the files that have the logins, or the channels; or why there are none. A name in a stored message does
+    not count."""
+    calls = probes(facts, purpose)
+    if not calls:
+        return _stores_the_bots(facts, purpose)
+    everywhere, files = held(looks(facts)), []
+    for server, taken in _by_server(facts, calls).items():
+        unused = {call: first_used(facts, call) for call in taken}
+        kept = [call.mark for call in taken if call.mark in held(looks(facts, until=unused[call]))]
+        files += holders(facts, kept)
+        logins = [
+            call for call in _by_server(facts, probes(facts, "login")).get(server, ()) if call.time > taken[-1].time
+        ]
+        overtaken = [
+            call for call in taken if any(one.mark in held(looks(facts, until=unused[call])) for one in logins)
+        ]
+        if not kept and (missing := [call for call in taken if call.mark not in everywhere or call in overtaken]):
+            return _unstored(facts, server, missing[0], is_overtaken=missing[0] in overtaken)
+    return files or _only_in_messages(facts, calls[0])
+
+
+def _unstored(facts: Facts, server: str, call: Call, *, is_overtaken: bool) -> Conclusion:
+    if call.purpose == "login":
+        sentence = _(
+            "{server} accepted the login of {name}, which is in no file of any server.", server=server, name=call.user
+        )
+    else:
+        sentence = _(
+            "{server} created the channel {name}, which is in no file of any server.", server=server, name=call.channel
+        )
+    return _nowhere(facts, sentence, call, is_overtaken=is_overtaken)
+
+
+def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
+    """Conclude if the check's last channel was saved, but not the login just after it. Then earlier logins reached the
+    file only along with something else. A server that saves by a timer has neither."""
+    server, found = rerun.name, held(looks(facts))
+    calls = [one.call for one in facts.answered(server) if one.call.mark and one.call.is_accepted][-2:]
+    if [(call.purpose, call.mark in found) for call in calls] != [("create", True), ("login", False)]:
+        return None
+    login = calls[-1]
+    sentence = _(
+        "{server} accepted the login of {name}, and had not saved it when it was stopped.",
+        server=server,
+        name=login.user,
+    )
+    return fragile(
+        sentence, login.request, login.reply, lines=_file_lines(facts), fix=_("save each login before the reply")
+    )
+
+
+def _stores_the_bots(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
+    """Without names of the check's own, a file must have a bot's name, and no message."""
+    first = min((look.time for look in facts.record.looks), default=0.0)
+    calls = [call for call in facts.calls_for(purpose, first) if call.is_accepted and not call.mark]
+    wanted = {call.user or call.channel for call in calls} - {""}
+    if not wanted:
+        return question(_("No accepted login was recognised."), needs="P4 P5") if purpose == "login" else []
+    if not (files := holders(facts, wanted)):
+        return _nowhere(facts, _("The name {name} is in no file of any server.", name=min(wanted)), calls[0])
+    posts = facts.calls_for("publish")
+    with_messages = {file.place for file in holders(facts, {call.mark or call.text for call in posts})}
+    unused = wanted - {text for call in posts for text in call.request.texts}
+    return (
+        holders(facts, unused)
+        or [file for file in files if file.place not in with_messages]
+        or _only_in_messages(facts, calls[0])
+    )
+
+
+def _only_in_messages(facts: Facts, call: Call) -> Conclusion:
+    sentence = _(
+        "The name {name} is in a file, but that may be only because stored messages have it.",
+        name=call.user or call.channel,
+    )
+    return question(sentence, call.request, lines=_file_lines(facts))
+
+
+def stores_messages(facts: Facts) -> Conclusion:
+    first = min((look.time for look in facts.record.looks), default=0.0)
+    sent = facts.marks(until=first)
+    own_texts = [
+        call.text
+        for call in facts.calls_for("publish", first)
+        if call.is_accepted and not call.mark and len(call.text) > 5
+    ]
+    changed = changed_files(facts)
+    files = holders(facts, (call.mark for call in facts.marks()))
+    if files:
+        found = [_loses(facts, server, calls) for server, calls in _by_server(facts, sent).items()]
+        return worst([*found, _overwrites(facts, sent), _forgets(facts, "publish")]) or _is_kept(files)
+    # If the check's copies were neither published nor stored, the servers took them for repetitions.
+    files = [file for file in holders(facts, own_texts) if file.path in changed]
+    if files and not any(map(facts.carriers, sent)):
+        return _is_kept(files)
+    if len(sent) < CASES_MIN or (not any(map(facts.carriers, sent)) and len(own_texts) < CASES_MIN):
+        return question(_("No accepted request to publish was recognised."), needs="P4 P14 P19")
+    return _nowhere(
+        facts, _("None of {count} published messages is in a file of any server.", count=len(sent)), sent[0]
+    )
+
+
+def _loses(facts: Facts, server: str, sent: Sequence[Call]) -> Conclusion | None:
+    """A server that lacks only its oldest messages may keep a fixed number of them."""
+    found = held(looks(facts))
+    lost = [call for call in sent if call.mark not in found]
+    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent)) or facts.act("stop") is None:
+        return None
+    sentence = _("{count} of the {total} messages that {name} took are in no file of any server.", count=len(lost),
+                 total=len(sent), name=server)  # fmt: skip
+    if len(lost) < len(sent) and lost == list(sent[: len(lost)]):
+        return Conclusion("fragile", sentence, (lost[0].request,), _file_lines(facts))
+    return _nowhere(facts, sentence, lost[0])
+
+
+def _overwrites(facts: Facts, sent: Sequence[Call]) -> Conclusion | None:
+    """Conclude if a shared file never has the messages of all its writers at once."""
+    shared = {file.place for file in shared_files(facts)}
+    every = [look for look in looks(facts) if shared & {file.place for file in look.files if not file.is_torn}]
+    lost = min(
+        (
+            [call for call in sent if call.mark not in held(looks(facts, since=look.time, until=look.time + 1e-6))]
+            for look in every
+        ),
+        key=len,
+        default=[],
+    )
+    if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent)) or len({look.time for look in every}) < 2:
+        return None
+    sentence = _("The servers write over each other's messages: at every look, their file lacked at least "
+                 "{count} of {total}.", count=len(lost), total=len(sent))  # fmt: skip
+    return wrong(sentence, lost[0].request, lines=_file_lines(facts), fix=_("give each server a file of its own"))
+
+
+def _is_kept(files: Sequence[Stored]) -> Conclusion:
+    paths = names(file.path for file in files)
+    if not any(file.is_mounted for file in files):
+        return fragile(
+            _("{files} is in no volume: `docker compose down` deletes it.", files=paths),
+            fix=_("mount a volume on the folder of this file"),
+        )
+    return ok(_("Found in {files}.", files=paths))
+
+
+def _forgets(facts: Facts, purpose: Purpose) -> Conclusion | None:
+    """Conclude if a restarted server has lost all that it had written."""
+    calls = [call for call in written(facts) if call.purpose == purpose]
+    marks = {call.mark for call in calls if call.purpose != "create" or first_used(facts, call) == NEVER}
+    marks = marks or {call.user for call in facts.calls if call.purpose == purpose}
+    found = [_forgot(facts, one, own(facts, one.name, until=one.since) & marks, purpose) for one in facts.kills[:1]]
+    return worst(found) or worst(
+        _forgot(facts, one, own(facts, one.name, one.since) & marks, purpose) for one in facts.reruns
+    )
+
+
+def _forgot(facts: Facts, outage: Outage, before: frozenset[str], purpose: Purpose) -> Conclusion | None:
+    after = looks(facts, outage.name, outage.until)
+    if (
+        not before
+        or len(after) < 2
+        or not all(look.is_complete for look in after)
+        or before & own(facts, outage.name, outage.until)
+    ):
+        return None
+    sentence = _("After its restart, the files of {name} have nothing of what they had before.", name=outage.name)
+    paths = {file.path for file in holders(facts, before, outage.name)}
+    while_dead = looks(facts, outage.name, outage.since, outage.until)
+    if any(file.is_torn and file.path in paths for look in while_dead for file in look.files):
+        sentence += " " + _("The check had killed it while it was writing its file.")
+        found = fragile(sentence, lines=_file_lines(facts), fix=_("write to a second file, and then rename it"))
+        return found._replace(time=outage.since)
+    # A server that keeps only its latest messages has lost the first ones on every server.
+    others = held(look for look in looks(facts, since=outage.since) if look.server != outage.name)
+    is_certain = (
+        purpose != "publish"
+        or before & others
+        or "replication" not in facts.edition.demands
+        or not facts.survivors_of(outage)
+    )
+    found = wrong(sentence, lines=_file_lines(facts), time=after[0].time, fix=_("read the file when the server starts"))
+    return found if is_certain else found._replace(result="no verdict")
+
+
+def has_own_files(facts: Facts) -> Conclusion:
+    if len(facts.servers) < 2:
+        return too_few_servers()
+    if shared := shared_files(facts):
+        sentence = _("The servers write to the same file: {files}.", files=names(file.path for file in shared))
+        return wrong(sentence, lines=_file_lines(facts), time=facts.record.looks[0].time)
+    files = holders(facts, {*(call.mark for call in written(facts)), *(call.user for call in facts.calls_for("login"))})
+    if files and (all(len(users_of(facts, file)) < 2 for file in files) or len(files) >= len(facts.servers)):
+        return ok(_("Files with data: {count}.", count=len(files)))
+    sentence = _("No files with data were found, or it is not certain whose they are.")
+    return question(sentence, lines=_file_lines(facts), needs="P11")
+
+
+def _owed(facts: Facts, server: str) -> list[Call]:
+    """Return the marks that another server stored while this one was at work and nothing was broken."""
+    served = facts.answered(server)
+    since = served[min(CASES_MIN, len(served) - 1)].request.time if served else NEVER
+    elsewhere = held_by_others(facts, server)
+    last = max((look.time for look in looks(facts, server, until=facts.first_fault_time)), default=0.0)
+    return [call for call in written(facts) if since <= call.time < last and call.mark in elsewhere]
+
+
+def _needs_of_marks(facts: Facts) -> str:
+    """The check makes its messages from one that a bot has sent, however the bot goes on."""
+    return "" if any(call.is_accepted for call in facts.calls_for("publish")) else "P14 P19"
+
+
+def _share(facts: Facts) -> Conclusion | None:
+    """Servers that lose each other's messages in a shared file do not all have all data."""
+    if not (shared := shared_files(facts) or standby_files(facts)):
+        return None
+    sentence = _(
+        "The servers have no copies of their own: they share {files}.", files=names(file.path for file in shared)
+    )
+    stored = stores_messages(facts)
+    if stored.result == "wrong":
+        return stored._replace(sentence=f"{sentence} {stored.sentence}")
+    return Conclusion("differs", sentence, lines=_file_lines(facts))
+
+
+def replicates(facts: Facts) -> Conclusion:
+    if len(facts.servers) < 2:
+        return too_few_servers()
+    return _share(facts) or worst(_has_copies(facts, server) for server in facts.servers) or question("")
+
+
+def _has_copies(facts: Facts, server: str) -> Conclusion:
+    """What a server fetches only after its restart was not replicated."""
+    owed = _owed(facts, server)
+    messages = [call for call in owed if call.purpose == "publish"]
+    if len(messages) < CASES_MIN or not _count(own(facts, server)):
+        sentence = _("Too few of the check's messages were found in the files of {name}.", name=server)
+        return question(sentence, lines=_file_lines(facts), needs=f"P11 P20 {_needs_of_marks(facts)}")
+    restart = next((outage.until for outage in facts.outages if outage.name == server), NEVER)
+    has_waited = any(look.time - owed[-1].time > SETTLE_SECONDS for look in looks(facts, server, until=restart))
+    is_buffered = not _count(own(facts, server, until=facts.first_fault_time))
+    missing = lacks(facts, server, owed, until=restart if has_waited and not is_buffered else NEVER)
+    if lost := [call for call in missing if call.purpose == "publish"]:
+        return _lacks(facts, server, lost, messages)
+    if has_waited and (found := _lacks_names(facts, server, missing, owed)):
+        return found
+    sentence = _("Each server has all {count} messages that were looked for.", count=len(messages))
+    return Conclusion("ok", sentence, lines=_file_lines(facts))
+
+
+def _lacks_names(facts: Facts, server: str, missing: list[Call], owed: list[Call]) -> Conclusion | None:
+    mine = {one.call for one in facts.served[server]}
+    for purpose, what in (("create", _("channels")), ("login", _("logins"))):
+        theirs = [call for call in owed if call.purpose == purpose and call not in mine]
+        # A channel that a message names may be in the file only for that reason.
+        unused = [call for call in theirs if purpose == "login" or first_used(facts, call) > facts.first_fault_time]
+        if unused and set(unused) <= set(missing):
+            sentence = _("{name} has the other servers' messages, but none of their {what}.", name=server, what=what)
+            return wrong(sentence, unused[0].request, unused[0].reply, lines=_file_lines(facts))
+    return None
+
+
+def _lacks(facts: Facts, server: str, missing: list[Call], owed: list[Call]) -> Conclusion:
+    sentence = _("{name} lacks {count} of {total} messages that other servers stored.", name=server, count=len(missing),
+                 total=len(owed))  # fmt: skip
+    every = looks(facts, server)
+    # If the bots' messages did arrive, the servers took the check's copies for repetitions.
+    handled = {one.call.text for one in facts.served[server]}
+    texts = {
+        call.text for call in facts.calls_for("publish", every[0].time) if not call.mark and call.time > missing[0].time
+    } - handled
+    is_many = (
+        len(missing) > LOST_SHARE * len(owed)
+        or missing[-CASES_MIN:] == [call for call in owed if call.text not in handled][-CASES_MIN:]
+    )
+    is_certain = all(look.is_complete for look in every) and every[-1].time - missing[-1].time > SETTLE_SECONDS
+    have_arrived = len(texts) >= CASES_MIN and not absent(facts, server, texts, until=facts.first_fault_time)
+    if not is_certain or (have_arrived and is_many):
+        return question(sentence, missing[0].request, lines=_file_lines(facts))
+    return Conclusion(
+        "wrong" if is_many else "fragile", sentence, (missing[0].request, missing[0].reply), _file_lines(facts)
+    )
+
+
+def catches_up(facts: Facts) -> Conclusion:
+    if not facts.kills or not facts.survivors_of(facts.kills[0]):
+        return too_few_servers()
+    if found := _share(facts):
+        return question(found.sentence, lines=found.lines, needs="P31") if found.result == "wrong" else found
+    victim, _since, died, restart, _until = facts.kills[0]
+    elsewhere = held_by_others(facts, victim)
+    owed = [call for call in facts.marks(died, restart) if call.mark in elsewhere]
+    after = looks(facts, victim, restart)
+    if len(owed) < CASES_MIN or not after or not facts.answered(victim, restart):
+        sentence = _("Too few of the check's messages were found in the files of {name}.", name=victim)
+        return question(sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}")
+    if missing := lacks(facts, victim, owed, restart):
+        sentence = _("{seconds} s after its restart, {name} lacks {count} of the {total} messages that were sent while "
+                     "it was down.", seconds=round(after[-1].time - restart), name=victim, count=len(missing),
+                     total=len(owed))  # fmt: skip
+        if after[-1].time - restart < SETTLE_SECONDS or replicates(facts).result not in ("ok", "fragile"):
+            return question(sentence, missing[0].request, lines=_file_lines(facts), needs="P31")
+        return Conclusion("fragile", sentence, (missing[0].request,), _file_lines(facts))
+    return ok(_("{name} fetched all {count} messages that were sent while it was down.", name=victim, count=len(owed)))

@@ -1,0 +1,318 @@
+"""Rules about the election of the coordinator, and its announcement."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from coreto.texts import _
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.rules.system.rule import (
+    CASES_MIN,
+    Conclusion,
+    differs,
+    fragile,
+    names,
+    ok,
+    question,
+    too_few_servers,
+    worst,
+    wrong,
+)
+from coreto.tools.check.system.facts import Facts, Naming, hubs_of, participants
+from coreto.tools.check.system.step_actions import QUIET_SECONDS
+from coreto.tools.check.system.steps import OUTAGE_SECONDS, SETTLE_SECONDS, SHORT_OUTAGE_SECONDS
+from coreto.tools.check.system.timeline import Outage
+
+CHANGES_MAX = 10
+"""More changes of the coordinator than this, beyond those of a start, are no race."""
+
+
+def _cannot_announce() -> Conclusion:
+    """Then it is left to chance whether the servers agree."""
+    return question(_("No server can announce a coordinator: no publishing socket ever connected."), needs="P13 P14")
+
+
+def _is_listed_as_alive(facts: Facts, outage: Outage) -> bool:
+    """Whether survivors asked the reference for its list, and the dead server stayed on it."""
+    survivors, removal = facts.survivors_of(outage), facts.removal(outage)
+    asks = any(
+        message.sender in survivors and outage.since < message.time < outage.until for message, _reply in facts.listings
+    )
+    return asks and (removal is None or outage.until - removal.time < QUIET_SECONDS / 2)
+
+
+def _has_worked(facts: Facts, outage: Outage, seconds: float) -> bool:
+    """Whether the survivors had enough time and work, and the reference enough time to remove the dead server."""
+    survivors, wanted = facts.survivors_of(outage), 2 * (facts.edition.numbers.sync_messages or 1)
+    has_worked = all(len(facts.answered(server, outage.since, outage.until)) >= wanted for server in survivors)
+    return (
+        bool(survivors)
+        and outage.seconds >= seconds - 1
+        and has_worked
+        and not (_is_listed_as_alive(facts, outage) and outage.seconds < OUTAGE_SECONDS + SETTLE_SECONDS)
+    )
+
+
+def _nobody_coordinates(facts: Facts) -> list[Outage]:
+    """Return the outages that show a system without any coordinator: the likely ones died in turn, and no server ever
+    named one, called an election, or asked for the time."""
+    long = [outage for outage in facts.kills if _has_worked(facts, outage, SHORT_OUTAGE_SECONDS)]
+    knows_a_coordinator = (
+        facts.namings or facts.time_requests or facts.election_calls or facts.unread_peer_messages or facts.on_servers
+    )
+    return long if not knows_a_coordinator and len({outage.name for outage in long}) > 1 else []
+
+
+def _not_killed(facts: Facts) -> Conclusion:
+    if len(facts.servers) < 2:
+        return too_few_servers()
+    sentence = _("No coordinator was recognised, so none could be killed.")
+    return question(sentence, *(facts.on_servers or facts.unread_peer_messages)[-2:], needs="P27 P29")
+
+
+def elects(facts: Facts) -> Conclusion:
+    if outages := _nobody_coordinates(facts):
+        sentence = _("The check killed {names} in turn. No server called an election, named a coordinator, or asked "
+                     "one for the time.", names=names(outage.name for outage in outages))  # fmt: skip
+        return wrong(sentence, time=outages[0].since)
+    if not facts.has_publisher:
+        return _cannot_announce()
+    if (outage := facts.election) is None:
+        return _not_killed(facts)
+    survivors = facts.survivors_of(outage)
+    talk = [
+        message
+        for message in facts.peer_messages
+        if outage.since < message.time < outage.until and message.author in survivors
+    ]
+    if (chosen := facts.successor(outage)) is None:
+        return _no_successor(facts, outage, talk)
+    if chosen.message.author == facts.reference and not talk and len(survivors) > 1:
+        sentence = _("After {name} died, the reference named {chosen}. The servers sent each other nothing: they held "
+                     "no election.", name=outage.name, chosen=chosen.server)  # fmt: skip
+        return wrong(sentence, chosen.message)
+    return _succession(facts, outage, chosen)
+
+
+def _succession(facts: Facts, outage: Outage, chosen: Naming) -> Conclusion:
+    survivors = facts.survivors_of(outage)
+    sentence = _("{seconds} s after {name} died, {chosen} was the coordinator.", name=outage.name, chosen=chosen.server,
+                 seconds=round(chosen.message.time - outage.since))  # fmt: skip
+    wanted = 2 * (facts.edition.numbers.sync_messages or 1)
+    rivals = facts.rivals(outage.until).keys() & set(survivors)
+    if (
+        len(rivals) > 1
+        and not facts.time_exchanges(chosen.message.time, outage.until)
+        and facts.is_coordinated(outage.since)
+    ):
+        if all(len(facts.answered(server, chosen.message.time, outage.until)) >= wanted for server in survivors):
+            sentence = _(
+                "After {name} died, each of these made itself the coordinator: {names}.",
+                name=outage.name,
+                names=names(rivals),
+            )
+            return wrong(sentence, *(facts.rivals(outage.until)[server] for server in sorted(rivals)[:2]))
+        return question(sentence, chosen.message)
+    if len(survivors) > 1 and not facts.election_calls and not facts.unread_peer_messages:
+        return differs(sentence + " " + _("No server ever asked another for an election."), chosen.message)
+    return ok(sentence, chosen.message)
+
+
+def _no_successor(facts: Facts, outage: Outage, talk: list[Message]) -> Conclusion:
+    sentence = _("{name} was the coordinator and died. In {seconds} s, no other server was named.", name=outage.name,
+                 seconds=round(outage.seconds))  # fmt: skip
+    if not _has_worked(facts, outage, OUTAGE_SECONDS) or _may_have_won_silently(facts, outage):
+        return question(sentence, *talk[-2:], needs="P25 P29")._replace(time=outage.since)
+    # The winner of an election would be asked for the time, as the dead one was.
+    used_to_ask = any(request.time < outage.since for request in facts.time_requests)
+    unclear = {*facts.unread_peer_messages, *(() if used_to_ask else facts.election_calls)}
+    answered = [message for message in talk if message in unclear and message.number in facts.replies]
+    return wrong(sentence, *talk[-2:], time=outage.since, unless=answered)._replace(needs=("P25", "P29"))
+
+
+def _may_have_won_silently(facts: Facts, outage: Outage) -> bool:
+    """A lone survivor has nobody to ask. It has not taken over if it still names the dead server, or asks it for the
+    time as soon as it is back."""
+    if len(facts.survivors_of(outage)) != 1:
+        return False
+    after = [one for one in facts.peer_messages if one.time > outage.until and facts.purpose(one) != "heartbeat"]
+    goes_on = bool(after) and after[0] in facts.time_requests and after[0].receiver == outage.name
+    named = {one.server for one in facts.namings if outage.until - QUIET_SECONDS < one.message.time < outage.until}
+    can_elect = facts.election_calls or facts.unread_peer_messages or facts.announcements
+    return bool(can_elect) and not goes_on and outage.name not in named
+
+
+def announces(facts: Facts) -> Conclusion:
+    if not facts.has_publisher:
+        return _cannot_announce()
+    if _is_topic_heard(facts) and (outages := _nobody_coordinates(facts)):
+        killed = names(outage.name for outage in outages)
+        sentence = _("The check killed {names} in turn, and nothing was ever announced on 'servers'.", names=killed)
+        return wrong(sentence, time=outages[0].since)
+    if (outage := facts.election) is None:
+        return _unannounced(facts) if _is_topic_heard(facts) and not facts.announcements else _not_killed(facts)
+    new = [naming.message for naming in facts.announced(outage.since, outage.until) if naming.server != outage.name]
+    if not new:
+        return _no_announcement(facts, outage)
+    if all(message.sender not in facts.servers for message in new):
+        return differs(
+            _("The new coordinator was announced by {name}, and not by a server.", name=new[0].sender), new[0]
+        )
+    return ok(_("The new coordinator was announced."), new[0])
+
+
+def _is_topic_heard(facts: Facts) -> bool:
+    """Whether announcements would have been on the wire: a publisher sends nothing without a subscriber."""
+    times = [facts.heard_since(server, facts.meaning.topic) for server in facts.servers]
+    return bool(times) and max(times) < facts.first_fault_time
+
+
+def _no_announcement(facts: Facts, outage: Outage) -> Conclusion:
+    unread = [
+        one for one in facts.on_servers if outage.since < one.time < outage.until and one in facts.unread_peer_messages
+    ]
+    successor, is_heard = facts.successor(outage), _is_topic_heard(facts)
+    if is_heard and successor and outage.until - successor.message.time > QUIET_SECONDS - 1:
+        sentence = _("{name} became the coordinator, but nothing was published on 'servers'.", name=successor.server)
+        return wrong(sentence, successor.message, unless=unread)
+    if facts.announcements and _is_listed_as_alive(facts, outage):
+        return question(_("No new coordinator was announced."), *unread[:2], needs="P25 P28")
+    is_first_cause = len(facts.survivors_of(outage)) == 1 or not facts.announcements
+    if is_heard and is_first_cause and _has_worked(facts, outage, OUTAGE_SECONDS):
+        sentence = _("{name} died, and no new coordinator was announced on 'servers'.", name=outage.name)
+        return wrong(sentence, time=outage.since, unless=unread)
+    return question(_("No new coordinator was announced."), *unread[:2], needs="P28")
+
+
+def _unannounced(facts: Facts) -> Conclusion:
+    """Conclude if an election was held while the check listened, and nothing came on the topic."""
+    since = max(facts.heard_since(server, facts.meaning.topic) for server in facts.servers)
+    calls = [
+        message
+        for message in facts.election_calls
+        if since < message.time < facts.now - QUIET_SECONDS and facts.is_fault_free(message.time)
+    ]
+    if (
+        calls
+        and not any(message in facts.unread_peer_messages for message in facts.on_servers)
+        and len({one.name for one in facts.kills}) > 1
+    ):
+        return wrong(_("The servers held an election, and announced nothing on 'servers'."), calls[-1])
+    return _not_killed(facts)
+
+
+def keeps_one_coordinator(facts: Facts) -> Conclusion:
+    if not facts.has_publisher:
+        return _cannot_announce()
+    if (outage := facts.election) is None:
+        return _not_killed(facts)._replace(needs=("P28", "P27", "P3"))
+    wanted = facts.edition.numbers.sync_messages or 1
+    back = facts.answered(outage.name, outage.until, outage.next_fault_time)
+    if len(back) <= wanted:
+        return question(_("{name} did too little after its restart.", name=outage.name))
+    settled = back[len(back) // 3].request.time
+    # An announcement that is sent right after a start is lost only sometimes, so every return counts.
+    returns = [
+        one
+        for one in facts.kills
+        if one == outage or facts.is_coordinated(one.since) or not facts.announced(one.until, one.next_fault_time)
+    ]
+    return (
+        _keeps_changing(facts)
+        or _has_rivals(facts, settled, outage.next_fault_time)
+        or worst(_left_out(facts, one) for one in returns)
+        or _all_ask_one(facts, outage, settled)
+        or _all_name_one(facts, outage, settled)
+        or question(_("No coordinator was recognised after the restart."), needs="P27")
+    )
+
+
+def _keeps_changing(facts: Facts) -> Conclusion | None:
+    for span in facts.fault_free_spans:
+        changes = [new.message for old, new in pairwise(facts.announced(*span)) if old.server != new.server]
+        if len(changes) > CHANGES_MAX + len(facts.servers):
+            return question(
+                _("The coordinator changed {count} times while no server was down.", count=len(changes)), *changes[-3:]
+            )
+    return None
+
+
+def _claims(facts: Facts, since: float, until: float) -> list[Naming]:
+    return [naming for naming in facts.announced(since, until) if naming.server == naming.message.author]
+
+
+def _has_rivals(facts: Facts, since: float, until: float) -> Conclusion | None:
+    claims = _claims(facts, since, until)
+    if sum(one.server != other.server for one, other in pairwise(claims)) < 2:
+        return None
+    rivals = names(one.server for one in claims)
+    sentence = _("After the restart, several servers keep announcing themselves: {names}.", names=rivals)
+    return fragile(
+        sentence, claims[-2].message, claims[-1].message, fix=_("let each server accept the announced winner")
+    )
+
+
+def _all_ask_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | None:
+    until = outage.next_fault_time
+    since = max([settled, *(naming.message.time for naming in facts.announced(settled, until))])
+    exchanges = facts.time_exchanges(since, until) or facts.time_exchanges(settled, until)
+    involved = participants(exchanges)
+    coordinator = facts.coordinator(until)
+    if (
+        not exchanges
+        or set(facts.servers) - facts.gone - involved
+        or not _is_centre(facts, coordinator, exchanges, outage)
+    ):
+        return None
+    if facts.successor(outage) is None:
+        return question(_("{name} was never replaced, so its return shows nothing.", name=outage.name), needs="P28 P29")
+    return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1])
+
+
+def _all_name_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | None:
+    """Conclude if all followers name one coordinator, or it alone keeps announcing itself."""
+    namings = [naming for naming in facts.namings if settled < naming.message.time < outage.next_fault_time]
+    agreed = {naming.server for naming in namings}
+    is_unanimous = {naming.message.author for naming in namings} | agreed >= set(facts.servers)
+    is_repeated = len(_claims(facts, settled, outage.next_fault_time)) >= CASES_MIN
+    if len(agreed) == 1 and (is_unanimous or is_repeated) and facts.successor(outage):
+        return ok(_("After the restart, {name} is the coordinator.", name=agreed.pop()), namings[-1].message)
+    return None
+
+
+def _is_centre(facts: Facts, server: str, exchanges: list[Message], outage: Outage) -> bool:
+    """Whether the last exchanges of the time have this server for their one coordinator. Two servers that ask each
+    other may both take themselves for it, unless one was named after the return."""
+    last = exchanges[-2 * len(facts.servers) :]
+    hubs = hubs_of(last)
+    is_mutual = len(hubs) > 1 and len({message.receiver for message in last}) > 1
+    return server in hubs and (not is_mutual or any(naming.message.time > outage.until for naming in facts.namings))
+
+
+def _left_out(facts: Facts, outage: Outage) -> Conclusion | None:
+    """Conclude if, after a return, servers that otherwise exchange the time do much work without one coordinator."""
+    wanted = facts.edition.numbers.sync_messages or 1
+    back = facts.answered(outage.name, outage.until, outage.next_fault_time)
+    if len(back) < 3 * wanted or not facts.time_exchanges(0.0, facts.now):
+        return None
+    since, until = back[len(back) // 3].request.time, outage.next_fault_time
+    gaps = [
+        gap
+        for server in facts.servers
+        for span in facts.fault_free_spans
+        for gap in facts.gaps(server, [one for one in facts.time_requests if one.author == server], span)
+    ]
+    if not gaps or max(gaps) > wanted + 1 or any(since < one.message.time < until for one in facts.announcements):
+        return None
+    exchanges = facts.time_exchanges(since, until)
+    involved = participants(exchanges)
+    alone = [
+        one for one in facts.servers if one not in involved and len(facts.answered(one, since, until)) > wanted + 1
+    ]
+    if len(alone) >= (1 if exchanges else 2):
+        sentence = _(
+            "After the restart, these servers ask nobody for the time, as only the coordinator should: {names}.",
+            names=names(alone),
+        )
+        return Conclusion("fragile", sentence, exchanges[-1:], time=since)
+    return None

@@ -1,0 +1,200 @@
+"""Applies the rules to the facts, and the principles that hold for all rules.
+
+- A guess neither accuses nor approves: a verdict stands only if it is the same without the guessed rows of the reading.
+- What the check itself did is never charged to the group.
+- An `ok` that a finding of the tap contradicts is a question.
+- A question shows its evidence, and names its first cause.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from coreto.texts import _
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.capture.summary import FindingSummary
+from coreto.tools.check.rules.rule import RESULTS
+from coreto.tools.check.rules.system.catalogue import rules_of
+from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, SystemRule, last_lines, lines_around, question
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.reading import Row
+from coreto.tools.check.system.timeline import CAUSE_SECONDS, Outage
+from coreto.tools.compose.plan import VISITOR
+
+GAPS = ("gap", "crowded", "shortened", "malformed", "oversized", "midstream", "encrypted", "old")
+"""The tap's reasons for unread connections that may have carried ZeroMQ messages."""
+GUESSES_TRIED, EXAMPLES_MAX = 8, 3
+"""To find the guess on which a verdict rests, so many are left out one at a time."""
+WITHOUT_STEPS = ("members", "printing")
+"""Demands that any record shows, also one that was made without them."""
+
+
+def conclusions(facts: Facts, reading: Sequence[Row]) -> dict[SystemRule, Conclusion]:
+    guessed = [row for row in reading if row.basis == "guessed"]
+    certain = facts.without({row.key for row in guessed})
+    without_each = [(row, facts.without({row.key})) for row in guessed[:GUESSES_TRIED]]
+    found = {}
+    for rule in rules_of(facts.edition):
+        conclusion = _conclusion(rule, facts)
+        if guessed and _conclusion(rule, certain).result != conclusion.result:
+            rows = [row for row, fewer in without_each if _conclusion(rule, fewer).result != conclusion.result]
+            conclusion = _resting_on(rows or guessed, conclusion)
+        elif conclusion.result in ("ok", "wrong") and (rows := _may_be_what_is_missing(rule, reading)):
+            conclusion = _resting_on(rows, conclusion)
+        found[rule] = _with_evidence(rule, conclusion, facts, reading)
+    return _with_first_causes(found)
+
+
+def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[Row]) -> list[Row]:
+    """Return the guessed rows that could instead have a meaning which the rule looks for, and which no row has."""
+    missing = set(rule.reads) - {row.meaning for row in reading}
+    return [row for row in reading if row.basis == "guessed" and missing.intersection(row.choices)]
+
+
+def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
+    if rule.demands and rule.demands[0] not in (*facts.record.edition.demands, *WITHOUT_STEPS):
+        return question(_("The record was made without this demand. Run the check again."))
+    found = rule.judge(facts)
+    if found.result == "ok":
+        return _unless_contradicted(rule, found, facts)
+    if found.result != "wrong":
+        return found
+    if not rule.demands:  # only the assignment makes something wrong
+        return found._replace(result="fragile")
+    if found.unless:
+        return _asked(found, _("But some messages were not understood, and may be what is missing."), *found.unless[:2])
+    return _unless_excused(found, facts) if rule.counts else found
+
+
+def _asked(found: Conclusion, reason: str, *messages: Message) -> Conclusion:
+    shown = list(dict.fromkeys((*found.messages, *messages)))
+    return found._replace(result="no verdict", sentence=f"{found.sentence} {reason}", messages=shown)
+
+
+def _resting_on(rows: Sequence[Row], found: Conclusion) -> Conclusion:
+    if found.result != "no verdict":
+        reason = _("This rests on a guess about what a message means. If the guess is right, the result is: {result}.",
+                   result=_(RESULTS[found.result]))  # fmt: skip
+        found = _asked(found, reason)
+    return found._replace(rows=[row.key for row in rows])
+
+
+def _unless_excused(found: Conclusion, facts: Facts) -> Conclusion:
+    """Missing messages prove nothing if the capture has gaps, or after the check's request has stopped a program."""
+    if facts.record.is_cut_short or any(facts.summary.unread.get(code) for code in GAPS):
+        return _asked(found, _("But a part of the traffic could not be read."))
+    moment = max([found.time or 0.0, *(message.time for message in found.messages if message)])
+    if (request := facts.harmful_request) and request.time < moment:
+        return _asked(
+            found, _("But {name} stopped answering at a request of the check.", name=request.receiver), request
+        )
+    return found
+
+
+def _unless_contradicted(rule: SystemRule, found: Conclusion, facts: Facts) -> Conclusion:
+    """A finding that the tap has only inferred may be a race, unless it is frequent."""
+    for finding in own_findings(facts):
+        if (
+            finding.code in rule.contradicted_by
+            and _is_about(rule, finding, facts)
+            and (not finding.inferred or finding.count >= CASES_MIN)
+        ):
+            cited = [message for message in facts.messages if message.wire.id == finding.message]
+            return _asked(found, _("But the tap found: {finding}", finding=finding.text), *cited)
+    return found
+
+
+def _with_evidence(rule: SystemRule, found: Conclusion, facts: Facts, reading: Sequence[Row]) -> Conclusion:
+    """Give a question the rows that could answer it, and something to look at if its rule has cited nothing."""
+    if found.result != "no verdict":
+        return found
+    doubtful = [row for row in reading if row.basis in ("guessed", "unknown") and set(row.choices) & set(rule.reads)]
+    found = found._replace(rows=found.rows or [row.key for row in doubtful])
+    if any(found.messages) or found.lines:
+        return found
+    rows = [row for row in reading if row.messages and (row.key in found.rows or row.meaning in rule.reads)]
+    if outage := next((one for one in facts.outages if one.since == found.time), None):
+        return _with_work_of_survivors(found, facts, rows, outage)
+    return found._replace(messages=[row.messages[-1] for row in rows[:EXAMPLES_MAX]], lines=_logs(rule, found, facts))
+
+
+def _with_work_of_survivors(found: Conclusion, facts: Facts, rows: Sequence[Row], outage: Outage) -> Conclusion:
+    """A question about an outage is answered by what the other servers sent and printed after the death."""
+    firsts = (next((one for one in row.messages if outage.since < one.time < outage.until), None) for row in rows)
+    shown = sorted(filter(None, firsts), key=lambda message: message.number)[:EXAMPLES_MAX]
+    moment = shown[0].time if shown else outage.until
+    lines = [
+        line
+        for name in facts.survivors_of(outage)[:EXAMPLES_MAX]
+        for line in lines_around(facts, name, moment) or [_("{name} printed nothing.", name=name)]
+    ]
+    return found._replace(messages=shown, lines=lines)
+
+
+def _logs(rule: SystemRule, found: Conclusion, facts: Facts) -> list[str]:
+    """Return lines from the logs of the containers that the question names, or else of those that its rule is about."""
+    containers = [member.name for member in facts.record.members]
+    named = [name for name in containers if name in found.sentence]
+    concerned = named or [name for role in rule.about or ["server"] for name in facts.having(role)] or containers
+    until = min(facts.now, facts.end)
+    return [
+        line
+        for name in concerned[:EXAMPLES_MAX]
+        for line in last_lines(facts, name, until - 1, 3) or [_("{name} printed nothing.", name=name)]
+    ]
+
+
+def _with_first_causes(found: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
+    """A rule is not reached only if it says itself what it lacked, and the rule that demands this is broken."""
+    by_number = {rule.number: conclusion for rule, conclusion in found.items()}
+
+    def causes(conclusion: Conclusion, passed: frozenset[str]) -> list[str]:
+        needs = [need for need in conclusion.needs if need in by_number and need not in passed]
+        broken = [need for need in needs if by_number[need].result == "wrong"]
+        further = (
+            cause
+            for need in needs
+            if by_number[need].result == "no verdict"
+            for cause in causes(by_number[need], passed | {need})
+        )
+        return broken or list(dict.fromkeys(further))
+
+    for rule, conclusion in found.items():
+        needs = causes(conclusion, frozenset([rule.number])) if conclusion.result == "no verdict" else []
+        if needs:
+            sentence = f"{conclusion.sentence} " + _("This rule depends on {rules}.", rules=", ".join(needs))
+            found[rule] = conclusion._replace(result="not reached", sentence=sentence, needs=needs)
+        else:
+            found[rule] = conclusion._replace(needs=())
+    return found
+
+
+def own_findings(facts: Facts) -> list[FindingSummary]:
+    """Return the tap's findings that neither the check's requests nor its faults have caused."""
+    return [
+        finding
+        for finding in facts.summary.findings
+        if VISITOR not in finding.names
+        and finding.time < facts.end
+        and not (finding.code in ("clock_fell", "clock_ignored") and facts.tap_misread_the_clock)
+        and facts.is_fault_free(finding.time, 1.0 if finding.inferred else CAUSE_SECONDS)
+    ]
+
+
+def explanations(rule: SystemRule, found: Conclusion, facts: Facts) -> list[FindingSummary]:
+    """Return the tap's findings that explain a verdict. The rule about an outage may cite those from the outage."""
+    if found.result in ("ok", "not reached"):
+        return []
+    findings = own_findings(facts)
+    if "availability" in rule.demands:
+        findings = [one for one in facts.summary.findings if VISITOR not in one.names and one.time < facts.end]
+    return [finding for finding in findings if finding.code in rule.findings and _is_about(rule, finding, facts)]
+
+
+def _is_about(rule: SystemRule, finding: FindingSummary, facts: Facts) -> bool:
+    roles = {facts.hosts[name].role for name in finding.names if name in facts.hosts}
+    if rule.about == ("server",) and not roles.isdisjoint(("client", "broker", "reference")):
+        return False
+    if "client" in rule.about and roles == {"server"} and len(set(finding.names) & set(facts.servers)) > 1:
+        return False
+    return not rule.about or not roles.isdisjoint(rule.about)

@@ -1,0 +1,201 @@
+"""Rules about the reference: ranks, its list, and heartbeats."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from statistics import median
+
+from coreto.texts import _
+from coreto.tools.capture.meaning.content import Leaf, Message, is_counter, words_in
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.check.rules.system.rule import (
+    CASES_MIN,
+    Conclusion,
+    checked,
+    differs,
+    doubt,
+    names,
+    ok,
+    question,
+    worst,
+    wrong,
+)
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.intervals import intervals_of, regular, timer_seconds
+from coreto.tools.check.system.steps import HEARTBEAT_SECONDS, LISTED_SECONDS
+from coreto.tools.check.system.timeline import Outage
+
+
+def _without_reference(facts: Facts) -> Conclusion:
+    """A reference that does not exist gives no ranks, keeps no list, and receives no heartbeats."""
+    if not facts.servers:
+        return question(_("No server was recognised."))
+    sentence = _("No container is a reference: the servers ask none.")
+    return doubt(facts) or wrong(sentence, time=facts.began, fix=_("add the reference to the compose file"))
+
+
+def has_ranks(facts: Facts) -> Conclusion:
+    if not facts.servers or not facts.reference:
+        return _without_reference(facts)
+    replies = {server: facts.replies_to(requests) for server, requests in facts.to_reference.items()}
+    found = [_without_rank(facts, server, replies[server]) for server in facts.servers if server not in facts.ranks]
+    owners: dict[int, str] = {}
+    for server, rank in facts.ranks.items():
+        if (other := owners.setdefault(rank, server)) != server:
+            sentence = _("Two servers got the rank {rank}: {names}.", rank=rank, names=names((server, other)))
+            found.append(wrong(sentence, replies[other][0], replies[server][0]))
+    ranks = ", ".join(f"{server}: {rank}" for server, rank in facts.ranks.items())
+    return worst(found) or ok(_("Ranks: {ranks}.", ranks=ranks), *(own[0] for own in replies.values() if own))
+
+
+def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusion | None:
+    requests = facts.to_reference[server]
+    if (
+        not requests
+        and len(facts.answered(server)) >= CASES_MIN
+        and (facts.ranks or facts.now - facts.began > HEARTBEAT_SECONDS)
+    ):
+        return wrong(
+            _("{name} never sent anything to the reference.", name=server),
+            facts.answered(server)[0].reply,
+            fix=_("let each server ask for its rank when it starts"),
+        )
+    if not replies:
+        return question(_("The reference did not answer {name}.", name=server), *requests[:1])
+    if (
+        replies[0].wire.format == "protobuf"
+        and len(facts.ranks) == len(facts.servers) - 1
+        and 1 in facts.ranks.values()
+    ):
+        return None  # Protobuf leaves out a rank of 0
+    if all(reply.is_transparent and not _numbers(facts, reply) for reply in replies):
+        return wrong(_("No reply of the reference to {name} has a rank.", name=server), requests[0], replies[0])
+    return question(_("No rank of {name} was recognised.", name=server), requests[0], replies[0])
+
+
+def _numbers(facts: Facts, reply: Message) -> list[Leaf]:
+    """Return what could be a rank, however it is written."""
+    clock, kind, servers = facts.meaning.clock(reply.wire), facts.meaning.kind(reply.wire), facts.meaning.server_names()
+    plain = [
+        leaf for leaf in reply.leaves if leaf != clock and leaf not in reply.content.times and str(leaf.value) != kind
+    ]
+    words = [(leaf, word) for leaf in plain for word in words_in(str(leaf.value)) if word not in servers]
+    return [leaf for leaf, word in words if is_counter(leaf.value) or word.isdigit()]
+
+
+def keeps_list(facts: Facts) -> Conclusion:
+    if not facts.reference:
+        return _without_reference(facts)
+    if not (lists := [reply for _request, reply in facts.listings]):
+        return question(_("No list of servers was recognised."), needs="P24")
+    if flaw := worst(_lists_twice(facts, reply) for reply in lists) or _lists_no_ranks(facts, lists):
+        return flaw
+    found = [_after_death(facts, outage) for outage in facts.outages if facts.survivors_of(outage)]
+    best = next((one for one in found if one and one.result == "ok"), None) or worst(found)
+    sentence = _("The dead server was not seen to leave the list. The assignment sets no time limit for that.")
+    return best or question(sentence, lists[-1], needs="P3 P26")
+
+
+def _lists_twice(facts: Facts, reply: Message) -> Conclusion | None:
+    entries = Counter(leaf for leaf in reply.leaves if leaf.is_listed and isinstance(leaf.value, str))
+    for leaf, count in entries.items() if reply.time > facts.first_fault_time else ():
+        if count > 1 and leaf.value in facts.meaning.server_names() and not says("coordinator", leaf.key):
+            return wrong(_("The list has {name} twice.", name=leaf.value), reply, fix=_("keep one entry for each name"))
+    return None
+
+
+def _lists_no_ranks(facts: Facts, lists: list[Message]) -> Conclusion | None:
+    asked = [reply for reply in lists if facts.purpose(reply) == "servers"]
+    if asked and all(reply.is_transparent and not _numbers(facts, reply) for reply in lists):
+        return wrong(_("The list has names, but no ranks."), asked[-1], fix=_("list each server's rank with its name"))
+    return None
+
+
+def _after_death(facts: Facts, outage: Outage) -> Conclusion | None:
+    if (removal := facts.removal(outage)) is not None:
+        seconds = round(removal.time - outage.since)
+        return ok(_("{name} left the list {seconds} s after its death.", name=outage.name, seconds=seconds), removal)
+    during = [reply for _request, reply in facts.listings if outage.since < reply.time < outage.until]
+    if not during or outage.name not in facts.meaning.servers_in(during[-1].wire):
+        return None
+    seconds = round(during[-1].time - outage.since)
+    sentence = _("{name} was still on the list {seconds} s after its death.", name=outage.name, seconds=seconds)
+    if any(leaf.is_listed and (leaf.value is False or says("down", str(leaf.value))) for leaf in during[-1].leaves):
+        return Conclusion("differs", sentence + " " + _("The list marks it as unavailable."), during[-1:])
+    return wrong(sentence, during[-1]) if seconds >= LISTED_SECONDS - 5 else None
+
+
+def interval(
+    facts: Facts, server: str, sent: Sequence[Message], wanted: int, span: tuple[float, float]
+) -> Conclusion | None:
+    """Conclude if a server does not send something every `wanted` messages. Groups disagree on which messages count,
+    and on whether the last one does, so this counts the fewest."""
+    intervals = intervals_of(facts, server, sent, span)
+    longest = max((one.publications for one in intervals), default=0)
+    fix = _("count the clients' messages, and send one every {count}", count=wanted)
+    if seconds := timer_seconds(intervals):
+        counts = [one.requests for one in intervals]
+        sentence = _("{name} goes by a timer: it sends one every {seconds} s, whether {few} or {many} requests came.",
+                     name=server, seconds=round(seconds, 1), few=min(counts), many=max(counts))  # fmt: skip
+        return (wrong if longest > wanted + 1 else differs)(sentence, *sent[1:3], fix=fix)
+    usual = regular(intervals)
+    if usual and (count := round(median(one.requests for one in usual))) > wanted + 1:
+        sentence = _("{name} sends one every {count} client messages.", name=server, count=count)
+        if sum(one.publications > wanted + 1 for one in usual) >= 2:
+            return wrong(sentence, *sent[1:3], fix=fix)
+        if any(abs(one.publications - wanted) > 1 for one in usual):
+            return question(sentence, *sent[1:3])
+    if longest > 2 * wanted + 1:
+        sentence = _(
+            "{name} does not go by the number of messages: it let {count} pass without one.", name=server, count=longest
+        )
+        return differs(sentence, *sent[1:3], fix=fix)
+    return None
+
+
+def beats(facts: Facts) -> Conclusion:
+    if not facts.servers or not facts.reference:
+        return _without_reference(facts)
+    return worst(_beats(facts, server) for server in facts.servers) or checked([])
+
+
+def _beats(facts: Facts, server: str) -> Conclusion:
+    wanted, sent = facts.edition.numbers.heartbeat_messages, facts.heartbeats(server)
+    end = min((outage.since for outage in facts.outages if outage.name == server), default=facts.time_of("cut"))
+    end = min([end, *(entry.time for entry in facts.exits if entry.name == facts.reference)])
+    earlier = [heartbeat for heartbeat in sent if heartbeat.time < end]
+    pace = interval(facts, server, sent, wanted, facts.fault_free_spans[0]) if wanted else None
+    silence = _falls_silent(facts, server, earlier, end)
+    if silence and silence.result == "wrong":
+        return silence
+    if not pace and max(len(earlier), len(sent) - len(earlier)) < 2:
+        return question(_("Not every server was seen to send a heartbeat."), needs="P4 P24")
+    return pace or silence or ok(_("Heartbeats of {name}: {count}.", name=server, count=len(sent)), sent[0])
+
+
+def _falls_silent(facts: Facts, server: str, sent: list[Message], end: float) -> Conclusion | None:
+    """Judge the work that a server did after its last heartbeat."""
+    wanted, since = facts.edition.numbers.heartbeat_messages, sent[-1].time if sent else 0.0
+    served = facts.answered(server, since, end)
+    if len(served) < 3 * (wanted or 1):
+        return None
+    seconds = served[-1].request.time - served[0].request.time
+    sentence = _("{name} answered {count} requests in {seconds} s, and sent no heartbeat to the reference.",
+                 name=server, count=len(served), seconds=round(seconds))  # fmt: skip
+    requests = [request for request in facts.to_reference[server] if request.time < end - 1]
+    is_overdue = seconds > _patience(facts, server, sent)
+    if is_overdue and len(facts.replies_to(requests)) == len(requests):
+        unread = [one for one in facts.to_reference[server] if not facts.purpose(one) and one.time > since]
+        return wrong(sentence, *sent[-1:], served[-1].reply, unless=unread[1:])
+    return question(sentence, *sent[-1:], served[-1].reply) if is_overdue or wanted else None
+
+
+def _patience(facts: Facts, server: str, sent: list[Message]) -> float:
+    """Return the seconds after which a heartbeat is overdue. One that goes by a timer may still come."""
+    wanted = facts.edition.numbers.heartbeat_messages
+    if wanted and not facts.heartbeats(server):
+        return 0.0
+    gaps = [gap for gap in facts.gaps(server, [*facts.to_reference[server][:1], *sent], (0.0, facts.now)) if gap]
+    counts_messages = wanted and gaps and all(abs(gap - wanted) <= 1 for gap in gaps)
+    return HEARTBEAT_SECONDS / 6 if counts_messages else HEARTBEAT_SECONDS

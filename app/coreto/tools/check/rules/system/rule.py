@@ -1,0 +1,110 @@
+"""What a rule about a whole system is, and what it can conclude."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
+
+from coreto.texts import _
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.rules.rule import Result, Rule
+from coreto.tools.check.system.facts import Facts
+
+CASES_MIN = 3
+"""A habit, and not a race, is what happens at least this often."""
+NAMES_SHOWN = 6
+
+_GRAVITY = "wrong", "fragile", "no verdict", "differs", "ok"
+
+
+class Conclusion(NamedTuple):
+    """The result of a rule, what was seen, and the messages and other lines that show it."""
+
+    result: Result
+    sentence: str
+    messages: Sequence[Message | None] = ()
+    lines: Sequence[str] = ()
+    time: float | None = None
+    """Its moment, if that is not the time of the last message."""
+    needs: Sequence[str] = ()
+    """For no verdict: the rules that demand what was missing. If one of them is broken, it is named as the cause."""
+    fix: str = ""
+    """The advice for this cause, if it is not the rule's usual one."""
+    unless: Sequence[Message] = ()
+    """Messages that were not understood, and may be what the rule misses. They turn the result into a question."""
+    rows: Sequence[str] = ()
+    """For no verdict: the rows of the reading that are in doubt."""
+
+
+SystemRule = Rule[Callable[[Facts], Conclusion]]
+"""Its first demand gives it its part of the assignment."""
+
+
+def ok(sentence: str, *messages: Message | None) -> Conclusion:
+    return Conclusion("ok", sentence, messages)
+
+
+def wrong(
+    sentence: str,
+    *messages: Message | None,
+    lines: Sequence[str] = (),
+    time: float | None = None,
+    fix: str = "",
+    unless: Sequence[Message] = (),
+) -> Conclusion:
+    return Conclusion("wrong", sentence, messages, lines, time, fix=fix, unless=unless)
+
+
+def fragile(sentence: str, *messages: Message | None, lines: Sequence[str] = (), fix: str = "") -> Conclusion:
+    return Conclusion("fragile", sentence, messages, lines, fix=fix)
+
+
+def differs(sentence: str, *messages: Message | None, fix: str = "") -> Conclusion:
+    return Conclusion("differs", sentence, messages, fix=fix)
+
+
+def question(sentence: str, *messages: Message | None, lines: Sequence[str] = (), needs: str = "") -> Conclusion:
+    return Conclusion("no verdict", sentence, messages, lines, needs=needs.split())
+
+
+def too_few_servers() -> Conclusion:
+    return question(_("This needs at least two servers."), needs="P3")
+
+
+def worst(found: Iterable[Conclusion | None]) -> Conclusion | None:
+    """Return the gravest of several conclusions, so that what one program does hides nothing of another."""
+    return min(filter(None, found), key=lambda one: _GRAVITY.index(one.result), default=None)
+
+
+def checked(messages: Sequence[Message | None], least: int = 1, needs: str = "") -> Conclusion:
+    """Conclude that a rule holds in these messages, if there are enough of them."""
+    if len(messages) < least:
+        return question(_("Too few messages could be examined."), *messages, needs=needs)
+    return ok(_("Cases examined: {count}.", count=len(messages)), messages[0])
+
+
+def names(several: Iterable[str]) -> str:
+    listed = sorted(set(several))
+    return ", ".join(listed[:NAMES_SHOWN]) + (", …" if len(listed) > NAMES_SHOWN else "")
+
+
+def last_lines(facts: Facts, name: str, until: float, count: int = 6) -> list[str]:
+    return [f"{name} | {entry.text}" for entry in facts.log(name, until + 1)[-count:]]
+
+
+def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[str]:
+    place = len(facts.log(name, time))
+    return [f"{name} | {entry.text}" for entry in facts.log(name)[max(place - count, 0) : place + count]]
+
+
+def doubt(facts: Facts) -> Conclusion | None:
+    """Return why a missing program may exist after all, or None if every container is accounted for. A bot that
+    crashed is none of the programs that rules look for."""
+    crashed = {entry.name for entry in facts.crashes}
+    silent = sorted(name for name in {*facts.unexplained, *crashed} if facts.presumed_role(name) != "client")
+    if not silent:
+        return None
+    lines = [line for name in silent[:3] for line in last_lines(facts, name, facts.now, 3)]
+    return question(
+        _("None was seen, but the role of these containers is unknown: {names}.", names=names(silent)), lines=lines
+    )

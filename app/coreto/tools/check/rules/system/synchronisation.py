@@ -1,0 +1,161 @@
+"""The rule about physical clocks."""
+
+from __future__ import annotations
+
+from coreto.texts import _
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.rules.system.reference import interval
+from coreto.tools.check.rules.system.rule import (
+    CASES_MIN,
+    Conclusion,
+    differs,
+    fragile,
+    names,
+    ok,
+    question,
+    too_few_servers,
+    worst,
+    wrong,
+)
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.step_actions import QUIET_SECONDS
+from coreto.tools.check.system.time_shift import reactions
+
+
+def asks_for_time(facts: Facts) -> Conclusion:
+    """P27: each follower asks the coordinator for the time at the demanded interval, gets it, and uses it."""
+    if len(facts.servers) < 2:
+        return too_few_servers()
+    since, until = facts.synchronised_span
+    requests = [request for request in facts.time_requests if since < request.time < until]
+    if not requests:
+        return _never_asks(facts)
+    return (
+        _gets_no_time(facts, requests)
+        or _gets_an_unknown_status(facts, requests)
+        or _asks_through_the_broker(facts, requests)
+        or worst(_asks_too_rarely(facts, server, requests) for server in facts.servers)
+        or _corrects_its_clock(facts, requests)
+    )
+
+
+def _gets_no_time(facts: Facts, requests: list[Message]) -> Conclusion | None:
+    replies = facts.replies_to(requests)
+    successes = [reply for reply in replies if not facts.meaning.is_refusal(reply.wire)]
+    if any(not reply.is_transparent or any(map(reply.may_be_time, reply.leaves)) for reply in successes):
+        return None
+    sentence = _("None of {count} requests for the time was answered with a time.", count=len(requests))
+    if len(requests) < CASES_MIN or requests[0].pattern != "request":
+        return question(sentence, requests[0], *replies[:1])
+    return wrong(sentence, requests[0], *replies[:1], fix=_("let the coordinator answer this request with its time"))
+
+
+def _gets_an_unknown_status(facts: Facts, requests: list[Message]) -> Conclusion | None:
+    """A refusal in unknown words has a timestamp too."""
+    replies = facts.replies_to(requests)
+    if all(len(reply.content.times) < 2 and facts.has_other_status(reply) for reply in replies):
+        return question(_("It is not certain that this reply has the coordinator's time."), requests[-1], replies[-1])
+    return None
+
+
+def _asks_through_the_broker(facts: Facts, requests: list[Message]) -> Conclusion | None:
+    coordinator = facts.coordinator(facts.synchronised_span[1])
+    for request in requests:
+        if request.sender != request.author and request.receiver != coordinator:
+            sentence = _("The request for the time goes through the broker, which gave it to {name}, not to the "
+                         "coordinator {coordinator}.", name=request.receiver,
+                         coordinator=coordinator or "?")  # fmt: skip
+            return fragile(sentence, request)
+    return None
+
+
+def _asks_too_rarely(facts: Facts, server: str, requests: list[Message]) -> Conclusion | None:
+    wanted, span = facts.edition.numbers.sync_messages or 1, facts.synchronised_span
+    coordinator = facts.coordinator(span[1])
+    involved = [request for request in requests if server in (request.author, request.receiver)]
+    if not involved:
+        is_left_out = all(server not in (one.author, one.receiver) for one in facts.time_requests)
+        found = _works_without_asking(facts, server, span[0], is_certain=is_left_out)
+        return found or question(_("No exchange of the time was seen for {names}.", names=server), requests[0])
+    sent = [request for request in involved if request.author == server]
+    if server == coordinator or not sent:  # the coordinator may poll, as in Berkeley's algorithm
+        return None
+    counts_messages = 0 < max(facts.gaps(server, sent, span), default=0) <= wanted + 1
+    found = interval(facts, server, [request for request in sent if request.receiver == coordinator], wanted, span)
+    is_certain = counts_messages or _keeps_its_coordinator(facts, sent[-1])
+    return found or _works_without_asking(facts, server, involved[-1].time, is_certain=is_certain)
+
+
+def _keeps_its_coordinator(facts: Facts, request: Message) -> bool:
+    """Whether a request was answered, and no election followed in which its sender may have become the coordinator."""
+    since, until = facts.synchronised_span
+    elections = (*facts.election_calls, *facts.on_servers)
+    return request in facts.time_exchanges(since, until) and not any(
+        request.time < one.time < until for one in elections
+    )
+
+
+def _works_without_asking(facts: Facts, server: str, since: float, *, is_certain: bool) -> Conclusion | None:
+    served = facts.answered(server, since, facts.synchronised_span[1])
+    count = sum(one.call.purpose in ("publish", "list") for one in served)
+    if count < 3 * (facts.edition.numbers.sync_messages or 1):
+        return None
+    sentence = _(
+        "{name} answered {count} requests, and did not ask the coordinator for the time.", name=server, count=count
+    )
+    if not is_certain:
+        return question(sentence, served[-1].reply)
+    return wrong(sentence, served[-1].reply, unless=[one for one in _recurring_unread(facts) if one.author == server])
+
+
+def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
+    """A server may keep its corrected clock out of its timestamps, so one that stays behind is only a question."""
+    sentence = _("Requests for the time: {count}.", count=len(requests)) + " "
+    if not (found := reactions(facts)):
+        sentence += _("Whether the servers correct their clocks was not tested.")
+        return ok(sentence, requests[-1], *facts.replies_to(requests)[-1:])
+    if unmoved := [one for one in found if not one.has_moved]:
+        sentence += _(
+            "The check put the coordinator's time forward, but the timestamps of {names} did not follow. "
+            "Does the code use the time that it receives?",
+            names=names(one.reply.receiver for one in unmoved),
+        )
+        return question(sentence, unmoved[0].reply, unmoved[0].later)
+    sentence += _(
+        "The check put the coordinator's time forward, and the timestamps of {names} followed.",
+        names=names(one.reply.receiver for one in found),
+    )
+    return ok(sentence, found[0].reply, found[0].later)
+
+
+def _never_asks(facts: Facts) -> Conclusion:
+    if facts.time_requests:
+        return question(
+            _("The servers asked for the time only after the check had killed one."), facts.time_requests[0]
+        )
+    if published := [message for message in facts.peer_messages if facts.purpose(message) == "time"]:
+        return differs(_("The servers send messages about the time as publications."), *published[:2])
+    counts = sorted(len(facts.answered(server, until=facts.first_fault_time)) for server in facts.servers)
+    if counts[-2] < 3 * (facts.edition.numbers.sync_messages or 1):
+        return question(_("No request for the time was recognised."), needs="P4")
+    unread = _recurring_unread(facts)
+    if upward := [request for request in facts.reference_requests if facts.purpose(request) == "time"]:
+        return wrong(
+            _("The servers ask the reference for the time, and never the coordinator."), upward[0], unless=unread
+        )
+    sentence = _("The servers answered {count} requests, and none asked another for the time.", count=sum(counts))
+    if rivals := facts.rivals(facts.first_fault_time):
+        sentence += " " + _("Each of these announced itself as the coordinator: {names}. If one missed the "
+                            "announcement of another by chance, the next run may end differently.",
+                            names=names(rivals))  # fmt: skip
+        return wrong(
+            sentence, *list(rivals.values())[:2], unless=unread, fix=_("let each server accept the announced winner")
+        )
+    return wrong(sentence, time=min(facts.first_fault_time, facts.now), unless=unread)
+
+
+def _recurring_unread(facts: Facts) -> list[Message]:
+    """What is sent only when a server starts or dies is no request that recurs every few messages."""
+    since = facts.began + QUIET_SECONDS / 3
+    unread = [one for one in facts.unread_peer_messages if since < one.time < facts.first_fault_time]
+    return unread if len(unread) > len(facts.servers) else []

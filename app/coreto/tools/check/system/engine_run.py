@@ -1,0 +1,222 @@
+"""Runs the check of a system on the user's container engine."""
+
+from __future__ import annotations
+
+import posixpath
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from pathlib import Path
+
+import msgspec
+import zmq
+
+from coreto.faults.links import Partition
+from coreto.texts import ExplainedError, _
+from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
+from coreto.tools.capture.files import CORRECTIONS_FILE, find_protos, read_corrections
+from coreto.tools.check.editions import Edition
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.file_search import LITTER
+from coreto.tools.check.system.record import Deed, Member, Record, Recording
+from coreto.tools.check.system.step_actions import Target
+from coreto.tools.check.system.steps import SystemSteps
+from coreto.tools.compose import files
+from coreto.tools.compose.builds import Progress
+from coreto.tools.compose.engine import ComposeError, Engine
+from coreto.tools.compose.link_faults import Overwrite
+from coreto.tools.compose.plan import Container, Limits
+from coreto.tools.compose.run import Run
+
+BUILD_SECONDS, START_SECONDS, RUN_SECONDS = 900.0, 300.0, 900.0
+PATHS_MAX = 12
+"""Maximum files that are read one by one from a container; if it has written more, their folders are read."""
+PROTOS_MAX, PROTO_BYTES_MAX = 50, 1 << 20
+CONNECT_SECONDS = 3.0
+"""Extra time for the first reply on a new connection."""
+
+
+class StoppedError(Exception):
+    """Raised if a check is asked to stop. Its containers have been removed."""
+
+
+class Setup(msgspec.Struct, frozen=True, kw_only=True):
+    """How to run a project."""
+
+    edition: Edition
+    file: str = ""
+    """The compose file, if the project has several."""
+    profiles: tuple[str, ...] = ()
+    memory_mib: int = 1024
+    build_seconds: float = BUILD_SECONDS
+
+
+def record_system(
+    folder: Path,
+    setup: Setup,
+    tell: Callable[[str], None],
+    stop: threading.Event,
+    teacher: Corrections = NO_CORRECTIONS,
+) -> Record:
+    """Build, start, use and break a project. Whatever prevents that is in the record's `trouble`. The steps follow
+    the `teacher`'s corrections too."""
+    record = Record(edition=setup.edition, teacher=teacher)
+    limits = Limits(
+        memory_mib=setup.memory_mib,
+        build_seconds=setup.build_seconds,
+        start_seconds=START_SECONDS,
+        run_seconds=RUN_SECONDS,
+    )
+    listeners: list[Recording] = []
+    began, is_finished = time.monotonic(), False
+
+    def note(event: object) -> None:
+        for listener in listeners:
+            listener.fault(event)
+
+    try:
+        file = Path(setup.file) if setup.file else None
+        with Run(Engine.find(), folder, limits=limits, sink=note, file=file, profiles=setup.profiles) as run:
+            record.members = [_member(container) for container in run.containers.values()]
+            record.protos = _protos(run.folder)
+            beside = (run.folder / setup.file).parent / CORRECTIONS_FILE
+            record.corrections = read_corrections(beside if setup.file and beside.is_file() else run.folder)
+            run.build(_reporter(tell, stop), tell)
+            record.build_seconds = time.monotonic() - began
+            run.observer = recording = Recording(record)
+            listeners.append(recording)
+            run.start()
+            with closing(_Stage(run, recording, stop)) as stage:
+                SystemSteps(stage, recording, tell).run()
+            run.finish()
+            is_finished = True
+    except ExplainedError as error:
+        if is_finished:  # only the cleaning up failed, and the next run will do it
+            tell(str(error))
+        else:
+            record.trouble = str(error)
+            record.trouble_lines = list(getattr(error, "lines", ()))
+    record.seconds = time.monotonic() - began - record.build_seconds
+    return record
+
+
+def _reporter(tell: Callable[[str], None], stop: threading.Event) -> Callable[[Progress], None]:
+    told: set[tuple[str, ...]] = set()
+
+    def report(progress: Progress) -> None:
+        if stop.is_set():
+            raise StoppedError
+        if (services := tuple(progress.services)) not in told:
+            told.add(services)
+            tell(_("building {names}", names=", ".join(services)))
+
+    return report
+
+
+def _member(container: Container) -> Member:
+    mounts = {
+        mount.target: f"{mount.kind}:{mount.source or container.name + mount.target}".removesuffix("/")
+        for mount in container.mounts
+        if not mount.read_only
+    }
+    return Member(container.name, container.service, container.interactive, mounts)
+
+
+def _protos(folder: Path) -> dict[str, bytes]:
+    usable = [path for path in find_protos(folder) if path.stat().st_size <= PROTO_BYTES_MAX]
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in usable[:PROTOS_MAX]}
+
+
+class _Stage:
+    """A `Run`, as the course uses it."""
+
+    def __init__(self, run: Run, recording: Recording, stop: threading.Event) -> None:
+        self._stop = stop
+        self._run = run
+        self._recording = recording
+        self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
+        self._addresses: dict[tuple[str, int], str] = {}
+        self._sockets: dict[Target, zmq.Socket[bytes]] = {}
+        self._subscribers: list[zmq.Socket[bytes]] = []
+
+    def close(self) -> None:
+        self._context.destroy(linger=0)
+
+    def now(self) -> float:
+        return self._recording.now
+
+    def sleep(self, seconds: float) -> None:
+        if self._run.ended.wait(seconds):
+            raise ComposeError(self._run.end_reason)
+        for subscriber in self._subscribers:
+            for _message in range(10_000):
+                if not subscriber.poll(0):
+                    break
+                subscriber.recv_multipart()
+
+    def read(self) -> Facts:
+        if self._stop.is_set():
+            raise StoppedError
+        with self._run.lock:
+            return Facts(self._recording, self._recording.record.edition)
+
+    def ask(self, target: Target, frames: Sequence[bytes], seconds: float) -> bool:
+        if target not in self._sockets:
+            self._sockets[target] = self._connect(zmq.REQ if target.socket == "REQ" else zmq.DEALER, *target[:2])
+            seconds += CONNECT_SECONDS
+        socket = self._sockets[target]
+        socket.send_multipart(frames)
+        if socket.poll(int(seconds * 1000)):
+            socket.recv_multipart()
+            return True
+        self._sockets.pop(target).close(linger=0)
+        return False
+
+    def listen(self, host: str, port: int) -> None:
+        self._subscribers.append(self._connect(zmq.SUB, host, port))
+        self._subscribers[-1].subscribe(b"")
+
+    def do(self, what: Deed, name: str, others: Sequence[str] = ()) -> bool:
+        if what not in ("restart", "heal") and self._run.state(name) != "running":
+            return False
+        match what:
+            case "kill":
+                self._run.kill(name)
+            case "stop":
+                self._run.stop(name, *(one for one in others if one != name and self._run.state(one) == "running"))
+            case "restart":
+                self._run.restart(name)
+            case "cut":
+                self._run.inject([Partition(*way) for other in others for way in ((name, other), (other, name))])
+            case "heal":
+                self._run.heal()
+        return True
+
+    def overwrite(self, name: str, changes: Sequence[Overwrite]) -> bool:
+        try:
+            self._run.overwrite(name, changes)
+        except ComposeError:
+            return False
+        return True
+
+    def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
+        mounts = next(member.mounts for member in self._recording.record.members if member.name == name)
+        changed = self._run.changed_files(name)
+        paths = {path for path in changed if not LITTER.search(path) and path not in mounts}
+        if len(paths) > PATHS_MAX:
+            paths = {posixpath.dirname(path) if path.count("/") > 1 else path for path in paths}
+        found: dict[str, bytes] = {}
+        is_whole = len(paths) <= PATHS_MAX and len(changed) < files.FILES_MAX
+        for path in (*mounts, *sorted(paths)[:PATHS_MAX]):
+            read = self._run.read_files(name, path)
+            is_whole = is_whole and read.is_whole
+            found |= read.contents
+        return found, is_whole
+
+    def _connect(self, kind: int, host: str, port: int) -> zmq.Socket[bytes]:
+        if (host, port) not in self._addresses:
+            self._addresses[host, port] = self._run.forward(host, port)
+        socket = self._context.socket(kind)
+        socket.connect(self._addresses[host, port])
+        return socket

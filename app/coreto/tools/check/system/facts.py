@@ -1,0 +1,341 @@
+"""All that the rules may ask about a run. Each table is computed once, when it is first needed.
+
+`Timeline` has the containers and the check's actions, and `Requests` the clients. This adds the servers: ranks, lists,
+heartbeats, requests for the time, and announcements.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import cached_property
+from typing import NamedTuple
+
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.check.system.requests import Requests
+from coreto.tools.check.system.timeline import NEVER, Outage
+from coreto.tools.check.system.traffic import marks_in
+from coreto.tools.compose.plan import VISITOR
+
+READ_SECONDS = 0.5
+"""A thread that has received a message has acted on it after this time."""
+
+
+class Naming(NamedTuple):
+    """A message that says which server coordinates."""
+
+    message: Message
+    server: str
+
+
+def participants(messages: Iterable[Message]) -> set[str]:
+    return {name for message in messages for name in (message.sender, message.receiver)}
+
+
+def hubs_of(exchanges: Iterable[Message]) -> set[str]:
+    """Return the servers that are at one end of every exchange. With two servers, both are."""
+    ends = [{message.sender, message.receiver} for message in exchanges]
+    return set.intersection(*ends) if ends else set()
+
+
+class Facts(Requests):
+    """A recording, with the coordination of its servers."""
+
+    # The reference.
+
+    @cached_property
+    def reference(self) -> str:
+        return next(iter(self.having("reference")), "")
+
+    @cached_property
+    def to_reference(self) -> dict[str, list[Message]]:
+        """The messages of each server to the reference."""
+        found: dict[str, list[Message]] = {server: [] for server in self.servers}
+        references = self.having("reference")
+        for message in self.direct:
+            if message.receiver in references and message.sender in found:
+                found[message.sender].append(message)
+        return found
+
+    @cached_property
+    def reference_requests(self) -> list[Message]:
+        return [request for own in self.to_reference.values() for request in own]
+
+    def heartbeats(self, server: str) -> list[Message]:
+        """The first request after a start registers the server, in whatever words."""
+        requests = self.to_reference[server]
+        starts = [0.0, *(outage.until for outage in self.outages if outage.name == server)]
+        firsts = {next((message for message in requests if message.time >= start), None) for start in starts}
+        return [message for message in requests if self.purpose(message) == "heartbeat" and message not in firsts]
+
+    @cached_property
+    def listings(self) -> list[tuple[Message, Message]]:
+        """The requests that the reference answers with its list, each with its reply."""
+        pairs = [
+            (message, self.replies[message.number])
+            for message in self.direct
+            if message.receiver == self.reference and message.number in self.replies
+        ]
+        least, meaning = min(2, len(self.servers)), self.meaning
+        shapes = {
+            meaning.shape(request.wire)
+            for request, reply in pairs
+            if len(named := meaning.servers_in(reply.wire)) >= least > 1
+            or (named and any(leaf.is_listed for leaf in reply.leaves))
+            or (named and self.purpose(request) == "servers")
+        }
+        return [(request, reply) for request, reply in pairs if meaning.shape(request.wire) in shapes]
+
+    def removal(self, outage: Outage) -> Message | None:
+        """Return the first list during an outage that has a survivor, but not the dead server."""
+        was_listed = outage.name in self.meaning.server_names().values() and any(
+            self.meaning.servers_in(message.wire) == {outage.name}
+            for message in self.to_reference.get(outage.name, ())[:3]
+        )
+        for _request, reply in self.listings:
+            listed = self.meaning.servers_in(reply.wire)
+            was_listed = was_listed or outage.name in listed
+            if was_listed and outage.since < reply.time < outage.until and listed and outage.name not in listed:
+                return reply
+        return None
+
+    @cached_property
+    def ranks(self) -> dict[str, int]:
+        """The first rank of each server that got one."""
+        found = {}
+        for server, requests in self.to_reference.items():
+            asked = sorted(requests[:5], key=lambda message: self.purpose(message) != "rank")
+            ranks = (self.meaning.rank(reply.wire) for reply in self.replies_to(asked))
+            if (rank := next((rank for rank in ranks if rank is not None), None)) is not None:
+                found[server] = rank
+        return {} if self._counts_servers(found) else found
+
+    def _counts_servers(self, ranks: dict[str, int]) -> bool:
+        """Whether a number that no key calls a rank is the number of servers: in the end, each is sent that number."""
+        firsts = self.replies_to(own[0] for own in self.to_reference.values() if own)
+        if len(ranks) < 2 or any(says("rank", leaf.key) for reply in firsts for leaf in reply.leaves):
+            return False
+        shapes = {self.meaning.shape(reply.wire) for reply in firsts}
+        last = {
+            reply.receiver: self.meaning.rank(reply.wire)
+            for reply in (*firsts, *self.after_rerun)
+            if reply.sender == self.reference and self.meaning.shape(reply.wire) in shapes
+        }
+        return set(last.values()) == {len(self.servers)}
+
+    # Between servers.
+
+    @cached_property
+    def server_messages(self) -> list[Message]:
+        """What servers sent to other servers, or published, except replies and posts. A request through the broker is
+        here with its last hop."""
+        servers, channels = set(self.servers), {call.channel for call in self.calls}
+        direct = [
+            hop for one in self.direct if one.sender in servers for hop in self.hops(one) if hop.receiver in servers
+        ]
+        published = [one for one in self.publications if one.sender in servers and one.wire.topic not in channels]
+        return sorted((*direct, *published), key=lambda message: message.number)
+
+    @cached_property
+    def peer_messages(self) -> list[Message]:
+        """The servers' messages that carry no data of clients."""
+        return [
+            one for one in self.server_messages if self.purpose(one) not in ("copy", "post") and not self.has_mark(one)
+        ]
+
+    def has_mark(self, message: Message) -> bool:
+        return any(b"qz" in frame for frame in message.wire.frames) and bool(marks_in(message))
+
+    @cached_property
+    def peer_requests(self) -> list[Message]:
+        """The requests between servers that the assignment names."""
+        return [
+            message
+            for message in self.peer_messages
+            if message.pattern == "request" and self.purpose(message) in ("time", "election")
+        ]
+
+    @cached_property
+    def time_requests(self) -> list[Message]:
+        return [
+            message
+            for message in self.peer_messages
+            if message.pattern != "publication" and self.purpose(message) == "time"
+        ]
+
+    @cached_property
+    def election_calls(self) -> list[Message]:
+        return [message for message in self.peer_messages if self.purpose(message) == "election"]
+
+    @cached_property
+    def unread_peer_messages(self) -> list[Message]:
+        """What servers sent each other that was not understood. It may carry whatever seems to be missing."""
+        return [
+            message
+            for message in self.peer_messages
+            if not self.purpose(message) and not self._named_coordinator(message)
+        ]
+
+    @cached_property
+    def specified(self) -> list[Message]:
+        """The messages whose form the assignment fixes. That leaves out replication, whose format is free, what a
+        broker sends by itself, and the refusal of a request that the check had to make up."""
+        of_bots = [call.request for calls in self.bots.values() for call in calls]
+        of_servers = [*self.peer_requests, *self.reference_requests]
+        replies = [
+            one.reply
+            for served in self.served.values()
+            for one in served
+            if one.reply and (one.call.request.sender != VISITOR or one.call.is_accepted or self.has_fixed_names)
+        ]
+        announced = [naming.message for naming in self.announcements]
+        found = {*of_bots, *replies, *of_servers, *self.replies_to(of_servers), *announced, *self.posts}
+        return sorted(found, key=lambda message: message.number)
+
+    @cached_property
+    def clocked(self) -> list[Message]:
+        """The messages that owe a logical clock. Only the edition with fixed names demands one of the reference."""
+        free = [] if self.has_fixed_names else self.having("reference")
+        return [one for one in self.specified if one.sender not in free or one.pattern != "reply"]
+
+    @cached_property
+    def tap_misread_the_clock(self) -> bool:
+        return any(self.meaning.revises_clock(message.wire) for message in self.clocked)
+
+    # The coordinator.
+
+    def _named_coordinator(self, message: Message) -> str:
+        is_ignored = self.meaning.act(message.wire) == "announcement" and not self.purpose(message)
+        return "" if is_ignored else self.meaning.coordinator(message.wire)
+
+    def announced(self, since: float, until: float) -> list[Naming]:
+        return [naming for naming in self.announcements if since < naming.message.time < until]
+
+    @cached_property
+    def on_servers(self) -> list[Message]:
+        """The publications on the topic of announcements, other than copies."""
+        return [message for message in self.peer_messages if self.meaning.lane(message.wire) == "topic"]
+
+    @cached_property
+    def announcements(self) -> list[Naming]:
+        """A server whose name in messages is not known is taken to announce itself, as the assignment asks."""
+        topic = [
+            message
+            for message in self.publications
+            if self.meaning.lane(message.wire) == "topic" and self.purpose(message) and not self.has_mark(message)
+        ]
+        found = ((message, self.meaning.announcement(message.wire)) for message in topic)
+        return [
+            Naming(message, one.name if one.name in self.servers else message.sender) for message, one in found if one
+        ]
+
+    @cached_property
+    def namings(self) -> list[Naming]:
+        """The announcements, and what else servers and the reference say about the coordinator, except to clients."""
+        requests = [*self.peer_messages, *self.reference_requests]
+        others = [*requests, *self.replies_to(requests)]
+        keyed = [
+            Naming(message, server)
+            for message in others
+            if (server := self._named_coordinator(message)) in self.servers
+        ]
+        return sorted({*keyed, *self.announcements}, key=lambda naming: naming.message.number)
+
+    @property
+    def knows_a_coordinator(self) -> bool:
+        """Whether anything has shown that the servers know of a coordinator."""
+        return bool(self.announcements or self.time_requests)
+
+    def time_exchanges(self, since: float, until: float) -> list[Message]:
+        """Return the requests for the time that went straight to a server, and were answered."""
+        direct = (
+            message
+            for message in self.time_requests
+            if since < message.time < until and message.sender == message.author
+        )
+        return [
+            message
+            for message in direct
+            if message.number in self.replies and not self.meaning.is_refusal(self.replies[message.number].wire)
+        ]
+
+    @cached_property
+    def synchronised_span(self) -> tuple[float, float]:
+        """The time without faults in which the most servers exchanged the time. Servers that start together may miss
+        each other's announcement, so it may be the time after a restart."""
+        return max(self.fault_free_spans, key=lambda span: len(participants(self.time_exchanges(*span))))
+
+    def coordinator(self, at: float = NEVER) -> str:
+        """Return the server that acts as the coordinator at a time, or an empty string if the messages do not show it.
+        Whom the others ask counts for more than what was announced."""
+        announced = [naming for naming in self.announcements if naming.message.time < at][-1:]
+        returned = max(since for since, _until in self.fault_free_spans if since < at)
+        since = max([returned, *(naming.message.time for naming in announced)])
+        last = self.time_exchanges(since, at)[-2 * len(self.servers) :]
+        hubs = hubs_of(last)
+        named = announced or [naming for naming in self.namings if naming.message.time < at][-3:]
+        named_servers = {naming.server for naming in named}
+        if len(hubs) == 1:
+            return hubs.pop()
+        if len(named_servers) == 1 and (named_servers <= hubs or not hubs):
+            return named_servers.pop()
+        # The assignment lets a server ask the coordinator; a coordinator that polls its only follower looks the same.
+        return last[-1].receiver if hubs and len({message.receiver for message in last}) == 1 else ""
+
+    def is_coordinated(self, at: float = NEVER) -> bool:
+        """Whether a coordinator was at work. An announcement alone may have reached nobody, and a server that has
+        announced itself may have missed that it was overruled."""
+        returned = max(since for since, _until in self.fault_free_spans if since < at)
+        coordinator = self.coordinator(at)
+        since = max([returned, *(message.time for server, message in self.rivals(at).items() if server != coordinator)])
+        return any(coordinator in (message.sender, message.receiver) for message in self.time_exchanges(since, at))
+
+    def rivals(self, at: float) -> dict[str, Message]:
+        """Return the servers whose own last announcement names themselves, if there are several."""
+        last = {naming.message.sender: naming for naming in self.announcements if naming.message.time < at}
+        own = {server: naming.message for server, naming in last.items() if naming.server == server}
+        return own if len(own) > 1 else {}
+
+    def hit_coordinator(self, outage: Outage) -> bool:
+        """Whether the check killed a server that the others took for the coordinator."""
+        is_accepted = self.is_coordinated(outage.since) or not (
+            self.rivals(outage.since) or (self.rivals(NEVER) and not self.successor(outage))
+        )
+        return self.coordinator(outage.since) == outage.name and is_accepted
+
+    def successor(self, outage: Outage) -> Naming | None:
+        """Return the first sign that a survivor has become the coordinator."""
+        survivors = self.survivors_of(outage)
+        during = [naming for naming in self.namings if outage.since < naming.message.time < outage.until]
+        named_servers = [naming for naming in self.announcements if naming in during] or during
+        if named_servers and named_servers[-1].server in survivors:
+            return next(naming for naming in named_servers if naming.server == named_servers[-1].server)
+        # Servers that exchanged the time before the death show nothing by going on with it.
+        before = {
+            (message.sender, message.receiver)
+            for message in self.time_exchanges(0.0, outage.since)[-4 * len(self.servers) :]
+        }
+        new = [
+            message
+            for message in self.time_exchanges(outage.died, outage.until)
+            if (message.sender, message.receiver) not in before
+        ]
+        return Naming(new[0], new[0].receiver) if len(new) > 1 else None
+
+    @cached_property
+    def kills(self) -> list[Outage]:
+        """The outages after which the server was started again, or is still to be."""
+        times = {act.time for act in self.record.acts if act.what == "kill"}
+        return [outage for outage in self.outages if outage.since in times]
+
+    @cached_property
+    def election(self) -> Outage | None:
+        """The outage by which the election is judged: one that hit a coordinator at work, if there is any."""
+        hits = [one for one in self.kills if self.survivors_of(one) and self.hit_coordinator(one)]
+        return max(
+            hits, key=lambda one: (self.is_coordinated(one.since), bool(self.successor(one)), one.seconds), default=None
+        )
+
+    def visits(self) -> list[Message]:
+        """Return the check's own requests."""
+        return [message for message in self.direct if message.sender == VISITOR]

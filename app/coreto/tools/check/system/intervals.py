@@ -1,0 +1,53 @@
+"""Facts about something that a server repeats: how many requests and seconds lie between two of them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import pairwise
+from statistics import median
+from typing import NamedTuple
+
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.system.facts import Facts
+
+REGULAR_SHARE = 0.6
+"""Share of the intervals that must be alike, before their length counts as the program's own number."""
+TIMER_JITTER, TIMER_SHARE = 0.2, 0.8
+"""A timer keeps its period to within the first share, in the second share of its intervals."""
+
+
+class Interval(NamedTuple):
+    """The time between two messages of a server, and the requests of clients that it answered meanwhile."""
+
+    seconds: float
+    requests: int
+    publications: int
+    """Some groups count only these. In a system without any, all requests."""
+    is_quiet: bool
+    """Whether the check sent nothing meanwhile."""
+
+
+def intervals_of(facts: Facts, server: str, messages: Sequence[Message], span: tuple[float, float]) -> list[Interval]:
+    times = [message.time for message in messages if span[0] < message.time < span[1]]
+    seconds = [after - before for before, after in pairwise(times)]
+    publications = facts.gaps(server, messages, span, only_publications=bool(facts.calls_for("publish")))
+    visits = [visit.time for visit in facts.visits()]
+    quiet = [not any(before < time < after for time in visits) for before, after in pairwise(times)]
+    return list(map(Interval, seconds, facts.gaps(server, messages, span), publications, quiet))
+
+
+def regular(intervals: Sequence[Interval]) -> list[Interval]:
+    """Return the intervals with the usual number of requests, if there is such a number. A thread may send late."""
+    counts = [one.requests for one in intervals if one.requests]
+    usual = [one for one in intervals if one.requests and abs(one.requests - median(counts)) <= 1]
+    return usual if len(usual) >= max(2, REGULAR_SHARE * len(counts)) else []
+
+
+def timer_seconds(intervals: Sequence[Interval]) -> float | None:
+    """Return the period, if it stayed the same while the pace of the requests changed by a factor of two or more.
+    It must also hold while the check is quiet: at the check's steady pace, a counter has a period too."""
+    period = median([one.seconds for one in intervals] or [0.0])
+    steady = [one for one in intervals if abs(one.seconds - period) < TIMER_JITTER * period]
+    counts = [one.requests for one in steady]
+    is_steady = len(counts) >= max(2, TIMER_SHARE * len(intervals)) and any(one.is_quiet for one in steady)
+    return period if is_steady and max(counts) > 2 * min(counts) + 1 else None

@@ -1,0 +1,84 @@
+"""Makes new requests from a recorded one, in the group's own format.
+
+Only the values of fields are replaced, so whatever the group's decoder needs stays as it was. Everything by which a
+server could take the copy for a repetition changes: the text, random identifiers, timestamps and the logical clock.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from datetime import datetime, timedelta
+
+from coreto.tools.capture.formats.base import UnreplaceableError
+from coreto.tools.capture.formats.payloads import FORMATS, Payload
+from coreto.tools.capture.meaning.content import Message, Path, fields_of, is_identifier, scale_of
+from coreto.tools.capture.meaning.words import says
+
+MARKS_MAX = 10_000
+TEXT_LETTERS_MAX = 60
+
+_ISO = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d")
+_SIGNS = re.compile(r"\W*")
+
+
+def mark(number: int) -> str:
+    return f"qz{number % MARKS_MAX:04d}"
+
+
+def as_text(number: int, model: str) -> str:
+    return mark(number).ljust(min(len(model), TEXT_LETTERS_MAX), "x")
+
+
+def as_name(number: int, model: str) -> str:
+    """A server may demand a sign in front of a name, such as `#`."""
+    signs = _SIGNS.match(model)
+    return (signs[0] if signs else "") + mark(number)
+
+
+def repeated(request: Message, number: int, now: float, changes: Mapping[Path, object]) -> list[bytes]:
+    """Return the frames of a request as its sender might send it again at `now`, with other values in some fields. A
+    field that the format cannot change stays as it is."""
+    fresh: dict[Path, object] = {}
+    for path, value in request.content.fields.items():
+        # A session or a token must stay as the server knows it.
+        if isinstance(value, str) and is_identifier(value) and not (path and says("session", path[-1])):
+            fresh[path] = _identifier(value, number)
+    for leaf in request.content.times:
+        if not leaf.is_listed and (later := later_time(leaf.value, request.time, now - request.time)) is not None:
+            fresh[leaf.path] = later
+    frames, parts = list(request.wire.frames), request.wire.parts
+    for path, value in (fresh | dict(changes)).items():
+        is_leading = bool(path) and path[0].startswith("#") and len(parts) > 1
+        place = int(path[0][1:]) - len(parts) if is_leading else -1
+        with suppress(UnreplaceableError):
+            frames[place] = _replaced(frames[place], parts[place], path[is_leading:], value)
+    return frames
+
+
+def _replaced(frame: bytes, part: Payload, path: Path, value: object) -> bytes:
+    if part.codec is None:
+        return frame
+    if isinstance(part.value, str) and fields_of(part) != part.value:  # a string with fields, or with a number
+        text = str(part.codec.decode(frame)).encode()
+        whole = FORMATS["text"].replace(text, path, value).decode() if path else str(value)
+        return part.codec.replace(frame, (), whole)
+    return part.codec.replace(frame, path, value)
+
+
+def _identifier(old: str, number: int) -> str:
+    """Change the first eight digits, which hold neither the version nor the variant of a UUID."""
+    return hashlib.sha256(f"{old}{number}".encode()).hexdigest()[:8] + old[8:]
+
+
+def later_time(value: object, then: float, seconds: float) -> object:
+    """Return a timestamp for a later time, written in the same way; None if that way is not known."""
+    if isinstance(value, str) and (found := _ISO.match(value)):
+        with suppress(ValueError, OverflowError):
+            later = datetime.fromisoformat(found[0]) + timedelta(seconds=seconds)
+            return later.isoformat(found[0][10], "seconds") + value[found.end() :]
+    elif isinstance(value, int | float) and (scale := scale_of(value, then)):
+        return type(value)(value + seconds * scale)
+    return None

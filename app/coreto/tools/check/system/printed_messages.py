@@ -1,0 +1,131 @@
+"""Tells from the logs which messages a program has printed. The steps wait for what the rules judge.
+
+Output that waits in a buffer comes out in order, so a later line proves that nothing earlier is waiting. What a program
+had in its buffer when the check killed it is not held against it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.record import LINES_MAX
+from coreto.tools.check.system.requests import Call, Served
+from coreto.tools.check.system.traffic import MARK, marks_in
+from coreto.tools.compose.logs import LEFT_OUT
+
+PRINT_SECONDS = 25.0
+"""Time for a line to come out. A bot may read its subscriptions only between two cycles."""
+LAG_SECONDS = 3.0
+CASES_MAX = 200
+ENTRY_LETTERS = 120
+"""A printed list takes at most so many letters for each of its names."""
+
+_PLAIN = re.compile(r"[A-Za-z0-9 _-]+")
+"""No way of printing a text changes these letters."""
+
+
+class Printed(NamedTuple):
+    """The messages of one kind that a program should have printed."""
+
+    name: str
+    shown: list[Message]
+    missing: list[Message]
+    """Those that have had their time, and are not in its log."""
+    waiting: list[Message]
+
+
+def is_whole(facts: Facts, name: str) -> bool:
+    """Whether the record has every line that a container printed."""
+    return facts.lines < LINES_MAX and not any(LEFT_OUT.match(entry.text) for entry in facts.log(name))
+
+
+def publications(facts: Facts, name: str) -> Printed:
+    """Judge the check's messages that reached a bot. It may leave out its own user's, which these can seem to be."""
+    printed = {mark for entry in facts.log(name) for mark in MARK.findall(entry.text)}
+    got, user = _delivered(facts, name).items(), facts.user_of(name)
+    shown = [message for call, message in got if call.mark in printed]
+    rest = [message for call, message in got if call.mark not in printed and user not in call.request.texts]
+    limit = shown[-1].time if shown else _life_of(facts, name, facts.now)[1] - PRINT_SECONDS
+    waiting = [] if shown else [one for one in rest if one.time >= limit]
+    return Printed(name, shown, [one for one in rest if one.time < limit], waiting)
+
+
+def _delivered(facts: Facts, name: str) -> dict[Call, Message]:
+    topics = {message.wire.topic for message in facts.subscriptions if message.sender == name}
+    sent = {call.mark: call for call in facts.calls_for("publish") if call.mark}
+    return {
+        sent[mark]: message
+        for message in facts.deliveries
+        if message.receiver == name and (message.wire.topic in topics or "" in topics)
+        for mark in marks_in(message)
+        if mark in sent and sent[mark].channel == message.wire.topic
+    }
+
+
+def exchanges(facts: Facts) -> Iterator[Printed]:
+    """Judge each kind of request that a bot sent or a server received, and the lists that it got or gave in reply."""
+    own = {
+        name: [Served(one, one.request, one.reply) for one in calls if one.reply] for name, calls in facts.bots.items()
+    }
+    own |= {name: facts.answered(name) for name in facts.servers}
+    for name, served in own.items():
+        for purpose in ("login", "create", "publish"):
+            alike = [one for one in served if one.call.purpose == purpose]
+            cases = {one.request: _plain({one.call.user, one.call.channel, one.call.text}) for one in alike}
+            yield _printed(facts, name, cases, together=False)
+        yield _printed(facts, name, _lists(facts, name, served), together=True)
+
+
+def _lists(facts: Facts, name: str, served: list[Served]) -> dict[Message, frozenset[str]]:
+    """Other lines have the names of channels too, but hardly those of the check's next to all others. But the check's
+    channels may make a list too long to be printed, so a list that was printed before they came is enough."""
+    lists = {one.reply: _plain(facts.listed(one.call)) for one in served if one.reply and one.call.purpose == "list"}
+    marked = {reply: names for reply, names in lists.items() if facts.has_mark(reply)}
+    for reply, names in lists.items():
+        if reply not in marked and len(names) > 1:
+            lines = (entry.text for entry in facts.log(name) if abs(entry.time - reply.time) < LAG_SECONDS)
+            if any(_has(line.lower(), names, together=False) for line in lines):
+                return {reply: names}
+    return marked or lists
+
+
+def _printed(facts: Facts, name: str, cases: dict[Message, frozenset[str]], *, together: bool) -> Printed:
+    """`cases`: the texts that show that each message was printed."""
+    log, messages = facts.log(name), [message for message in cases if cases[message]][:CASES_MAX]
+    output = "\n".join(entry.text for entry in log).lower()
+    printed = {texts for texts in {cases[one] for one in messages} if _has(output, texts, together=together)}
+    found = Printed(name, [message for message in messages if cases[message] in printed], [], [])
+    for message in (message for message in messages if cases[message] not in printed):
+        began, end = _life_of(facts, name, message.time)
+        last = max((entry.time for entry in log if began <= entry.time <= end), default=0.0)
+        if message.time < last - LAG_SECONDS or (not printed and message.time < end - PRINT_SECONDS):
+            found.missing.append(message)
+        elif not printed and end == facts.now:
+            found.waiting.append(message)
+    return found
+
+
+def _has(output: str, texts: frozenset[str], *, together: bool) -> bool:
+    if not together:
+        return all(text in output for text in texts)
+    reach = ENTRY_LETTERS * len(texts)
+    places = (found.start() for found in re.finditer(re.escape(min(sorted(texts), key=output.count)), output))
+    return any(all(text in output[max(place - reach, 0) : place + reach] for text in texts) for place in places)
+
+
+def _plain(texts: set[str]) -> frozenset[str]:
+    """Return what shows that these texts were printed."""
+    runs = [max(_PLAIN.findall(text), key=len, default="").strip().lower()[:30] for text in texts]
+    return frozenset(run for run in runs if len(run) > 1)
+
+
+def _life_of(facts: Facts, name: str, time: float) -> tuple[float, float]:
+    """Return when the run of a container began and ended in which something happened."""
+    began = max((one.until for one in facts.outages if one.name == name and one.until <= time), default=0.0)
+    ends = [one.died for one in facts.outages if one.name == name and one.died >= time]
+    ends += [facts.time_of("stop")] if name in facts.servers else []
+    return began, min([*ends, facts.now])

@@ -1,0 +1,224 @@
+"""The reading: what Coreto takes each kind of message for, and how it knows. A person can correct every row."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from itertools import pairwise
+from typing import Literal, NamedTuple, get_args
+
+from coreto.tools.capture.corrections import Act, Outcome, Role
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.check.system.causality import is_clock_guessed
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.compose.plan import VISITOR
+
+REPEATS_MIN = 3
+START_SECONDS = 10.0
+"""What a server sends this soon after a start, or after the start of another, belongs to that start."""
+SERVICES = {
+    "login": "login", "users": "users", "list": "channels", "create": "channel", "publish": "publish",
+    "direct": "message", "rank": "rank", "servers": "list", "heartbeat": "heartbeat", "time": "clock",
+    "election": "election",
+}  # fmt: skip
+"""The name of each purpose in the edition with fixed names."""
+CHOICES = {
+    "client": ("login", "users", "list", "create", "publish", "direct", ""),
+    "reference": ("rank", "servers", "heartbeat", "time", "election", "copy", ""),
+    "peer": ("time", "election", "heartbeat", "copy", ""),
+    "topic": ("announcement", "election", "time", "heartbeat", "servers", "copy", ""),
+    "post": ("copy", "election", "time", "heartbeat", ""),
+}
+"""The purposes that a message can have on each way."""
+
+Basis = Literal["shown", "guessed", "unknown", "group", "teacher"]
+
+
+class Row(NamedTuple):
+    """A kind of message, a status of replies, the field of the logical clock, or the role of a container."""
+
+    key: str
+    """The key of `[tap]` that corrects the row, a slash, and the row's name there."""
+    meaning: str
+    basis: Basis
+    messages: Sequence[Message]
+    choices: tuple[str, ...]
+
+
+def reading_of(facts: Facts) -> list[Row]:
+    return [*_kinds(facts), *_replies(facts), *_clock(facts), *_roles(facts)]
+
+
+def unmatched_corrections(facts: Facts, reading: Sequence[Row]) -> tuple[str, ...]:
+    """Return the keys of corrections for which there is no row, or whose meaning their row cannot have."""
+    choices = {f"kinds/{facts.meaning.kind(row.messages[0].wire)}": get_args(Act) for row in reading if row.messages}
+    choices |= {f"roles/{host.address}": get_args(Role) for host in facts.hosts.values()}
+    choices |= {row.key: row.choices for row in reading}
+    rows = facts.corrections.by_row()
+    named = [key for key in rows if key.startswith(("kinds/", "replies/", "roles/"))]
+    unmatched = [key for key in named if rows[key] not in choices.get(key, ())]
+    if facts.corrections.lamport and any(row.key == "lamport/" and not row.messages for row in reading):
+        unmatched.append("lamport/")
+    return tuple(unmatched)
+
+
+def correction_line(key: str, meaning: object) -> str:
+    """Return the line of `[tap]` that gives a row this meaning."""
+    setting, _slash, name = key.partition("/")
+    return f"{setting}{'.' + quoted(name) if name else ''} = {quoted(meaning)}"
+
+
+def quoted(value: object) -> str:
+    """Return a value as TOML that reads back exactly, whatever an editor does to quotes and invisible characters."""
+    text = json.dumps(value, ensure_ascii=False)
+    return "".join(one if " " <= one <= "~" or one.isalpha() else f"\\U{ord(one):08x}" for one in text)
+
+
+def _kinds(facts: Facts) -> Iterator[Row]:
+    kinds: dict[tuple[str, str], list[Message]] = defaultdict(list)
+    others = [one for one in facts.publications if one.sender not in facts.servers and facts.purpose(one) != "post"]
+    for message in (
+        *(call.request for call in facts.calls),
+        *facts.reference_requests,
+        *facts.server_messages,
+        *others,
+    ):
+        kinds[facts.meaning.shape(message.wire)].append(message)
+    for (lane, name), messages in kinds.items():
+        if lane in CHOICES:
+            purpose = Counter(map(facts.purpose, messages)).most_common(1)[0][0]
+            own = [message for message in messages if message.author != VISITOR] or messages
+            basis = "group" if name in facts.corrections.kinds else _basis(facts, purpose, own)
+            yield Row(f"kinds/{name}", purpose, basis, own, CHOICES[lane])
+    if facts.posts:
+        yield Row("kinds/post", "post", "shown", facts.posts, ())
+
+
+def _basis(facts: Facts, purpose: str, messages: Sequence[Message]) -> Basis:
+    reason = facts.meaning.reason(messages[0].wire)
+    if reason == "corrected":
+        return "group"
+    if not purpose:
+        return "unknown"
+    is_prescribed = facts.has_fixed_names and messages[0].value_of("service") == SERVICES.get(purpose, "")
+    confirms = _CONFIRMATIONS.get((purpose, reason))
+    is_shown = is_prescribed or (confirms(facts, messages) if confirms else reason not in ("named", "left"))
+    return "shown" if is_shown else "guessed"
+
+
+def _replies(facts: Facts) -> Iterator[Row]:
+    replies: dict[str, list[Message]] = defaultdict(list)
+    for call in facts.calls:
+        if call.status and call.reply:
+            replies[call.status.name].append(call.reply)
+    for name, row in facts.reply_rows.items():
+        basis: Basis = "group" if name in facts.corrections.replies else "guessed" if row.is_guess else "shown"
+        yield Row(f"replies/{name}", row.outcome, basis, replies[name], get_args(Outcome))
+
+
+def _clock(facts: Facts) -> Iterator[Row]:
+    if "clock-field" in facts.edition.demands:
+        clocks = {one: ".".join(leaf.path) for one in facts.clocked if (leaf := facts.meaning.clock(one.wire))}
+        numbers = sorted({".".join(leaf.path) for one in facts.clocked for leaf in one.content.counters})
+        field = Counter(clocks.values() or [""]).most_common(1)[0][0]
+        basis: Basis = "unknown" if not clocks else "guessed" if is_clock_guessed(facts) else "shown"
+        basis = basis if facts.corrections.lamport is None else "group"
+        yield Row("lamport/", field, basis, list(clocks), (*numbers, ""))
+
+
+def _roles(facts: Facts) -> Iterator[Row]:
+    for name, host in facts.hosts.items():
+        basis: Basis = "unknown" if host.role == "unknown" else "shown"
+        basis = "group" if name in facts.corrections.roles else basis
+        yield Row(f"roles/{name}", host.role, basis, (), get_args(Role))
+
+
+# The behaviour that confirms a word.
+
+
+def _has_user(facts: Facts, messages: Sequence[Message]) -> bool:
+    return facts.meaning.user(messages[0].wire) not in ("", *facts.channels)
+
+
+def _has_channel(facts: Facts, messages: Sequence[Message]) -> bool:
+    return bool(facts.meaning.channel(messages[0].wire))
+
+
+def _has_channel_and_text(facts: Facts, messages: Sequence[Message]) -> bool:
+    return _has_channel(facts, messages) and bool(facts.meaning.text(messages[0].wire))
+
+
+def _follows_a_list(facts: Facts, messages: Sequence[Message]) -> bool:
+    """The assignment's bot creates a channel when it has found too few in the list."""
+    pairs = (pair for calls in facts.bots.values() for pair in pairwise(calls))
+    return set(messages) <= {call.request for before, call in pairs if before.purpose == "list"}
+
+
+def _gets_channels(facts: Facts, messages: Sequence[Message]) -> bool:
+    return any(facts.meaning.listed(reply.wire) for reply in facts.replies_to(messages))
+
+
+def _gets_a_rank(facts: Facts, messages: Sequence[Message]) -> bool:
+    return any(says("rank", leaf.key) for reply in facts.replies_to(messages) for leaf in reply.content.counters)
+
+
+def _names_its_sender(facts: Facts, messages: Sequence[Message]) -> bool:
+    return all(one.sender in facts.meaning.servers_in(one.wire) for one in messages)
+
+
+def _is_sign_of_life(facts: Facts, messages: Sequence[Message]) -> bool:
+    is_upward = messages[0].receiver == facts.reference
+    return _recurs(facts, messages) or (is_upward and _names_its_sender(facts, messages))
+
+
+def _recurs(facts: Facts, messages: Sequence[Message]) -> bool:
+    """Whether a server repeats it while nothing is broken."""
+    return any(
+        count >= REPEATS_MIN
+        for since, until in facts.fault_free_spans
+        for count in Counter((one.author, one.receiver) for one in messages if since < one.time < until).values()
+    )
+
+
+def _follows_a_change(facts: Facts, messages: Sequence[Message]) -> bool:
+    """Whether it is sent when a server has died or started, or is followed by an announcement."""
+    firsts = [own[0].time for own in facts.to_reference.values() if own]
+    changes = [(one.since, one.until + START_SECONDS) for one in facts.kills]
+    changes += [(time, time + START_SECONDS) for time in firsts]
+    changes += [(one.message.time - START_SECONDS / 2, one.message.time) for one in facts.announcements]
+    return 3 * sum(any(since < one.time < until for since, until in changes) for one in messages) > 2 * len(messages)
+
+
+def _calls_an_election(facts: Facts, messages: Sequence[Message]) -> bool:
+    """A publication may as well be the election's result, unless another kind announces that."""
+    may_announce = facts.meaning.lane(messages[0].wire) == "topic" and not facts.announcements
+    return not may_announce and _follows_a_change(facts, messages)
+
+
+def _announces(facts: Facts, messages: Sequence[Message]) -> bool:
+    found = (facts.meaning.announcement(message.wire) for message in messages)
+    return any(one and one.how == "named" for one in found) or _follows_a_change(facts, messages)
+
+
+def _carries_marks(facts: Facts, messages: Sequence[Message]) -> bool:
+    return any(map(facts.has_mark, (*messages, *facts.replies_to(messages))))
+
+
+_CONFIRMATIONS: dict[tuple[str, str], Callable[[Facts, Sequence[Message]], bool]] = {
+    ("login", "named"): _has_user,
+    ("list", "named"): _gets_channels,
+    ("create", "named"): _has_channel,
+    ("create", "left"): _follows_a_list,
+    ("publish", "named"): _has_channel_and_text,
+    ("direct", "named"): _has_channel_and_text,
+    ("rank", "named"): _gets_a_rank,
+    ("heartbeat", "named"): _is_sign_of_life,
+    ("heartbeat", "repeats"): _is_sign_of_life,
+    ("time", "named"): _recurs,
+    ("election", "named"): _calls_an_election,
+    ("announcement", "named"): _announces,
+    ("copy", "named"): _carries_marks,
+}
+"""By the purpose, and the reason for which `Meaning` assumed it."""

@@ -1,0 +1,231 @@
+"""Everything that happened in the check of a system. A saved record can be judged again without an engine."""
+
+from __future__ import annotations
+
+import tempfile
+import zlib
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+
+from coreto.journal.events import FaultChanged
+from coreto.journal.sink import Sink
+from coreto.texts import ExplainedError, _
+from coreto.tools.capture.corrections import Corrections
+from coreto.tools.capture.files import read_protos
+from coreto.tools.capture.tap import Tap
+from coreto.tools.check.editions import Edition
+from coreto.tools.check.system.traffic import Traffic
+
+FILE = "system.record"
+VERSION = 3
+CAPTURE_BYTES_MAX, MESSAGES_MAX, LINES_MAX = 200 << 20, 150_000, 100_000
+"""Recording stops at these limits. Bots that wait between their messages stay below a tenth of each."""
+RECORD_BYTES_MAX = 2 * CAPTURE_BYTES_MAX
+
+Deed = Literal["listen", "kill", "restart", "cut", "heal", "stop", "shift"]
+
+
+class Entry(msgspec.Struct, frozen=True, array_like=True):
+    """One call of the tap."""
+
+    what: Literal["feed", "name", "started", "logged", "exited", "killed", "tick", "fault"]
+    time: float = 0.0
+    name: str = ""
+    text: str = ""
+    number: int = 0
+    data: bytes = b""
+
+
+class Member(msgspec.Struct, frozen=True):
+    """A container of the project."""
+
+    name: str
+    service: str
+    is_interactive: bool = False
+    mounts: dict[str, str] = {}
+    """For each writable mount point, the name of what is mounted. Two containers share what has the same name."""
+
+
+class Stored(msgspec.Struct, frozen=True):
+    """A file that a server could have written."""
+
+    path: str
+    place: str
+    """Equal for two servers if, and only if, they have the same file."""
+    digest: int
+    holds: frozenset[str] = frozenset()
+    """The marks, names and texts that were found in it."""
+    is_opaque: bool = False
+    """Whether it is compressed or encrypted, so that it may hold more."""
+    is_mounted: bool = True
+    is_torn: bool = False
+    """Whether it is empty, or JSON that ends in the middle, as when a program is killed while it writes."""
+
+
+class Look(msgspec.Struct, frozen=True):
+    """The files of one server at one time."""
+
+    time: float
+    server: str
+    files: tuple[Stored, ...] = ()
+    is_complete: bool = True
+
+
+def held(looks: Iterable[Look]) -> frozenset[str]:
+    """Return what any of these looks found. One look may catch a file half written."""
+    return frozenset[str]().union(*(file.holds for look in looks for file in look.files))
+
+
+class Act(msgspec.Struct, frozen=True):
+    """Something that the check did."""
+
+    what: Deed
+    time: float
+    name: str = ""
+
+
+class Record(msgspec.Struct, kw_only=True):
+    """The check of one system."""
+
+    version: int = VERSION
+    edition: Edition
+    """The demands that the check was run for."""
+    name: str = ""
+    members: list[Member] = []
+    protos: dict[str, bytes] = {}
+    corrections: Corrections = msgspec.field(default_factory=Corrections)
+    """The group's own."""
+    teacher: Corrections = msgspec.field(default_factory=Corrections)
+    """The teacher's corrections at the time of the run."""
+    entries: list[Entry] = []
+    acts: list[Act] = []
+    looks: list[Look] = []
+    trouble: str = ""
+    """Why the system did not run, or did not run to the end."""
+    trouble_lines: list[str] = []
+    is_cut_short: bool = False
+    """Whether a limit ended the recording."""
+    build_seconds: float = 0.0
+    seconds: float = 0.0
+
+
+class Recording:
+    """Observes a running project: adds to a record, and keeps a tap up to date."""
+
+    def __init__(self, record: Record, sink: Sink | None = None) -> None:
+        """`sink` gets the events of a journal."""
+        self.record = record
+        self.corrections = record.corrections.updated(record.teacher)
+        self.traffic = Traffic()
+        self.events: list[Entry] = []
+        """The starts and ends of containers."""
+        self.logs: dict[str, list[Entry]] = {}
+        self._calls: tuple[int, dict[int, object]] = 0, {}
+        self.now = 0.0
+        """The latest time on the engine's clock, which may differ from this computer's."""
+        self._sink = sink
+        self._bytes = self.lines = 0
+        with tempfile.TemporaryDirectory(prefix="coreto-protos-") as name:
+            for place, (file, text) in enumerate(record.protos.items()):
+                (Path(name) / str(place)).mkdir()
+                (Path(name) / str(place) / (Path(file).stem + ".proto")).write_bytes(text)
+            protos = read_protos([Path(name)])
+        self.tap = Tap(
+            sink=sink,
+            on_message=self.traffic.add,
+            protos=protos,
+            corrections=self.corrections,
+        )
+
+    @classmethod
+    def replay(cls, record: Record, sink: Sink | None = None) -> Recording:
+        recording = cls(record, sink)
+        for entry in record.entries:
+            recording._play(entry)
+        recording.finish()
+        return recording
+
+    def calls(self, inference: int) -> dict[int, object]:
+        """Return where `Requests` keeps the requests that it has interpreted, as long as this inference holds."""
+        if self._calls[0] != inference:
+            self._calls = inference, {}
+        return self._calls[1]
+
+    # What `coreto.tools.compose` calls.
+
+    def feed(self, data: bytes, source: int = 0) -> None:
+        self._bytes += len(data)
+        if self._bytes > CAPTURE_BYTES_MAX or len(self.traffic.messages) > MESSAGES_MAX:
+            self.record.is_cut_short = True
+        else:
+            self._add(Entry("feed", number=source, data=data))
+
+    def name(self, address: str, name: str) -> None:
+        self._add(Entry("name", name=name, text=address))
+
+    def started(self, name: str, time: float) -> None:
+        self._add(Entry("started", time, name))
+
+    def logged(self, name: str, text: str, time: float) -> None:
+        if self.lines < LINES_MAX:
+            self._add(Entry("logged", time, name, text))
+
+    def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None:
+        self._add(Entry("killed" if killed else "exited", time, name, number=status))
+
+    def tick(self, now: float) -> None:
+        self._add(Entry("tick", now))
+
+    def fault(self, event: object) -> None:
+        if isinstance(event, FaultChanged):
+            self._add(Entry("fault", self.now, data=msgspec.json.encode(event)))
+
+    def finish(self) -> None:
+        self.tap.finish()
+        self.tap.meaning.infer(is_last=True)
+
+    def _add(self, entry: Entry) -> None:
+        self.record.entries.append(entry)
+        self._play(entry)
+
+    def _play(self, entry: Entry) -> None:
+        self.now = max(self.now, entry.time)
+        match entry.what:
+            case "feed":
+                self.tap.feed(entry.data, entry.number)
+            case "name":
+                self.tap.name(entry.text, entry.name)
+            case "started":
+                self.events.append(entry)
+                self.tap.started(entry.name, entry.time)
+            case "logged":
+                self.lines += 1
+                self.logs.setdefault(entry.name, []).append(entry)
+                self.tap.logged(entry.name, entry.text, entry.time)
+            case "exited" | "killed":
+                self.events.append(entry)
+                self.tap.exited(entry.name, entry.number, entry.time, killed=entry.what == "killed")
+            case "tick":
+                self.tap.tick(entry.time)
+            case "fault" if self._sink is not None:
+                self._sink(msgspec.json.decode(entry.data, type=FaultChanged))
+
+
+def encode_record(record: Record) -> bytes:
+    return zlib.compress(msgspec.msgpack.encode(record), 1)
+
+
+def read_record(path: Path) -> Record:
+    """Read a saved record; raise `ExplainedError` if the file is not one."""
+    try:
+        with path.open("rb") as file:
+            packed = zlib.decompressobj().decompress(file.read(RECORD_BYTES_MAX), RECORD_BYTES_MAX)
+        record = msgspec.msgpack.decode(packed, type=Record)
+    except (OSError, zlib.error, msgspec.DecodeError):
+        record = None
+    if record is None or not 1 <= record.version <= VERSION:
+        raise ExplainedError(_("{file} is not a record of `coreto check system` that this version reads.", file=path))
+    return record

@@ -1,0 +1,240 @@
+"""Judges a record. The report is plain data in the reader's language."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+import msgspec
+
+from coreto.journal.sink import Sink
+from coreto.texts import N_, _
+from coreto.tools.capture.corrections import NO_CORRECTIONS, Corrections
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.editions import PARTS_MAX, Edition
+from coreto.tools.check.rules.rule import Result, Verdict, parts_of
+from coreto.tools.check.rules.system.availability import costs
+from coreto.tools.check.rules.system.judging import conclusions, explanations, own_findings
+from coreto.tools.check.rules.system.rule import Conclusion, SystemRule, names
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.reading import Basis, Row, correction_line, reading_of, unmatched_corrections
+from coreto.tools.check.system.record import Record, Recording
+from coreto.tools.check.system.stops import Stop, stops_in
+from coreto.wire.names import printable
+
+CONTENT_MAX, BYTES_SHOWN, LINE_MAX, LINES_MAX = 300, 48, 300, 20
+FINDINGS_SHOWN, ALL_FINDINGS_SHOWN, ROWS_MAX = 3, 30, 120
+
+_ACTS = {
+    "kill": N_("{name} is killed"),
+    "restart": N_("{name} is restarted"),
+    "cut": N_("{name} is cut off"),
+    "heal": N_("{name} is connected again"),
+    "shift": N_("the time in the replies of {name} is put forward"),
+    "stop": N_("the servers are stopped"),
+}
+
+
+class Exhibit(msgspec.Struct, frozen=True):
+    """A message that shows something."""
+
+    time: float
+    """Seconds since the first container started."""
+    sender: str
+    receiver: str
+    topic: str
+    content: str
+    hex: str
+    message: str
+    """Its identifier in the replay."""
+
+
+class ReadingRow(msgspec.Struct, frozen=True):
+    """A `Row` of the reading, with one of its messages."""
+
+    key: str
+    meaning: str
+    basis: Basis
+    choices: tuple[str, ...]
+    senders: str
+    receivers: str
+    count: int
+    example: Exhibit | None
+
+
+SystemVerdict = Verdict[Exhibit]
+
+
+class SystemReport(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of the check of one system."""
+
+    kind: str = "system"
+    edition: str
+    trouble: str = ""
+    trouble_lines: tuple[str, ...] = ()
+    verdicts: tuple[SystemVerdict, ...] = msgspec.field(default=(), name="rules")
+    roles: dict[str, str] = {}
+    """The inferred role of each container."""
+    events: tuple[tuple[float, str], ...] = ()
+    remarks: tuple[str, ...] = ()
+    beyond: tuple[str, ...] = ()
+    """What the faults cost. It is in no grade."""
+    messages: int = 0
+    seconds: float = 0.0
+    build_seconds: float = 0.0
+    stops: tuple[Stop, ...] = ()
+    reading: tuple[ReadingRow, ...] = ()
+    corrections: tuple[str, ...] = ()
+    """The lines of `[tap]` with which the group has corrected the reading."""
+    unmatched: tuple[str, ...] = ()
+    """The keys of the corrections that fit no row."""
+    findings: tuple[str, ...] = ()
+    """What the tap found, other than the effects of the check."""
+    pictures: dict[str, str] = {}
+    """The SVG of a verdict's moment, by its rule. The pages have them, and the JSON does not."""
+
+    def count(self, result: str) -> int:
+        return sum(verdict.result == result for verdict in self.verdicts)
+
+    def results(self) -> dict[str, Result]:
+        return {verdict.rule: verdict.result for verdict in self.verdicts}
+
+
+def judge(
+    record: Record,
+    edition: Edition | None = None,
+    sink: Sink | None = None,
+    *,
+    group: Corrections = NO_CORRECTIONS,
+    teacher: Corrections = NO_CORRECTIONS,
+) -> SystemReport:
+    """Return the verdicts for an edition; by default, for the one that was recorded. `sink` gets the replay. `group`
+    has the corrections that the group has made since the run, and `teacher` all of the teacher's."""
+    edition = edition or record.edition
+    report = SystemReport(
+        edition=edition.name, seconds=round(record.seconds), build_seconds=round(record.build_seconds)
+    )
+    if record.trouble:
+        Recording.replay(record, sink)
+        lines = tuple(printable(line, LINE_MAX) for line in record.trouble_lines[-LINES_MAX:])
+        return msgspec.structs.replace(report, trouble=record.trouble, trouble_lines=lines)
+    own = record.corrections.updated(group)
+    facts = Facts(Recording.replay(msgspec.structs.replace(record, corrections=own, teacher=teacher), sink), edition)
+    reading = [row._replace(basis="teacher") if row.key in teacher.by_row() else row for row in reading_of(facts)]
+    during_run = record.corrections.updated(record.teacher).by_row()
+    new = {meaning for _key, meaning in facts.corrections.by_row().items() - during_run.items()}
+    unmatched = unmatched_corrections(facts, reading)
+    found = conclusions(facts, reading)
+    rules = sorted(found, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX)
+    return msgspec.structs.replace(
+        report,
+        verdicts=tuple(_verdict(rule, _after_correction(rule, found[rule], new), facts) for rule in rules),
+        reading=tuple(_reading_row(row, facts) for row in reading[:ROWS_MAX]),
+        corrections=tuple(printable(correction_line(*row), LINE_MAX) for row in own.by_row().items()),
+        findings=tuple(printable(one.text, 2 * LINE_MAX) for one in own_findings(facts)[:ALL_FINDINGS_SHOWN]),
+        roles={
+            one.name: facts.hosts[one.name].role if one.name in facts.hosts else "unknown" for one in record.members
+        },
+        events=tuple(sorted(_events(facts))),
+        remarks=(
+            *_remarks(facts),
+            *(_("The correction of {row} matches no row.", row=printable(key)) for key in unmatched),
+        ),
+        unmatched=unmatched,
+        beyond=tuple(costs(facts)),
+        messages=len(facts.messages),
+        stops=stops_in(facts),
+    )
+
+
+def _after_correction(rule: SystemRule, found: Conclusion, meanings: set[str]) -> Conclusion:
+    """The check chose its requests, and the server to kill, by the reading that it had during the run."""
+    if (
+        found.result != "no verdict"
+        or found.rows
+        or meanings.isdisjoint((*rule.reads, "server", "client", "reference"))
+    ):
+        return found
+    advice = _("The experiments were made before the correction, so only a new run can tell.")
+    return found._replace(sentence=f"{found.sentence} {advice}")
+
+
+def _reading_row(row: Row, facts: Facts) -> ReadingRow:
+    senders, receivers = names(one.author for one in row.messages), names(one.receiver for one in row.messages)
+    example = _exhibit(row.messages[0], facts) if row.messages else None
+    return ReadingRow(
+        row.key, row.meaning, row.basis, row.choices[:ROWS_MAX], senders, receivers, len(row.messages), example
+    )
+
+
+def _verdict(rule: SystemRule, found: Conclusion, facts: Facts) -> SystemVerdict:
+    shown = tuple(_exhibit(message, facts) for message in found.messages if message is not None)
+    time = shown[-1].time if shown else None
+    return Verdict(
+        rule=rule.number,
+        result=found.result,
+        title=_(rule.title),
+        part=parts_of(rule.demands, facts.edition),
+        demand=facts.edition.cite(rule.demands[0]) if rule.demands else "",
+        fix=found.fix,
+        rows=tuple(found.rows),
+        cause=printable(found.sentence, 2 * LINE_MAX),
+        time=time if found.time is None else round(found.time - facts.began, 1),
+        messages=shown,
+        lines=tuple(printable(line, LINE_MAX) for line in found.lines[:LINES_MAX]),
+        needs=tuple(found.needs),
+        findings=_findings(rule, found, facts),
+    )
+
+
+def _findings(rule: SystemRule, found: Conclusion, facts: Facts) -> tuple[str, ...]:
+    texts = (f"{one.text} {one.cure}".strip() for one in explanations(rule, found, facts))
+    return tuple(printable(text, 2 * LINE_MAX) for text in texts)[:FINDINGS_SHOWN]
+
+
+def _exhibit(message: Message, facts: Facts) -> Exhibit:
+    wire = message.wire
+    try:
+        content = "" if wire.format == "bytes" else json.dumps(wire.shown, ensure_ascii=False, default=_as_text)
+    except (TypeError, ValueError, RecursionError):
+        content = repr(wire.value)
+    octets = message.body[:BYTES_SHOWN].hex(" ") + (" …" if len(message.body) > BYTES_SHOWN else "")
+    time = round(message.time - facts.began, 1)
+    return Exhibit(
+        time, message.sender, message.receiver, printable(wire.topic), printable(content, CONTENT_MAX), octets, wire.id
+    )
+
+
+def _as_text(value: object) -> str:
+    return f"0x{value.hex()}" if isinstance(value, bytes) else str(value)
+
+
+def _events(facts: Facts) -> Iterator[tuple[float, str]]:
+    for act in facts.record.acts:
+        if act.what in _ACTS:
+            yield (
+                round(act.time - facts.began, 1),
+                _(_ACTS["kill" if act.what == "stop" and act.name else act.what], name=act.name),
+            )
+    for entry in facts.exits:
+        yield (
+            round(entry.time - facts.began, 1),
+            _("{name} exits with status {status}", name=entry.name, status=entry.number),
+        )
+
+
+def _remarks(facts: Facts) -> Iterator[str]:
+    requests = [call.request for calls in facts.bots.values() for call in calls]
+    if (
+        requests
+        and "envelope" not in facts.edition.demands
+        and all(message.value_of("service") and message.value_of("data") for message in requests)
+    ):
+        yield _(
+            "The requests have the names of the 2025 assignment. If the project is from that year, add --edition 2025."
+        )
+    if len(facts.kills) > 1:
+        yield _("No coordinator was at work after the start. The check restarted servers to bring about an election.")
+    if facts.record.is_cut_short:
+        yield _("The system sent so much that the recording was ended early.")
+    yield from facts.summary.problems

@@ -1,0 +1,313 @@
+"""Facts about clients: each request, the server that took it, its outcome, and its publication."""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import pairwise
+from typing import NamedTuple
+
+from coreto.tools.capture.corrections import Act as Purpose
+from coreto.tools.capture.corrections import Outcome
+from coreto.tools.capture.delivery import matches
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.check.system.outcomes import NO_STATUS, Reply, ReplyRow, read_reply, reply_rows
+from coreto.tools.check.system.record import held
+from coreto.tools.check.system.timeline import NEVER, Outage, Timeline
+from coreto.tools.check.system.traffic import MARK
+from coreto.tools.compose.plan import VISITOR
+
+PUBLISHED_SECONDS = 2.0
+"""A publication follows the reply to its request within this time."""
+
+
+@dataclass(eq=False, slots=True)
+class Call:
+    """A request of a client, or of the check itself."""
+
+    request: Message
+    reply: Message | None
+    purpose: Purpose
+    channel: str
+    text: str
+    user: str
+    mark: str
+    """For the check's own requests: the mark in its text, or in the name that it brings."""
+    status: Reply | None
+    outcome: Outcome | None = None
+    """None without a reply, or if it is not known what the reply means."""
+
+    @property
+    def is_accepted(self) -> bool:
+        return self.outcome == "success"
+
+    @property
+    def is_refused(self) -> bool:
+        return self.outcome == "refusal"
+
+    @property
+    def may_be_refused(self) -> bool:
+        """Whether the check made up its name, and the reply has no status that would show a refusal."""
+        return bool(self.mark) and self.status is not None and self.status.name == NO_STATUS
+
+    @property
+    def time(self) -> float:
+        return self.request.time
+
+
+@dataclass(eq=False, slots=True)
+class Served:
+    """A client's request as a server received it."""
+
+    call: Call
+    request: Message
+    reply: Message | None = None
+
+
+class Creation(NamedTuple):
+    """A channel that a server has accepted, and the last list that this server then sent."""
+
+    server: str
+    call: Call
+    later_list: Message
+    is_listed: bool
+
+
+class Requests(Timeline):
+    """The facts about clients."""
+
+    # Requests of clients.
+
+    @cached_property
+    def calls(self) -> list[Call]:
+        outcomes = {name: row.outcome for name, row in self.reply_rows.items() if f"replies/{name}" not in self.ignored}
+        for call in self._calls:
+            call.outcome = outcomes.get(call.status.name) if call.status else None
+        return self._calls
+
+    @cached_property
+    def _calls(self) -> list[Call]:
+        """The calls, as yet without their outcomes."""
+        known = {} if self.ignored else self._recording.calls(self.meaning.inferences)
+        senders = {*self.clients, VISITOR}
+        others = {*self.having("reference"), *senders}
+        calls = []
+        for message in self.direct:
+            if message.sender in senders and message.receiver not in others and message.pattern == "request":
+                call = known.get(message.number)
+                if not isinstance(call, Call) or call.reply is None:
+                    call = known[message.number] = self._read_call(message)
+                calls.append(call)
+        return calls
+
+    def _read_call(self, request: Message) -> Call:
+        wire, reply, purpose = request.wire, self.replies.get(request.number), self.purpose(request)
+        channel = text = user = ""
+        if purpose:
+            channel, text, user = self.meaning.channel(wire), self.meaning.text(wire), self.meaning.user(wire)
+        mark = MARK.search(text or user or channel) if request.sender == VISITOR else None
+        status = read_reply(request, reply, self.meaning) if reply else None
+        return Call(request, reply, purpose, channel, text, user, mark[0] if mark else "", status)
+
+    @cached_property
+    def reply_rows(self) -> dict[str, ReplyRow]:
+        """What each kind of reply to a client means."""
+        lists = [call for call in self._calls if call.purpose == "list"][-4 * len(self.servers) :]
+        listed = " ".join(name for call in lists for name in self.listed(call))
+        stored = held(self.record.looks[: len(self.servers)])
+
+        def took_effect(call: Call) -> bool:
+            """Only a mark shows this: two bots may send the same text, or ask for the same channel."""
+            if call.purpose == "list":
+                return call in lists and bool(self.listed(call))
+            if call.purpose == "login":  # a server may also keep a log of what it refuses
+                return call.mark in stored and call.status is not None and call.status.says_success is None
+            if call.purpose == "create":
+                return bool(call.mark) and call.mark in listed
+            return call.purpose in ("publish", "direct") and call.mark in self._traffic.carriers
+
+        cases = [(call.purpose, call.status, took_effect(call)) for call in self._calls if call.status]
+        return reply_rows(cases, self.corrections.replies)
+
+    @cached_property
+    def bots(self) -> dict[str, list[Call]]:
+        """The requests of each client that needs no person. Nobody types in a check, so a client with a terminal is a
+        bot if it goes on by itself."""
+        found: dict[str, list[Call]] = defaultdict(list)
+        for call in self.calls:
+            found[call.request.sender].append(call)
+        needs_no_person = "envelope" not in self.edition.demands
+        return {
+            name: calls
+            for name, calls in sorted(found.items())
+            if name != VISITOR
+            and (
+                name not in self.persons
+                or any(one.purpose == "publish" for one in calls)
+                or (needs_no_person and len(calls) > 1)
+            )
+        }
+
+    def calls_for(self, purpose: Purpose, until: float = NEVER) -> list[Call]:
+        return [call for call in self.calls if call.purpose == purpose and call.time < until]
+
+    def marks(self, since: float = 0.0, until: float = NEVER) -> list[Call]:
+        """Return the check's own messages to channels that a server has taken."""
+        return [
+            call for call in self.calls_for("publish", until) if call.mark and call.time >= since and call.is_accepted
+        ]
+
+    @cached_property
+    def served(self) -> dict[str, list[Served]]:
+        found: dict[str, list[Served]] = {server: [] for server in self.servers}
+        by_body = {call.request.body: call for call in self.calls}
+        pairs = [(call, hop) for call in self.calls for hop in self.hops(call.request)]
+        # A broker that sends a request again, or puts frames of its own around it, passes on no message that is known.
+        brokers = self.having("broker")
+        pairs += [
+            (by_body[message.body], message)
+            for message in self.direct
+            if message.sender in brokers and message.body in by_body
+        ]
+        for call, hop in pairs:
+            if hop.receiver in found:
+                reply = self.replies.get(hop.number)
+                if reply is None and hop.wire.receiver_socket != "REP":
+                    reply = self._traffic.following.get(hop.number)
+                found[hop.receiver].append(Served(call, hop, reply))
+        return {server: sorted(served, key=lambda one: one.request.number) for server, served in found.items()}
+
+    def answered(self, server: str, since: float = 0.0, until: float = NEVER) -> list[Served]:
+        return [one for one in self.served.get(server, ()) if one.reply and since <= one.request.time < until]
+
+    def gaps(
+        self, server: str, moments: Iterable[Message], span: tuple[float, float], *, only_publications: bool = False
+    ) -> list[int]:
+        """Return how many clients' requests a server received between each two of these messages in a span."""
+        served = [one for one in self.answered(server) if not only_publications or one.call.purpose == "publish"]
+        numbers = [one.request.number for one in served]
+        places = [bisect(numbers, message.number) for message in moments if span[0] < message.time < span[1]]
+        return [after - before for before, after in pairwise(places)]
+
+    # What a request has brought about.
+
+    def post_of(self, call: Call) -> Message | None:
+        """Return the publication of a client's message on the topic of its channel."""
+        topic = call.channel.encode("utf-8", "replace")
+        return next((message for message in self.carriers(call) if matches(topic, message.wire.frames[0])), None)
+
+    def carriers(self, call: Call) -> list[Message]:
+        """Return the publications that have the text of a request, on any topic."""
+        if call.mark:
+            return self._traffic.carriers.get(call.mark, [])[:]
+        first = bisect(self.publications, call.request.number, key=lambda message: message.number)
+        last = bisect(
+            self.publications, (call.reply or call.request).time + PUBLISHED_SECONDS, key=lambda message: message.time
+        )
+        return [message for message in self.publications[first:last] if call.text and message.contains(call.text)]
+
+    def listed(self, call: Call) -> set[str]:
+        return self.meaning.listed(call.reply.wire) if call.reply else set()
+
+    @cached_property
+    def listed_channels(self) -> set[str]:
+        return set().union(*map(self.listed, self.calls_for("list")))
+
+    @cached_property
+    def creations(self) -> list[Creation]:
+        """Before the first fault. A server may change the case of a name, or the signs in it."""
+        found = []
+        for server in self.servers:
+            calls = [one.call for one in self.answered(server, until=self.first_fault_time) if one.call.is_accepted]
+            for place, call in enumerate(calls):
+                if call.purpose == "create" and call.channel:
+                    lists = [one.reply for one in calls[place:] if one.purpose == "list" and one.reply][-3:]
+                    name = _letters(call.channel.encode("utf-8", "replace"))
+                    is_listed = any(name in _letters(b"".join(reply.wire.frames)) for reply in lists)
+                    if is_listed or (lists and lists[-1].is_transparent and not call.may_be_refused):
+                        found.append(Creation(server, call, lists[-1], is_listed))
+        return found
+
+    @cached_property
+    def lists_after_rerun(self) -> dict[str, list[Message]]:
+        """Each server's replies to requests for the channels, after all servers were stopped and started again."""
+        found: dict[str, list[Message]] = {rerun.name: [] for rerun in self.reruns}
+        for message in self.after_rerun:
+            if message.pattern == "reply" and message.sender in found and self.purpose(message) == "list":
+                found[message.sender].append(message)
+        return found
+
+    def standstill(self, outage: Outage) -> tuple[float, Call | None]:
+        """Return the longest time of an outage in which no request succeeded, and the request with which it began.
+        A system that publishes is in service only while it accepts publications."""
+        during = [call for call in self.calls if outage.since < call.time < outage.until]
+        waits, first = [], None
+        for call in [call for call in during if call.purpose == "publish"] or during:
+            first = first or call
+            if call.reply and call.is_accepted:
+                waits.append((min(call.reply.time, outage.until) - first.time, first))
+                first = None
+        if first:
+            waits.append((outage.until - first.time, first))
+        return max(waits, key=lambda wait: wait[0], default=(0.0, None))
+
+    def has_other_status(self, reply: Message) -> bool:
+        """Whether a reply has an unknown word in the field in which clients are sent the word for success."""
+        successes = {name for name, row in self.reply_rows.items() if row.outcome == "success"}
+        models = (call.reply for call in self.calls_for("publish")[:5] if call.reply and call.is_accepted)
+        paths = {leaf.path for model in models for leaf in model.content.names if leaf.value in successes}
+        words = [str(leaf.value) for leaf in reply.content.names if leaf.path in paths]
+        return any(not (word in successes or says("success", word) or says("time request", word)) for word in words)
+
+    def user_of(self, bot: str) -> str:
+        return next((call.user for call in reversed(self.bots[bot]) if call.user), "")
+
+    def sent_by(self, bot: str, *purposes: Purpose, until: float = NEVER) -> list[Call]:
+        return [call for call in self.bots[bot] if call.purpose in purposes and call.time < until]
+
+    # Publications.
+
+    @cached_property
+    def has_publisher(self) -> bool:
+        """Whether any socket that can publish was ever connected, other than the proxy's."""
+        hosts = [host for host in self.hosts.values() if host.role != "proxy"]
+        return any(socket.startswith("PUB") for host in hosts for socket in host.sockets)
+
+    @cached_property
+    def channels(self) -> set[str]:
+        used = {call.channel for call in self.calls if call.purpose in ("publish", "create")}
+        return used.union(*map(self.listed, self.calls_for("list")[-10:])) - {""}
+
+    @cached_property
+    def posts(self) -> list[Message]:
+        """The publications on the topics of channels."""
+        channels = {call.channel for call in self.calls_for("publish")} - {""}
+        return [message for message in self.publications if message.wire.topic in channels]
+
+    def heard_since(self, server: str, topic: str = "") -> float:
+        """Return since when a server's publications on a topic are on the wire. That takes a subscriber."""
+        own = (one for one in self.subscriptions if one.receiver == server and matches(one.wire.topic, topic))
+        return next((one.time for one in own), NEVER)
+
+    # Logical clocks.
+
+    def clock_of(self, message: Message | None) -> int | None:
+        if message is None or "lamport/" in self.ignored:
+            return None
+        if message.number not in self._clocks:
+            leaf = self.meaning.clock(message.wire)
+            self._clocks[message.number] = int(leaf.value) if leaf and isinstance(leaf.value, int | float) else None
+        return self._clocks[message.number]
+
+    @cached_property
+    def _clocks(self) -> dict[int, int | None]:
+        return {}
+
+
+def _letters(raw: bytes) -> bytes:
+    return re.sub(rb"[^a-z0-9]", b"", raw.lower())

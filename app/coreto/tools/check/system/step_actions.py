@@ -1,0 +1,295 @@
+"""What every step of the check of a system is made of: waiting, sending requests, and looking at files."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
+from typing import NamedTuple, Protocol
+
+import msgpack
+
+from coreto.tools.capture.meaning.content import Message, Path
+from coreto.tools.capture.meaning.words import LIST_REQUESTS, says
+from coreto.tools.check.system import file_search, marked_requests
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.record import Act, Deed, Recording
+from coreto.tools.check.system.requests import Call
+from coreto.tools.check.system.traffic import MARK
+from coreto.tools.compose.link_faults import Overwrite
+from coreto.tools.compose.plan import VISITOR
+
+SECONDS_MAX, BUSY_SECONDS_MAX = 205.0, 600.0
+"""All steps but the last; with that, and the start and removal of the containers, a check takes four minutes. On a busy
+computer, the limit grows from the first to the second."""
+ENGINE_SECONDS, BUSY_FACTOR = 2.0, 4
+"""A computer is busy if its engine takes longer for a command. The limit grows by a multiple of the excess."""
+QUIET_SECONDS, REPLY_SECONDS, PAUSE_SECONDS, POLL_SECONDS = 15.0, 4.0, 0.08, 1.0
+BATCH = 12
+"""Requests between two readings of the recording."""
+CLOCK_LEAD = 30
+"""The check's logical clock runs this far ahead, so that a program that ignores it falls behind."""
+REFERENCE_LEAD = 100_000
+"""The clock in its first request to the reference is further ahead, so that only the reference can pass it on."""
+STAMP_AGE = 5.0
+"""The timestamps of the check's copies are this many seconds old, so that a reply that repeats one can be told."""
+TEXTS_MAX, MODELS_MAX = 60, 8
+BROKER_PORT = 5555
+
+
+class Target(NamedTuple):
+    """Where a request goes, and from which type of socket."""
+
+    host: str
+    port: int
+    socket: str = "REQ"
+
+
+class Stage(Protocol):
+    """A running system."""
+
+    def now(self) -> float:
+        """Return the time on the recording's clock."""
+
+    def sleep(self, seconds: float) -> None: ...
+
+    def read(self) -> Facts: ...
+
+    def ask(self, target: Target, frames: Sequence[bytes], seconds: float) -> bool:
+        """Send a request from inside the system; return whether a reply came in time."""
+
+    def listen(self, host: str, port: int) -> None:
+        """Subscribe to every topic: a publisher sends nothing that nobody has subscribed to."""
+
+    def do(self, what: Deed, name: str, others: Sequence[str] = ()) -> bool:
+        """Kill, restart or stop a container, cut it from `others`, or heal. Return False if it had already exited.
+        `others` may be stopped at the same time."""
+
+    def overwrite(self, name: str, changes: Sequence[Overwrite]) -> bool:
+        """Change bytes in what a container sends from now on. Return False if the engine cannot do that."""
+
+    def files(self, name: str) -> tuple[Mapping[str, bytes], bool]:
+        """Return the files that a container could have written, and whether these are all."""
+
+
+class Visitor:
+    """The check as a client of a running system."""
+
+    def __init__(self, stage: Stage, recording: Recording, tell: Callable[[str], None]) -> None:
+        self._stage = stage
+        self._record = recording.record
+        self._demands = self._record.edition.demands
+        self._numbers = self._record.edition.numbers
+        self._tell = tell
+        self._sent = self._clock = self._turn = 0
+        self._facts = stage.read()
+        self._began, self._limit = stage.now(), SECONDS_MAX
+
+    # Waiting.
+
+    def _left(self) -> float:
+        return 0.0 if self._record.is_cut_short else self._began + self._limit - self._stage.now()
+
+    def _allow_for_engine(self, began: float) -> None:
+        excess = max(0.0, self._stage.now() - began - ENGINE_SECONDS)
+        self._limit = min(self._limit + BUSY_FACTOR * excess, BUSY_SECONDS_MAX)
+
+    def _do(self, what: Deed, name: str) -> bool:
+        began = self._stage.now()
+        is_done = self._stage.do(what, name)
+        self._allow_for_engine(began)
+        return is_done
+
+    def _note(self, what: Deed, name: str = "", time: float | None = None) -> None:
+        self._record.acts.append(Act(what, self._stage.now() if time is None else time, name))
+
+    def _wait(self, seconds: float, is_done: Callable[[], bool], step: Callable[[], None] | None = None) -> None:
+        end = self._stage.now() + min(seconds, self._left())
+        self._facts = self._stage.read()
+        while not is_done() and self._stage.now() < end:
+            if step is None:
+                self._stage.sleep(POLL_SECONDS)
+            else:
+                step()
+            self._facts = self._stage.read()
+
+    def _catch_up(self) -> None:
+        """Wait until the recording has the check's requests; the capture is a moment behind."""
+        self._wait(2 * POLL_SECONDS, lambda: len(self._facts.visits()) >= self._sent)
+
+    # Requests.
+
+    def _work(self, seconds: float, is_done: Callable[[], bool], *, asks_for_list: bool = False) -> None:
+        """Send requests until something has happened: quickly at first, then as slowly as a bot."""
+        first = self._sent
+        interval = max(self._numbers.sync_messages or 0, self._numbers.heartbeat_messages or 0, 4) + 1
+        quick = 5 * interval * len(self._facts.servers)
+
+        def step() -> None:
+            is_quick, models = self._sent - first < quick, self._models()
+            for _request in range((BATCH if is_quick else 3) * bool(models)):
+                # The servers take turns, so the same order of the models would give each server only some of them.
+                self._turn += 1 + (self._sent % 7 == 0)
+                if not self._repeat(*models[self._turn % len(models)]):
+                    break
+                self._stage.sleep(PAUSE_SECONDS)
+            if asks_for_list:
+                self._ask_for_list()
+            self._stage.sleep(POLL_SECONDS / 4 if is_quick else POLL_SECONDS)
+
+        self._wait(seconds, is_done, step)
+
+    def _dead(self) -> str:
+        return next((act.name for act in self._record.acts[-1:] if act.what in ("kill", "stop")), "")
+
+    def _models(self) -> list[tuple[Call, str]]:
+        """Return the requests to repeat, each with a channel: one for each client and channel, and one of another
+        client for a channel to which a bot has subscribed."""
+        facts = self._facts
+        calls = [call for call in facts.calls if call.is_accepted and call.request.receiver != self._dead()]
+        posts = [call for call in calls if call.purpose == "publish"]
+        posts = [call for call in posts if not call.mark] or posts[:1]
+        best = {(call.request.sender, call.channel): call for call in posts if not MARK.search(call.channel)}
+        models = [(call, call.channel) for call in list(best.values())[:MODELS_MAX]]
+        if posts and "display" in self._demands:
+            models += self._models_for_subscribers(posts)
+        return models or [(call, call.channel) for call in posts or calls if call.purpose in ("publish", "list")][:1]
+
+    def _models_for_subscribers(self, posts: list[Call]) -> Iterator[tuple[Call, str]]:
+        for bot in self._facts.bots:
+            topics = (one.wire.topic for one in self._facts.subscriptions if one.sender == bot)
+            if topic := next((topic for topic in topics if topic in self._facts.channels), ""):
+                yield next((call for call in posts if call.request.sender != bot), posts[0]), topic
+
+    def _repeat(self, call: Call, channel: str = "") -> bool:
+        form, changes = self._facts.meaning.form(call.request.wire), {}
+        if call.purpose == "publish" and form.text is not None:
+            changes[form.text] = marked_requests.as_text(self._sent + 1, call.text)
+        if channel != call.channel and form.channel is not None:
+            changes[form.channel] = channel
+        return self._send(call.request, changes)
+
+    def _repeat_with_name(self, call: Call) -> bool:
+        """Repeat a login, or the creation of a channel, with a mark for the name."""
+        old = call.user or call.channel
+        name = marked_requests.as_name(self._sent + 1, old)
+        return self._send(call.request, {leaf.path: name for leaf in call.request.content.names if leaf.value == old})
+
+    def _send(self, model: Message, changes: Mapping[Path, object]) -> bool:
+        wire, changes = model.wire, dict(changes)
+        self._sent += 1
+        if (leaf := self._facts.meaning.clock(wire)) is not None:
+            changes[leaf.path] = self._next_clock()
+        frames = marked_requests.repeated(model, self._sent, self._stage.now() - STAMP_AGE, changes)
+        is_req = wire.sender_socket == "REQ"
+        target = Target(model.receiver, wire.port, "REQ" if is_req else "DEALER")
+        return self._stage.ask(target, frames[len(wire.envelope) :] if is_req else frames, self._patience())
+
+    def _patience(self) -> float:
+        """Return how long to wait for a reply. More requests to a slow system would only make the bots give up."""
+        took = [call.reply.time - call.time for call in self._facts.calls[-30:] if call.reply]
+        return min(max(REPLY_SECONDS, 3 * max(took, default=0.0)), QUIET_SECONDS)
+
+    def _next_clock(self) -> int:
+        facts = self._facts
+        recent = [one for one in facts.messages[-20:] if facts.reference not in (one.sender, one.receiver)]
+        stamps = [facts.clock_of(message) or 0 for message in recent]
+        self._clock = max([self._clock, *stamps]) + CLOCK_LEAD
+        return self._clock
+
+    def _front(self) -> Target | None:
+        for call in self._facts.calls:
+            return Target(call.request.receiver, call.request.wire.port)
+        broker = self._facts.port_of("DEALER")
+        return Target(broker[0], BROKER_PORT) if broker and broker[1] != BROKER_PORT else None
+
+    def _ask_by_name(self, target: Target, service: str, fields: Mapping[str, str], lead: int = 0) -> bool:
+        """Send a request with the names of the assignment. Format, timestamp and the key of the clock are those that
+        the same program gets from the group's own. An empty field gets a mark."""
+        self._sent += 1
+        facts = self._facts
+        model = self._best_model(target.host)
+        data: dict[str, object] = {
+            key: text or marked_requests.mark(self._sent).ljust(20, "x") for key, text in fields.items()
+        }
+        stamp = model.value_of("data", "timestamp") if model else None
+        data["timestamp"] = int(self._stage.now()) if stamp is None else stamp
+        data["clock"] = self._next_clock() + lead
+        message: dict[str, object] = {"service": service, "data": data}
+        if model and (leaf := facts.meaning.clock(model.wire)) and leaf.path[:-1] in ((), ("data",)):
+            (data if leaf.path[:-1] else message)[leaf.key] = self._clock + lead
+        is_json = model.wire.format == "json" if model else "format" not in self._demands
+        body = json.dumps(message).encode() if is_json else msgpack.packb(message, datetime=True)
+        return self._stage.ask(target, [body], QUIET_SECONDS)
+
+    def _best_model(self, host: str) -> Message | None:
+        """Return one of the group's requests to imitate. A broken bot may have been the first to send one."""
+        facts = self._facts
+        refused = {call.request for call in facts.calls if not call.is_accepted}
+        own = [one for one in facts.direct[:200] if one.sender != VISITOR and one.value_of("data") is not None]
+        return min(
+            (one for one in own if one not in refused or one.wire.format != "json" or "format" not in self._demands),
+            key=lambda one: (one in refused, facts.clock_of(one) is None, one.receiver != host),
+            default=None,
+        )
+
+    def _ask_for_list(self, lead: int = 0) -> None:
+        """Repeat a survivor's request for the list: one in the name of a dead server could keep it listed."""
+        facts = self._facts
+        dead = facts.outages[-1] if facts.outages and facts.outages[-1].until == facts.now else None
+        if "list" not in self._demands or facts.reference in facts.gone or any(map(facts.removal, facts.outages)):
+            return
+        requests = [
+            message for server, own in facts.to_reference.items() if not dead or server != dead.name for message in own
+        ]
+        if requests and "envelope" in self._demands and requests[0].value_of("service"):
+            self._ask_by_name(Target(facts.reference, requests[0].wire.port), "list", {}, lead)
+            return
+        # A heartbeat that is answered with the list is left to the servers.
+        lists = [message for message, _reply in facts.listings if facts.meaning.act(message.wire) == "servers"]
+        if lists := [
+            message for message in lists if not dead or dead.name not in facts.meaning.servers_in(message.wire)
+        ]:
+            self._send(lists[-1], {})
+
+    def _guess_list(self, server: str) -> None:
+        """Send a server's heartbeat with other kinds, until the reference answers with a list, or not at all."""
+        facts = self._facts
+        model = next(
+            (message for message in reversed(facts.to_reference[server]) if message.number in facts.replies), None
+        )
+        kind = facts.meaning.kind(model.wire) if model else ""
+        path = next((leaf.path for leaf in model.content.names if leaf.value == kind), None) if model else None
+        if model is None or path is None:
+            return
+        # If the heartbeat is HEARTBEAT_REQ, the list is probably LIST_REQ.
+        alike = re.sub(r"[^\W_]+", lambda word: "list" if says("heartbeat", word[0]) else word[0], kind)
+        for word in dict.fromkeys((*([alike] if alike != kind else []), *LIST_REQUESTS)):
+            if not self._send(model, {path: word.upper() if kind.isupper() else word}):
+                return
+        self._catch_up()
+
+    # Files.
+
+    def _look(self, servers: Iterable[str]) -> None:
+        facts = self._facts
+        own = [call for call in facts.calls if not call.mark]
+        wanted = set(islice(dict.fromkeys(call.user for call in own), TEXTS_MAX))
+        wanted |= set(islice(dict.fromkeys(call.channel for call in own), TEXTS_MAX))
+        wanted |= set(islice(dict.fromkeys(call.text for call in own), TEXTS_MAX))
+        members, time = [member for member in self._record.members if member.name in servers], self._stage.now()
+        with ThreadPoolExecutor(thread_name_prefix="coreto-files") as readers:
+            read = list(readers.map(self._stage.files, (member.name for member in members)))
+        self._allow_for_engine(time)
+        for member, (files, is_whole) in zip(members, read, strict=True):
+            self._record.looks.append(file_search.look(member, files, wanted - {""}, time, is_whole=is_whole))
+
+    def _look_until(self, seconds: float, servers: Sequence[str], is_done: Callable[[], bool]) -> None:
+        def step() -> None:
+            self._stage.sleep(max(seconds / 4, POLL_SECONDS))
+            self._look(servers)
+
+        self._look(servers)
+        self._wait(seconds, is_done, step)

@@ -1,0 +1,440 @@
+"""Uses a running system, and breaks it.
+
+The group's bots are the workload. The check adds to it by repeating their requests with marks for texts and names,
+because bots are slow, and may stop for good when a server dies. Each step makes the occasion that some rules need, and
+ends as soon as their answer is certain. Every wait has a limit. A busy computer makes the waits longer; if a limit is
+reached first, the rules find too little, and give no verdict.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import pairwise
+
+from coreto.texts import _
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.system import printed_messages, time_shift
+from coreto.tools.check.system.record import held
+from coreto.tools.check.system.step_actions import POLL_SECONDS, QUIET_SECONDS, REFERENCE_LEAD, REPLY_SECONDS, Visitor
+from coreto.tools.check.system.stored_data import lacks, looks, own, written
+from coreto.tools.check.system.timeline import Outage
+from coreto.tools.compose.plan import VISITOR
+
+START_SECONDS, WORK_SECONDS, BOTS_SECONDS = 75.0, 60.0, 45.0
+OUTAGE_SECONDS, SHORT_OUTAGE_SECONDS = 75.0, 40.0
+"""Real projects notice a dead server after 2 to 70 s. The shorter time is for servers that have never shown any sign of
+a coordinator."""
+LISTED_SECONDS = 125.0
+"""A dead server that is still on the reference's list after this long stays there."""
+SETTLE_SECONDS = 25.0
+"""Time for a message to reach a disk, for a server to catch up, or for a bot to go on."""
+SILENT_SECONDS = 30.0
+"""A bot that sends nothing for this long has stopped."""
+HEARTBEAT_SECONDS = 65.0
+"""Without a number in the assignment, a heartbeat is missing if none came for this long."""
+CUT_SECONDS = 6.0
+RETURN_SECONDS = 20.0
+"""The first outage leaves this much of the limit for what follows the restart."""
+RERUN_SECONDS = 10.0
+"""Time for the servers to answer after their last restart. It comes on top of the limit of all steps."""
+PERSON, FRIEND, NOBODY, CHANNEL = "visitante", "colega", "ninguem", "visitas"
+
+
+class SystemSteps(Visitor):
+    """The steps of one check. They write what they do to the recording's record."""
+
+    def run(self) -> None:
+        self._tell(_("waiting for the bots"))
+        # If the engine was slow to start the containers, so are the programs in them.
+        self._wait(START_SECONDS + 2 * (self._began - self._facts.began), self._is_up)
+        if not self._facts.servers:
+            return
+        self._listen()
+        if "envelope" in self._demands:
+            self._act_as_a_person()
+        if "publish" in self._demands:
+            self._wait(QUIET_SECONDS, lambda: bool(self._facts.calls_for("publish")))
+        self._listen()
+        self._tell(_("sending messages"))
+        self._work_without_faults()
+        if victim := self._victim():
+            self._kill_and_restart(victim)
+            self._ask_every_server("login")  # a server that starts empty now writes over its file
+            self._look_until(SETTLE_SECONDS, [victim], self._has_caught_up)
+            self._try_the_election_again()
+        self._cut()
+        self._wait(printed_messages.PRINT_SECONDS, self._all_had_time_to_print)
+        self._wait(SILENT_SECONDS, lambda: not self._falling_silent())
+        self._wait(HEARTBEAT_SECONDS, lambda: self._sent_heartbeats(2))
+        self._find_the_list()
+        if self._left() > 0:  # no later write takes these logins to the disk
+            self._ask_every_server("create", "login", rounds=1)
+        limit = self._limit
+        self._stop_and_rerun()
+        self._limit = limit + RERUN_SECONDS
+        self._shift_the_time()
+
+    # Steps.
+
+    def _is_up(self) -> bool:
+        """Whether every container has a role, or those without one have had their time."""
+        facts = self._facts
+        talkers = [calls for calls in facts.bots.values() if len(calls) > 2]
+        if (
+            facts.servers
+            and talkers
+            and not facts.unexplained
+            and len(talkers) >= len(set(facts.clients) - facts.persons)
+        ):
+            return True
+        firsts = {message.sender: message.time for message in reversed(facts.messages)}
+        is_quiet = self._stage.now() - max(firsts.values(), default=facts.began) > QUIET_SECONDS
+        is_all_gone = {one.name for one in self._record.members} <= facts.gone
+        return is_quiet and bool(
+            (facts.servers and (facts.calls or set(facts.unexplained) <= facts.gone)) or is_all_gone
+        )
+
+    def _listen(self) -> None:
+        facts = self._facts
+        place = facts.port_of("XPUB") or facts.port_of("PUB")
+        proxy = facts.port_of("XSUB") or facts.port_of("SUB")
+        if place is None and proxy:  # nobody has subscribed yet, so the other port has not been seen
+            ports = (port for port in (self._numbers.xpub_port, self._numbers.xsub_port) if port and port != proxy[1])
+            place = next(((proxy[0], port) for port in ports), None)
+        if place is not None and facts.act("listen") is None:
+            self._stage.listen(*place)
+            self._note("listen", place[0])
+            self._wait(REPLY_SECONDS, lambda: any(message.sender == VISITOR for message in self._facts.subscriptions))
+            self._stage.sleep(POLL_SECONDS)
+
+    def _act_as_a_person(self) -> None:
+        """Send what the interactive client of an edition with fixed names would send. Without it, bots may find no
+        channel. Each request goes to every server, since they need not share their data yet."""
+        requests: list[tuple[str, dict[str, str]]] = [
+            ("login", {"user": PERSON}),
+            ("channel", {"channel": CHANNEL}),
+            ("users", {}),
+            ("channels", {}),
+        ]
+        if "publish" in self._demands:
+            requests.append(("publish", {"user": PERSON, "channel": CHANNEL, "message": ""}))
+        if "direct" in self._demands:
+            requests += [("login", {"user": FRIEND}), ("message", {"src": FRIEND, "dst": PERSON, "message": ""})]
+            requests.append(("message", {"src": FRIEND, "dst": NOBODY, "message": ""}))
+        if (front := self._front()) is not None:
+            for service, data in requests:
+                if not all(self._ask_by_name(front, service, data) for _try in range(2 * len(self._facts.servers))):
+                    break
+        self._catch_up()
+
+    def _work_without_faults(self) -> None:
+        since = self._stage.now()
+        if self._facts.has_fixed_names:
+            self._ask_for_list(REFERENCE_LEAD)
+        self._work(WORK_SECONDS, lambda: self._have_answered(self._facts.servers, self._three_intervals(), since))
+        self._create_channels()
+        self._ask_every_server("login", "list")
+        sent = self._stage.now()
+        self._ask_for_list()
+        self._look(self._facts.servers)
+        self._wait(BOTS_SECONDS, self._bots_have_cycled)
+        self._wait(SETTLE_SECONDS, lambda: self._showed_slow_pace(sent))
+        self._wait(HEARTBEAT_SECONDS, lambda: self._sent_heartbeats(1))
+        if not self._all_is_stored():
+            left = sent + SETTLE_SECONDS + POLL_SECONDS - self._stage.now()
+            self._look_until(max(left, 0.0), self._facts.servers, self._all_is_stored)
+
+    def _three_intervals(self) -> int:
+        """Return how many requests show a server's intervals, even if these are twice as long as they should be."""
+        intervals = {"heartbeat": self._numbers.heartbeat_messages, "clock-sync": self._numbers.sync_messages}
+        longest = max([2, *(number or 0 for demand, number in intervals.items() if demand in self._demands)])
+        facts = self._facts
+        wanted = (intervals["heartbeat"] or 0) * ("heartbeat" in self._demands)
+        own = {server: facts.heartbeats(server) for server in facts.servers if wanted}
+        gaps = [gap for server, beats in own.items() for gap in facts.gaps(server, beats, facts.fault_free_spans[0])]
+        is_rare = any(0 < len(beats) < 3 for beats in own.values()) or max(gaps, default=0) > wanted + 1
+        is_rare = is_rare or (
+            "clock-sync" in self._demands and 0 < len(facts.time_requests) < 3 * (len(facts.servers) - 1)
+        )
+        return (longest + 1) * (6 if is_rare else 3)
+
+    def _create_channels(self) -> None:
+        """Create one on each server, and no more than that takes: a program may not expect a long list."""
+        for _round in range(2):
+            self._ask_every_server("create", rounds=1)
+            served = self._facts.served.values()
+            if all(any(one.call.mark and one.call.purpose == "create" for one in own) for own in served):
+                return
+
+    def _ask_every_server(self, *purposes: str, rounds: int = 2) -> None:
+        """Create channels, log in, or list the channels. No message has the names that this brings, so a file has them
+        only if they are stored."""
+        count = rounds * len(self._facts.servers)
+        for purpose in purposes:
+            calls = [call for call in self._facts.calls if call.purpose == purpose and call.reply and not call.mark]
+            model = next((call for call in calls if call.is_accepted), next(iter(calls), None))
+            for _turn in range(count if model and (purpose == "list" or model.user or model.channel) else 0):
+                if model and not (self._repeat(model) if purpose == "list" else self._repeat_with_name(model)):
+                    break
+                self._stage.sleep(POLL_SECONDS / 20)
+        self._catch_up()
+
+    def _victim(self) -> str:
+        """Return the coordinator; or else a server that has not been tried yet, the likeliest coordinator first."""
+        facts = self._facts
+        alive = [server for server in facts.servers if server not in facts.gone]
+        if (coordinator := facts.coordinator()) in alive and (facts.is_coordinated() or not facts.kills):
+            return coordinator
+        alive.sort(key=lambda server: facts.ranks.get(server, 0))
+        tried = {one.name for one in (facts.kills if facts.knows_a_coordinator else facts.kills[:1])}
+        return next((one for one in (*alive[-1:], *alive[:-1]) if one not in tried), "")
+
+    def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
+        self._tell(_("killing {name}", name=victim))
+        self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and the last look must come before the kill
+        killed = self._stage.now()
+        if not self._do("kill", victim):
+            return
+        self._note("kill", victim, killed)
+        self._wait(POLL_SECONDS, lambda: False)
+        survivors, is_first = self._facts.survivors_of(self._facts.kills[-1]), len(self._facts.kills) == 1
+        if survivors and not at_once:
+            seconds = min(LISTED_SECONDS + 2 * POLL_SECONDS, self._left() - RETURN_SECONDS * is_first)
+            self._work(seconds, self._outage_is_understood, asks_for_list=True)
+        if is_first:
+            self._look([*survivors, victim])
+            self._stage.sleep(POLL_SECONDS)
+        self._tell(_("restarting {name}", name=victim))
+        self._note("restart", victim)
+        self._do("restart", victim)
+        since = self._record.acts[-1].time
+        wanted = 3 * (self._numbers.sync_messages or 0) + 2 if "election" in self._demands else 3
+        self._work(WORK_SECONDS, lambda: self._have_answered([victim], wanted, since))
+
+    def _try_the_election_again(self) -> None:
+        """Make sure that a coordinator has died. If none is known, any server may be it. And servers that start
+        together may miss each other's first announcement: one that starts while the others listen ends that race.
+        That takes seconds, so it is tried before a long outage."""
+        for _try in range(min(len(self._facts.servers), 3) + 1 if "election" in self._demands else 0):
+            facts = self._facts
+            is_judged = facts.election and (
+                facts.is_coordinated(facts.election.since)
+                or (facts.successor(facts.election) and facts.is_coordinated())
+            )
+            is_both_ends = not facts.knows_a_coordinator and len(facts.kills) > 2
+            victim = self._victim()
+            if is_judged or is_both_ends or not victim or len(facts.servers) < 2 or self._left() < SETTLE_SECONDS:
+                return
+            is_spared = all(one.name != victim for one in facts.kills)
+            self._kill_and_restart(victim, at_once=is_spared and not facts.is_coordinated())
+
+    def _cut(self) -> None:
+        """Cut a server from all but the broker. No rule judges this; the report says what it cost."""
+        facts = self._facts
+        survivors = facts.survivors_of(facts.kills[0]) if facts.kills else []
+        if not survivors or self._left() < 3 * SETTLE_SECONDS or not self._replicates():
+            return
+        alone = survivors[0]
+        others = [*(set(facts.servers) - {alone}), *facts.having("proxy"), *facts.having("reference")]
+        self._tell(_("cutting {name} off", name=alone))
+        began = self._stage.now()
+        if self._stage.do("cut", alone, sorted(others)):
+            self._note("cut", alone, began)
+            self._stage.sleep(POLL_SECONDS)  # the report leaves out the first second, when the cut may not be complete
+            since = self._stage.now()
+            self._work(CUT_SECONDS, lambda: self._have_answered([alone], 5, since))
+            self._stage.do("heal", alone)
+            self._note("heal", alone)
+            self._look_until(2 * CUT_SECONDS, facts.servers, lambda: self._hold(facts.servers, began))
+
+    def _find_the_list(self) -> None:
+        """If no server asks for the reference's list, ask for it, and then take a server away. This comes last: a
+        reference may not survive a request that it does not know."""
+        facts = self._facts
+        alive = [server for server in facts.servers if server not in facts.gone and facts.to_reference[server]]
+        if "list" not in self._demands or "envelope" in self._demands or facts.listings or len(alive) < 2:
+            return
+        self._guess_list(alive[0])
+        since = self._stage.now()
+        if self._facts.listings and self._left() > SETTLE_SECONDS and self._do("kill", alive[-1]):
+            self._note("stop", alive[-1], since)
+            self._work(OUTAGE_SECONDS, lambda: bool(self._facts.removal(self._facts.outages[-1])), asks_for_list=True)
+
+    def _stop_and_rerun(self) -> None:
+        """A program may keep what it writes in a buffer until it is asked to stop. And only a start of all servers
+        together shows that each has kept its data itself: they may be different programs, and one may copy another."""
+        self._note("stop")
+        servers, gone, greeters = self._facts.servers, self._facts.gone, self._greeters(self._facts.messages)
+        for place, server in enumerate(servers):
+            self._stage.do("stop", server, servers[place + 1 :])
+        self._look(servers)
+        if not (servers := [server for server in servers if server not in gone]):
+            return
+        self._stage.sleep(POLL_SECONDS)  # the recording's clock is coarse, and that look must come before the restart
+        for server in servers:
+            self._tell(_("restarting {name}", name=server))
+            self._note("restart", server)
+            self._stage.do("restart", server)
+        self._limit = self._stage.now() - self._began + RERUN_SECONDS
+        # A broker may drop a server for good if a request comes before that server has reported to it.
+        self._wait(RERUN_SECONDS, lambda: self._greeters(self._facts.after_rerun) >= greeters.intersection(servers))
+
+        def write() -> None:
+            self._ask_every_server("login")
+            self._stage.sleep(POLL_SECONDS / 4)
+
+        self._wait(RERUN_SECONDS, lambda: all(map(self._facts.is_back, servers)), write)
+        self._list_after_a_login()
+        self._look(servers)
+        if not all(
+            own(self._facts, one.name, one.since) <= own(self._facts, one.name, one.until) for one in self._facts.reruns
+        ):
+            self._look(servers)  # one look may catch a file half written
+
+    def _list_after_a_login(self) -> None:
+        """A restart may end the session of the user in whose name the check asks."""
+        model = next((call for call in self._facts.calls_for("list") if call.is_accepted), None)
+        logins = [call for call in self._facts.calls_for("login") if model and call.user in model.request.texts]
+        if not logins or all(self._repeat(logins[0]) for _turn in range(2 * len(self._facts.servers))):
+            self._ask_every_server("list")
+
+    def _shift_the_time(self) -> None:
+        """This comes after all else: a clock that jumps may set off a program's timeouts."""
+        since, until = self._facts.synchronised_span
+        asked = {request.receiver for request in self._facts.time_exchanges(since, until)}
+        if "clock-sync" not in self._demands or self._facts.coordinator(until) not in asked:
+            return
+        self._tell(_("shifting the coordinator's time"))
+        self._work(SETTLE_SECONDS, lambda: bool(time_shift.time_replies(self._facts)))
+        if not (replies := time_shift.time_replies(self._facts)) or self._left() <= 0:
+            return
+        coordinator, now = replies[-1].sender, self._stage.now()
+        changes = time_shift.overwrites(replies[-1], now)
+        if changes and self._stage.overwrite(coordinator, changes):
+            self._note("shift", coordinator, now)
+            self._work(SETTLE_SECONDS, lambda: len(time_shift.reactions(self._facts)) >= len(self._facts.reruns) - 1)
+
+    # What the steps wait for.
+
+    def _have_answered(self, servers: Iterable[str], count: int, since: float) -> bool:
+        """A server that has left several requests unanswered is not waited for."""
+        facts = self._facts
+        mute = {
+            name for name, served in facts.served.items() if len(served) > 2 and not any(one.reply for one in served)
+        }
+        return all(len(facts.answered(server, since)) >= count for server in servers if server not in facts.gone | mute)
+
+    def _greeters(self, messages: list[Message]) -> set[str]:
+        """Return the programs that sent the broker a message before it sent them one."""
+        firsts = {frozenset((one.sender, one.receiver)): one for one in reversed(messages)}
+        return {one.sender for one in firsts.values() if one.receiver in self._facts.having("broker")}
+
+    def _bots_have_cycled(self) -> bool:
+        if "bot-cycle" not in self._demands:
+            return True
+        facts, now = self._facts, self._stage.now()
+        wanted = 2 * (self._numbers.burst or 1) + 2
+        bots = [
+            calls
+            for name, calls in facts.bots.items()
+            if name not in facts.gone and now - calls[-1].time < SILENT_SECONDS
+        ]
+        return all(sum(call.purpose == "publish" for call in calls) >= wanted for calls in bots)
+
+    def _sent_heartbeats(self, count: int) -> bool:
+        """Whether each server has sent heartbeats that go by the time, or has let the time for them pass."""
+        facts = self._facts
+        if "heartbeat" not in self._demands or self._numbers.heartbeat_messages or not facts.reference:
+            return True
+        firsts = [served[0].request.time for server in facts.servers if (served := facts.answered(server))]
+        is_late = not firsts or self._stage.now() - max(firsts) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
+        counts = [len(facts.heartbeats(server)) for server in facts.servers if server not in facts.gone]
+        return is_late or all(found >= count or found < count - 1 for found in counts)
+
+    def _showed_slow_pace(self, since: float) -> bool:
+        """Whether each server has shown, at the bots' slow pace, if its heartbeats go by the messages or by a timer:
+        it has sent two more, or has paused for twice as long as at the check's quick pace."""
+        if "heartbeat" not in self._demands or not self._numbers.heartbeat_messages:
+            return True
+        for server in self._facts.servers:
+            times = [heartbeat.time for heartbeat in self._facts.heartbeats(server)]
+            quick = [time for time in times if time < since]
+            pauses = [after - before for before, after in pairwise([*times, self._stage.now()])]
+            has_slowed = len(quick) > 1 and max(pauses[len(quick) - 1 :]) > 2 * min(pauses[: len(quick) - 1])
+            if times and len(times) < len(quick) + 2 and not has_slowed:
+                return False
+        return True
+
+    def _falling_silent(self) -> bool:
+        """Whether a bot has paused for long, but not yet for long enough to have stopped."""
+        facts, now = self._facts, self._stage.now()
+        lasts = [calls[-1] for name, calls in facts.bots.items() if name not in facts.gone and calls[-1].reply]
+        return "bot-cycle" in self._demands and any(
+            SILENT_SECONDS / 3 < now - call.time <= SILENT_SECONDS + 1 for call in lasts
+        )
+
+    def _all_had_time_to_print(self) -> bool:
+        facts, found = self._facts, []
+        if "display" in self._demands and "envelope" not in self._demands:
+            found += [printed_messages.publications(facts, name) for name in facts.bots]
+        if "printing" in self._demands:
+            found += printed_messages.exchanges(facts)
+        return not any(one.waiting and len(one.missing) < min(3, len(one.waiting) + len(one.missing)) for one in found)
+
+    def _all_is_stored(self) -> bool:
+        facts = self._facts
+        sent = [call for call in written(facts) if call.time < facts.first_fault_time]
+        if "replication" in self._demands and sent:
+            # A server may have joined the others only after the first messages.
+            later = [call for call in sent if call.purpose != "publish" or call.time >= sent[len(sent) // 2].time]
+            return not any(lacks(facts, server, later) for server in facts.servers)
+        names = set() if sent else {call.user for call in facts.calls_for("login") if call.is_accepted and call.user}
+        return {call.mark for call in sent} | names <= held(self._record.looks)
+
+    def _replicates(self) -> bool:
+        return "replication" in self._demands and bool(self._facts.marks()) and self._all_is_stored()
+
+    def _hold(self, servers: Iterable[str], since: float) -> bool:
+        return not any(lacks(self._facts, server, self._facts.marks(since)) for server in servers)
+
+    def _outage_is_understood(self) -> bool:
+        facts = self._facts
+        outage = facts.kills[-1]
+        if not self._have_answered(facts.survivors_of(outage), 3, outage.since):
+            return outage.seconds > OUTAGE_SECONDS
+        if "election" in self._demands and not self._election_is_understood(outage):
+            return False
+        if len(facts.kills) > 1:
+            return True  # the first outage has shown the rest
+        is_known = any(outage.name in facts.meaning.servers_in(reply.wire) for _request, reply in facts.listings[-2:])
+        if "list" in self._demands and is_known and not facts.removal(outage):
+            return False
+        active = [calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS]
+        going_on = [sum(call.time > outage.died and call.is_accepted for call in calls) > 2 for calls in active]
+        return (
+            outage.seconds > SETTLE_SECONDS
+            or "availability" not in self._demands
+            or (all(going_on) and facts.standstill(outage)[0] < outage.seconds / 2)
+        )
+
+    def _election_is_understood(self, outage: Outage) -> bool:
+        facts = self._facts
+        if not facts.hit_coordinator(outage):
+            return facts.knows_a_coordinator or outage.seconds > SHORT_OUTAGE_SECONDS
+        successor = facts.successor(outage)
+        if outage.seconds > OUTAGE_SECONDS or successor is None:
+            return outage.seconds > OUTAGE_SECONDS
+        if successor not in facts.announcements:
+            return outage.until - successor.message.time > QUIET_SECONDS
+        survivors = facts.survivors_of(outage)
+        rounds = 2 if len(facts.rivals(outage.until).keys() & survivors) > 1 else 1
+        return self._have_answered(survivors, rounds * (self._numbers.sync_messages or 0) + 1, successor.message.time)
+
+    def _has_caught_up(self) -> bool:
+        facts = self._facts
+        if not facts.kills:
+            return True
+        outage = facts.kills[0]
+        before, after = own(facts, outage.name, until=outage.since), looks(facts, outage.name, outage.until)
+        missed = facts.marks(outage.died, outage.until) if self._replicates() else []
+        return before <= held(after) and not lacks(facts, outage.name, missed, outage.until)

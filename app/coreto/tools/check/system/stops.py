@@ -1,0 +1,66 @@
+"""What stopped by itself during a check, and when. It is the first thing that a report says, and no verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+
+from coreto.texts import _
+from coreto.tools.check.system.requests import Requests
+from coreto.wire.names import printable
+
+SILENT_SECONDS = 20.0
+"""A bot has stopped if it sends no request for this long at the end of the check."""
+BEFORE_KILL_SECONDS, AFTER_KILL_SECONDS = 2.0, 10.0
+"""What stops this near to a kill or a cut is told together with it."""
+STOPS_MAX, LINES_SHOWN, LINE_MAX = 12, 4, 300
+
+
+class Stop(msgspec.Struct, frozen=True):
+    """A container that exited, or a bot that went silent."""
+
+    time: float
+    """Seconds since the first container started."""
+    name: str
+    text: str
+    lines: tuple[str, ...] = ()
+    """The last lines of its log, unless an earlier stop has the same."""
+
+
+def stops_in(facts: Requests) -> tuple[Stop, ...]:
+    """Return the first stop of each container, the earliest first."""
+    first: dict[str, Stop] = {}
+    for time, name, text in sorted(_stopped(facts)):
+        if name not in first:
+            lines = tuple(printable(entry.text, LINE_MAX) for entry in facts.log(name, time + 1)[-LINES_SHOWN:])
+            lines = () if any(stop.lines == lines for stop in first.values()) else lines
+            first[name] = Stop(round(time - facts.began, 1), name, f"{text} {_context(facts, time)}".strip(), lines)
+    return tuple(first.values())[:STOPS_MAX]
+
+
+def _stopped(facts: Requests) -> Iterator[tuple[float, str, str]]:
+    end = min((act.time for act in facts.record.acts if act.what == "stop"), default=facts.now)
+    exits = [entry for entry in facts.exits if entry.time < end]
+    for entry in exits:
+        yield entry.time, entry.name, _("{name} exited with status {status}.", name=entry.name, status=entry.number)
+    # Silence proves nothing if the recording ended early, or some traffic could not be read.
+    if facts.record.is_cut_short or any(count for code, count in facts.summary.unread.items() if code != "other"):
+        return
+    for name, calls in facts.bots.items():
+        last = calls[-1]
+        if end - last.time >= SILENT_SECONDS and all(entry.name != name for entry in exits):
+            if last.reply is None:
+                yield last.time, name, _("{name} got no reply to a request, and never sent another.", name=name)
+            else:
+                yield last.time, name, _("{name} sent its last request, and kept running.", name=name)
+
+
+def _context(facts: Requests, time: float) -> str:
+    """A request that was on its way at the kill is sent a moment before it."""
+    for act in reversed(facts.record.acts):
+        if act.what == "kill" and -BEFORE_KILL_SECONDS <= time - act.time <= AFTER_KILL_SECONDS:
+            return _("The check had just killed {name}.", name=act.name)
+        if act.what == "cut" and -BEFORE_KILL_SECONDS <= time - act.time <= AFTER_KILL_SECONDS:
+            return _("The check had just cut off {name}.", name=act.name)
+    return ""

@@ -1,0 +1,237 @@
+"""Facts about a run: its containers, what the check did to them and when, and the messages that are judged."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable
+from functools import cached_property
+from typing import NamedTuple, Self, TypeVar
+
+from coreto.tools.capture.corrections import Act as Purpose
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.capture.meaning.words import says
+from coreto.tools.capture.summary import Summary
+from coreto.tools.check.editions import Edition
+from coreto.tools.check.system.record import Act, Entry, Recording
+from coreto.tools.compose.plan import VISITOR
+
+NEVER = float("inf")
+CAUSE_SECONDS = 5.0
+"""A program that exits this soon after a request of the check, without answering it, has died of that request."""
+
+_NUMBER = re.compile(r"[-_]?\d+$")
+
+_Timed = TypeVar("_Timed", Message, Entry, Act)
+
+
+class Outage(NamedTuple):
+    """A time in which the check kept a server dead."""
+
+    name: str
+    since: float
+    died: float
+    """When it was dead for certain; on a busy computer, that is seconds after the command."""
+    until: float
+    """Its restart, or the end of the recording."""
+    next_fault_time: float
+    """The next fault after its restart."""
+
+    @property
+    def seconds(self) -> float:
+        return self.until - self.since
+
+
+class Timeline:
+    """What a recording contains at the moment of this object's creation. The recording may go on meanwhile."""
+
+    def __init__(self, recording: Recording, edition: Edition, ignored: Collection[str] = ()) -> None:
+        """`ignored`: the keys of rows of the reading. No fact rests on them: their messages count as not understood."""
+        self.ignored = ignored
+        self.record, self.corrections = recording.record, recording.corrections
+        self.edition = edition
+        acts = list(self.record.acts)
+        stop = next((act.time for act in acts if act.what == "stop" and not act.name), NEVER)
+        self.reruns = [
+            Outage(act.name, stop, stop, act.time, NEVER) for act in acts if act.what == "restart" and act.time > stop
+        ]
+        """The last step stops all servers, and starts them again."""
+        self.rerun_time = min((outage.until for outage in self.reruns), default=NEVER)
+        self.end = stop
+        """Later traffic is not judged: requests that queue while all servers are stopped are the check's doing."""
+        self.now, self.lines = min(recording.now, self.rerun_time), recording.lines
+        self.hosts = {host.name: host for host in recording.tap.hosts() if host.name != VISITOR}
+        self.meaning = recording.tap.meaning.snapshot()
+        self._recording, traffic = recording, recording.traffic
+        self.messages, self.subscriptions = self._judged(traffic.messages), self._judged(traffic.subscriptions)
+        self.publications, self.deliveries = self._judged(traffic.publications), self._judged(traffic.deliveries)
+        self.direct, self.replies = self._judged(traffic.direct), dict(traffic.replies)
+        self._traffic = traffic
+        self._events, self._acts = self._judged(recording.events), self._judged(acts)
+
+    def without(self, rows: Collection[str]) -> Self:
+        """Return the facts that do not rest on these rows of the reading."""
+        return type(self)(self._recording, self.edition, rows)
+
+    def _judged(self, items: list[_Timed]) -> list[_Timed]:
+        return list(items) if self.end == NEVER else [item for item in items if item.time <= self.end]
+
+    def purpose(self, message: Message) -> Purpose:
+        """Return what a message, or the request that it answers, is for; an empty string if that is not known."""
+        if self.ignored and f"kinds/{self.meaning.shape(message.wire)[1]}" in self.ignored:
+            return ""
+        return self.meaning.act(message.wire)
+
+    def replies_to(self, requests: Iterable[Message]) -> list[Message]:
+        return [self.replies[request.number] for request in requests if request.number in self.replies]
+
+    @property
+    def has_fixed_names(self) -> bool:
+        """Whether the edition gives the names of services and fields, as that of 2025 does."""
+        return "envelope" in self.edition.demands
+
+    @cached_property
+    def summary(self) -> Summary:
+        """Only for a recording that has ended."""
+        return self._recording.tap.summary()
+
+    # Containers.
+
+    def having(self, role: str) -> list[str]:
+        return sorted(name for name, host in self.hosts.items() if host.role == role)
+
+    @cached_property
+    def servers(self) -> list[str]:
+        return self.having("server")
+
+    @cached_property
+    def clients(self) -> list[str]:
+        return self.having("client")
+
+    @cached_property
+    def persons(self) -> set[str]:
+        """The containers that may wait for a person."""
+        return {one.name for one in self.record.members if one.is_interactive}
+
+    @cached_property
+    def unexplained(self) -> list[str]:
+        """The containers whose role is unknown, except those that wait for a person."""
+        known = {name for name, host in self.hosts.items() if host.role != "unknown"}
+        return [one.name for one in self.record.members if one.name not in known | self.persons]
+
+    def presumed_role(self, name: str) -> str:
+        """Return the role of a container; for a silent one, that of its replicas, or else what its name says."""
+        stems = {one.name: _NUMBER.sub("", one.service) for one in self.record.members}
+        alike = [one for one in (name, *self.hosts) if one in self.hosts and stems.get(one) == stems.get(name)]
+        known = (self.hosts[one].role for one in alike if self.hosts[one].role != "unknown")
+        return next(known, "client" if says("bot", name) and not says("server", name) else "unknown")
+
+    @cached_property
+    def began(self) -> float:
+        return min((entry.time for entry in self._events if entry.what == "started"), default=self.now)
+
+    @cached_property
+    def exits(self) -> list[Entry]:
+        """The containers that exited by themselves, except those that wait for a person."""
+        active = {message.sender for message in self.direct}
+        return [one for one in self._events if one.what == "exited" and one.name not in self.persons - active]
+
+    @cached_property
+    def gone(self) -> set[str]:
+        """The containers that have exited by themselves, and were not started again."""
+        last = {entry.name: entry for entry in self._events}
+        return {entry.name for entry in self.exits if last[entry.name] is entry}
+
+    @cached_property
+    def crashes(self) -> list[Entry]:
+        """The exits with an error that came before the check broke anything, and not from one of its requests."""
+        return [one for one in self.exits if one.number and one.time < self.first_fault_time and not self.died_of(one)]
+
+    def died_of(self, entry: Entry) -> Message | None:
+        """Return the request of the check that a program did not survive."""
+        own = (
+            message
+            for message in self.direct
+            if message.sender == VISITOR and 0 <= entry.time + 1 - message.time < CAUSE_SECONDS
+        )
+        hops = (hop for message in own for hop in self.hops(message) if hop.receiver == entry.name)
+        return next((hop for hop in hops if hop.number not in self.replies), None)
+
+    def log(self, name: str, until: float = NEVER) -> list[Entry]:
+        return [one for one in self._recording.logs.get(name, ())[:] if one.time <= until]
+
+    def port_of(self, socket: str) -> tuple[str, int] | None:
+        """Return the host and the port at which a socket of this type listens."""
+        for name, host in self.hosts.items():
+            for words in host.sockets:
+                if words.startswith(f"{socket} :"):
+                    return name, int(words.partition(":")[2])
+        return None
+
+    # What the check did.
+
+    def act(self, what: str) -> Act | None:
+        """Return the first act of a kind. An act that stops one server only is an outage."""
+        return next((act for act in self._acts if act.what == what and not (what == "stop" and act.name)), None)
+
+    def time_of(self, what: str) -> float:
+        act = self.act(what)
+        return act.time if act else NEVER
+
+    def next_fault(self, time: float) -> float:
+        return min(
+            (act.time for act in self._acts if act.time > time and act.what in ("kill", "cut", "stop")), default=NEVER
+        )
+
+    @cached_property
+    def first_fault_time(self) -> float:
+        return self.next_fault(0.0)
+
+    @cached_property
+    def outages(self) -> list[Outage]:
+        found = []
+        for act in (act for act in self._acts if act.what in ("kill", "stop") and act.name):
+            ends = (one.time for one in self._acts if one.what in ("restart", "stop") and one.time > act.time)
+            until = next(ends, self.now)
+            deaths = (one.time for one in self._events if one.what == "killed" and one.name == act.name)
+            died = next((time for time in deaths if act.time - 1 <= time <= until), act.time)
+            found.append(Outage(act.name, act.time, died, until, self.next_fault(until)))
+        return found
+
+    @cached_property
+    def fault_free_spans(self) -> list[tuple[float, float]]:
+        """The times in which all servers ran, and nothing was broken."""
+        returns = [act.time for act in self._acts if act.what == "restart"]
+        return [(since, self.next_fault(since)) for since in (0.0, *returns)]
+
+    def is_fault_free(self, time: float, margin: float = 0.0) -> bool:
+        return any(since + margin <= time < until - margin for since, until in self.fault_free_spans)
+
+    @cached_property
+    def after_rerun(self) -> list[Message]:
+        return [message for message in self._traffic.messages[len(self.messages) :] if message.time > self.rerun_time]
+
+    def is_back(self, server: str) -> bool:
+        """Whether a server has answered anybody but a server since the last step started it again."""
+        replies = (message for message in self.after_rerun if message.pattern == "reply")
+        return any(reply.sender == server and reply.receiver not in self.servers for reply in replies)
+
+    @cached_property
+    def harmful_request(self) -> Message | None:
+        """The check's first request after which a program that had been answering never answered again."""
+        last_replies = {message.sender: message.number for message in self.messages if message.pattern == "reply"}
+        unanswered = {
+            message.receiver: message
+            for message in reversed(self.messages)
+            if message.pattern == "request" and message.number > last_replies.get(message.receiver, NEVER)
+        }
+        own = [
+            one for one in unanswered.values() if one.author == VISITOR and self.is_fault_free(one.time, CAUSE_SECONDS)
+        ]
+        return min((one for one in own if not one.wire.passed), key=lambda one: one.number, default=None)
+
+    def survivors_of(self, outage: Outage) -> list[str]:
+        gone = {entry.name for entry in self.exits if entry.time < outage.until and entry.name in self.gone}
+        return [server for server in self.servers if server != outage.name and server not in gone]
+
+    def hops(self, message: Message) -> list[Message]:
+        return [message, *self._traffic.passed_on.get(message.number, ())]

@@ -1,0 +1,73 @@
+"""The messages of a recording, sorted as they come, so that the steps can read the recording again every second."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+
+from coreto.tools.capture.meaning.content import Message, first_hop
+from coreto.tools.capture.message import WireMessage
+
+MARK = re.compile(r"qz\d{4}")
+"""Is in each text and name that the check sends."""
+_MARK = re.compile(MARK.pattern.encode())
+
+
+class Traffic:
+    """Every list is in the order of the capture, and only grows."""
+
+    def __init__(self) -> None:
+        self.messages: list[Message] = []
+        """All but the subscriptions."""
+        self.subscriptions: list[Message] = []
+        self.direct: list[Message] = []
+        """What a program itself sent to one other, except replies."""
+        self.passed_on: dict[int, list[Message]] = defaultdict(list)
+        """The further hops of such a message, by its number."""
+        self.replies: dict[int, Message] = {}
+        """The reply to each hop of a request, by the number of that hop."""
+        self.following: dict[int, Message] = {}
+        """The next message on the same connection, if it goes back: on sockets that owe no reply, it may be one."""
+        self.publications: list[Message] = []
+        """Each publication as its author sent it."""
+        self.deliveries: list[Message] = []
+        """Each publication as a subscriber received it."""
+        self.carriers: dict[str, list[Message]] = defaultdict(list)
+        """The publications that have a mark, by that mark."""
+        self._last: dict[int, Message] = {}
+
+    def add(self, wire: WireMessage) -> None:
+        message = Message(wire)
+        if wire.pattern == "subscription":
+            if wire.kind == "subscribe":
+                self.subscriptions.append(message)
+            return
+        self.messages.append(message)
+        if wire.pattern == "publication":
+            self._add_publication(message)
+            return
+        if wire.dropped and wire.pattern == "reply":
+            return
+        last = self._last.get(wire.connection)
+        if last is not None and last.sender != message.sender:
+            self.following[last.number] = message
+        self._last[wire.connection] = message
+        if wire.request is not None:
+            self.replies.setdefault(wire.request.number, message)
+        elif wire.origin is not None:
+            self.passed_on[first_hop(wire).number].append(message)
+        elif wire.pattern != "reply":
+            self.direct.append(message)
+
+    def _add_publication(self, message: Message) -> None:
+        wire = message.wire
+        if wire.receiver_socket == "SUB" and wire.receiver.role != "proxy" and not wire.dropped:
+            self.deliveries.append(message)
+        if wire.origin is None and wire.sender.role != "proxy":
+            self.publications.append(message)
+            for mark in marks_in(message)[:3]:
+                self.carriers[mark].append(message)
+
+
+def marks_in(message: Message) -> list[str]:
+    return list(dict.fromkeys(found.decode() for frame in message.wire.frames for found in _MARK.findall(frame)))

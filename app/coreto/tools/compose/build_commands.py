@@ -1,0 +1,115 @@
+"""Writes the commands that make a project's images.
+
+Theory of operation. `docker compose build` hands its file to Bake, which evaluates templates in every value, and joins
+some values with commas. So Coreto calls `docker build` itself. Each value of the project is one whole argument, a
+secret is a copy under a name of ours, and no argument leaves a value to the environment.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Iterator, Mapping
+from graphlib import CycleError, TopologicalSorter
+from pathlib import Path
+
+from coreto.texts import _
+from coreto.tools.compose.builds import Job
+from coreto.tools.compose.dockerfiles import images_in, plain_name, read_dockerfile, rewritten
+from coreto.tools.compose.engine import ComposeError
+from coreto.tools.compose.engine_traits import Traits
+from coreto.tools.compose.plan import IMAGE_LABEL, Model, Plan, given
+
+
+def build_options(traits: Traits) -> list[str]:
+    """Return the options of every build. Podman's own format has no HEALTHCHECK and no SHELL."""
+    return {
+        "buildkit": ["--progress=plain"], "buildah": ["--force-rm", "--format=docker"], "classic": ["--force-rm"]
+    }[traits.builder]  # fmt: skip
+
+
+def build_jobs(plan: Plan, traits: Traits, folder: Path) -> list[Job]:
+    """Return a job for each image that the project builds; their files are written below `folder`."""
+    first = {image: services[0] for image, services in plan.builds.items()}
+    read = {image: read_dockerfile(name, plan.services[name]["build"], plan.copy) for image, name in first.items()}
+    # With `image: python:3.12` beside `FROM python:3.12`, the others still mean the public image.
+    own = {
+        name: image
+        for image, services in plan.builds.items()
+        for service in services
+        if (name := plain_name(plan.original_image(service))) not in images_in(read[image][0])
+    }
+    jobs = []
+    for number, (image, service) in enumerate(first.items()):
+        (text, file), settings, place = read[image], plan.services[service], folder / str(number)
+        contexts = settings["build"].get("additional_contexts", {})
+        bases = {name: own[name] for name in images_in(text) if name in own and name not in contexts} | {
+            plain_name(name): plan.image_of(source.removeprefix("service:"))
+            for name, source in contexts.items()
+            if source.startswith("service:")
+        }
+        place.mkdir(parents=True, exist_ok=True)
+        (place / "Dockerfile").write_bytes(rewritten(text, bases, plan.owner).encode(errors="surrogateescape"))
+        if file is not None and os.path.isfile(f"{file}.dockerignore"):  # noqa: PTH113 -- it raises no error
+            shutil.copyfile(f"{file}.dockerignore", place / "Dockerfile.dockerignore")
+        arguments = [
+            *("build", f"--tag={image}", f"--label={IMAGE_LABEL}=image", f"--file={place / 'Dockerfile'}"),
+            *build_options(traits),
+            *_options(settings, may_pull=not bases),
+            *_newer_options(plan, service, traits, bases, place),
+            os.path.realpath(settings["build"]["context"]),
+        ]
+        after = frozenset(bases.values()) & set(plan.builds)
+        jobs.append(Job(tuple(plan.builds[image]), tuple(arguments), image, after, place))
+    try:
+        TopologicalSorter({job.image: job.after for job in jobs}).prepare()
+    except CycleError as error:
+        names = ", ".join(sorted({first[image] for image in error.args[1]}))
+        raise ComposeError(_("The images of {names} are built from each other.", names=names)) from None
+    return jobs
+
+
+def _options(settings: Model, *, may_pull: bool) -> Iterator[str]:
+    build = settings["build"]
+    for name, value in given(build.get("args")).items():
+        if not name.startswith("BUILDKIT_"):  # these choose the front end and the caches
+            yield f"--build-arg={name}={value}"
+    for host in build.get("extra_hosts", ()):
+        yield f"--add-host={host.replace('=', ':', 1)}"
+    for key in ("target", "shm_size"):
+        if build.get(key):
+            yield f"--{key.replace('_', '-')}={build[key]}"
+    if settings.get("platform"):
+        yield f"--platform={settings['platform']}"
+    if build.get("network") == "none":
+        yield "--network=none"
+    if build.get("no_cache") or build.get("no_cache_filter"):
+        yield "--no-cache"
+    if build.get("pull") and may_pull:
+        yield "--pull"
+
+
+def _newer_options(plan: Plan, service: str, traits: Traits, bases: Mapping[str, str], place: Path) -> Iterator[str]:
+    """Yield the options that the classic builder does not have."""
+    build = plan.services[service]["build"]
+    contexts = {
+        name: one for name, one in build.get("additional_contexts", {}).items() if plain_name(name) not in bases
+    }
+    if lack := traits.builder_lack():
+        if contexts or build.get("secrets"):
+            raise ComposeError(_("{name} cannot be built. {reason}", name=service, reason=" ".join(lack)))
+        return
+    if traits.builder == "buildkit":  # also for a cache mount that `rewritten` does not recognise
+        yield f"--build-arg=BUILDKIT_CACHE_MOUNT_NS={plan.owner}"
+    for name, image in bases.items():  # also for `FROM ${BASE}`
+        yield f"--build-context={name}=docker-image://{image}"
+    for name, source in contexts.items():
+        yield f"--build-context={name}={source if source.startswith('docker-image://') else os.path.realpath(source)}"
+    for number, secret in enumerate(build.get("secrets", ())):
+        try:
+            shutil.copyfile(plan.secret_file(secret["source"]), place / f"secret-{number}")
+        except OSError:
+            file = Path(os.path.relpath(plan.secret_file(secret["source"]), plan.copy)).as_posix()
+            raise ComposeError(_("{name} cannot be built: there is no file {file}.", name=service, file=file)) from None
+        target = secret.get("target", "").removeprefix("/run/secrets/")
+        yield f"--secret=id={target or secret['source']},src=secret-{number}"

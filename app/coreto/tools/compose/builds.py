@@ -1,0 +1,126 @@
+"""Builds and pulls the images of a project, two at a time, and reports the progress of each."""
+
+from __future__ import annotations
+
+import queue
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import IO, Literal
+
+import msgspec
+
+from coreto.output.control_characters import without_escapes
+from coreto.texts import _
+from coreto.tools.compose.build_output import BuildOutput
+from coreto.tools.compose.engine import ComposeError, Engine, end
+
+AT_ONCE = 2
+"""Builds that run together: one can compile while the other downloads."""
+LINE_BYTES_MAX = 2_000
+"""Longer lines of output are cut."""
+LINES_WAITING_MAX = 1_000
+"""Maximum lines that wait to be reported; then the builds wait."""
+SLICE_SECONDS = 0.5
+"""Windows interrupts no wait for Ctrl-C, so none is longer than this."""
+
+
+class Job(msgspec.Struct, frozen=True):
+    """The arguments of `docker` that make the image of these services."""
+
+    services: tuple[str, ...]
+    arguments: tuple[str | Path, ...]
+    image: str
+    after: frozenset[str] = frozenset()
+    """The images of other jobs that this one is built from."""
+    folder: Path | None = None
+    """Where the command runs."""
+
+
+class Progress(msgspec.Struct, frozen=True):
+    """News about one image. `line` is its latest output, a stranger's text; `done` of `total` images are ready."""
+
+    services: tuple[str, ...]
+    state: Literal["building", "built", "failed"]
+    line: str
+    done: int
+    total: int
+
+
+class BuildError(ComposeError):
+    """Raised if the image of `services` cannot be built or pulled."""
+
+    def __init__(self, sentence: str, services: Sequence[str], lines: Sequence[str]) -> None:
+        super().__init__(sentence, lines)
+        self.services = list(services)
+
+
+def build(
+    engine: Engine, jobs: Sequence[Job], seconds: float, report: Callable[[Progress], None], trouble: Callable[[], str]
+) -> None:
+    """Run all jobs within `seconds`, unless `trouble` returns a reason to stop. `report` is called in this thread.
+    The first failure ends the other jobs."""
+    deadline, waiting, done = time.monotonic() + seconds, list(jobs), 0
+    running: dict[Job, subprocess.Popen[bytes]] = {}
+    outputs = {job: BuildOutput() for job in jobs}
+    news: queue.Queue[tuple[Job, str | None]] = queue.Queue(LINES_WAITING_MAX)
+    try:
+        while waiting or running:
+            if reason := trouble():
+                raise ComposeError(reason)
+            unmade = {job.image for job in (*waiting, *running)}
+            for job in [job for job in waiting if not job.after & unmade][: AT_ONCE - len(running)]:
+                waiting.remove(job)
+                process = running[job] = engine.spawn(*job.arguments, folder=job.folder)
+                threading.Thread(target=_read, args=(job, process, news), name="coreto-build", daemon=True).start()
+                report(Progress(job.services, "building", "", done, len(jobs)))
+            if time.monotonic() > deadline:
+                job = next(iter(running))
+                names = ", ".join(job.services)
+                sentence = _(
+                    "The image of {names} was not ready after {seconds} s.", names=names, seconds=round(seconds)
+                )
+                raise BuildError(sentence, job.services, outputs[job].explanation())
+            try:
+                job, line = news.get(timeout=SLICE_SECONDS)
+            except queue.Empty:
+                continue
+            if line is not None:
+                outputs[job].add(line)
+                report(Progress(job.services, "building", line, done, len(jobs)))
+            elif running.pop(job).wait():
+                report(Progress(job.services, "failed", "", done, len(jobs)))
+                sentence = _("The image of {names} could not be built or downloaded.", names=", ".join(job.services))
+                raise BuildError(sentence, job.services, outputs[job].explanation())
+            else:
+                done += 1
+                report(Progress(job.services, "built", "", done, len(jobs)))
+    finally:
+        for process in running.values():
+            end(process)
+        while running:  # the readers close the pipes, and may be waiting for room in the queue
+            try:
+                job, line = news.get(timeout=SLICE_SECONDS)
+            except queue.Empty:
+                break
+            if line is None:
+                del running[job]
+
+
+def read_line(stream: IO[bytes]) -> str | None:
+    """Return the next line, without colours and cut to `LINE_BYTES_MAX`, or None at the end."""
+    raw = rest = stream.readline(LINE_BYTES_MAX)
+    while len(rest) == LINE_BYTES_MAX and not rest.endswith(b"\n"):
+        rest = stream.readline(LINE_BYTES_MAX)
+    return without_escapes(raw.decode(errors="replace")).rstrip("\r\n") if raw else None
+
+
+def _read(job: Job, process: subprocess.Popen[bytes], news: queue.Queue[tuple[Job, str | None]]) -> None:
+    assert process.stdout is not None
+    with process.stdout:
+        while (line := read_line(process.stdout)) is not None:
+            if line.strip():
+                news.put((job, line))
+    news.put((job, None))

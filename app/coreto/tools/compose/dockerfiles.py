@@ -1,0 +1,72 @@
+"""Reads a project's Dockerfile, and writes the one that is really built. Every line keeps its number."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from coreto.texts import _
+from coreto.texts.user_text import encoding_of
+from coreto.tools.compose.engine import ComposeError
+from coreto.tools.compose.safety_checks import RefusedError, forbidden, is_file_image
+
+BYTES_MAX = 1 << 20
+NAMES = ("Dockerfile", "dockerfile", "Containerfile")
+
+_IMAGE = re.compile(r"(^[ \t]*FROM[ \t]+(?:--\S+[ \t]+)*|(?:--|[=,])from=)([^\s,]+)", re.IGNORECASE | re.MULTILINE)
+_STAGE = re.compile(r"^[ \t]*FROM[ \t].*[ \t]AS[ \t]+(\S+)", re.IGNORECASE | re.MULTILINE)
+_CACHE = re.compile(r"--mount=\S*\btype=cache\b\S*", re.IGNORECASE)
+_CACHE_ID = re.compile(r"""(?<=[=,"'])id=[^,\s"'\\]*,|,id=[^,\s"'\\]*""", re.IGNORECASE)
+_SYNTAX = re.compile(r"^\s*(?:#|//)\s*syntax\s*=\s*(.*?)\s*$|\A(?:#!.*)?\s*(\{)", re.IGNORECASE | re.MULTILINE)
+"""BuildKit takes the name of its front end from a comment, or from a file that is JSON."""
+_OWN_SYNTAX = re.compile(r"(docker\.io/)?docker/dockerfile(-upstream)?(:[\w.-]+)?(@sha256:\w+)?")
+
+
+def read_dockerfile(service: str, build: Mapping[str, Any], folder: Path) -> tuple[str, Path | None]:
+    """Return the text, and the file unless the text is in the compose file. Refuse what no builder keeps walled in."""
+    text, file = build.get("dockerfile_inline"), None
+    if not text:
+        wanted = build.get("dockerfile", NAMES[0])
+        files = [Path(build["context"], name) for name in (NAMES if wanted == NAMES[0] else [wanted])]
+        file = next((one for one in files if os.path.isfile(one) and one.stat().st_size <= BYTES_MAX), None)  # noqa: PTH113 -- it raises no error
+        if file is None:
+            shown = Path(os.path.relpath(files[0], folder)).as_posix()
+            raise ComposeError(_("{name} cannot be built: there is no file {file}.", name=service, file=shown))
+        raw = file.read_bytes()
+        encoding = encoding_of(raw)
+        text = raw.decode(encoding, "surrogateescape" if encoding.startswith("utf-8") else "replace")
+    text = text.removeprefix("\ufeff")
+    # Another front end is a program that may mount any cache of the engine.
+    named = [name or brace for name, brace in _SYNTAX.findall(text)]
+    settings = [f"syntax={name}" for name in named if not _OWN_SYNTAX.fullmatch(name)]
+    settings += [f"FROM {image}" for image in sorted(images_in(text)) if is_file_image(image)]
+    if settings:
+        raise RefusedError([forbidden(service, setting) for setting in settings])
+    return text, file
+
+
+def images_in(text: str) -> set[str]:
+    """Return the images that a Dockerfile starts or copies from, without its own stages."""
+    stages = {stage.lower() for stage in _STAGE.findall(text)}
+    return {plain_name(image) for _before, image in _IMAGE.findall(text) if image.lower() not in stages}
+
+
+def plain_name(image: str) -> str:
+    return image.removesuffix(":latest")
+
+
+def rewritten(text: str, images: Mapping[str, str], owner: str) -> str:
+    """Replace these images, and give each cache mount an id that only `owner` has: caches belong to the engine."""
+
+    def own_cache(found: re.Match[str]) -> str:
+        fields = dict(re.findall(r"""(\w+)=([^,\s"'\\]*)""", found[0].partition("=")[2]))
+        name = next((fields[key] for key in ("id", "target", "dst", "destination") if key in fields), "")
+        digest = hashlib.sha256(name.encode(errors="replace")).hexdigest()[:8]
+        return re.sub(r"(?i)\btype=cache\b", f"type=cache,id={owner}-{digest}", _CACHE_ID.sub("", found[0]))
+
+    text = _IMAGE.sub(lambda found: found[1] + images.get(plain_name(found[2]), found[2]), text)
+    return _CACHE.sub(own_cache, text)

@@ -1,0 +1,116 @@
+"""Follows the clock and the free disk space of the engine's machine, which may not be this computer.
+
+Packets and logs are stamped there. The clock of a virtual machine can be minutes off after a laptop has slept, so all
+times of a run are on the engine's clock. A reading arrives late, never early: the best of the latest ones counts.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from coreto.texts import _
+from coreto.tools.compose.builds import read_line
+from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
+
+READINGS_KEPT = 8
+RESERVE_BYTES, RESERVE_BYTES_MIN = 2 << 30, 100 << 20
+"""A project is stopped before less than the first is free. On a disk that was nearly full at the start, it may use
+three quarters of what was free, down to the second."""
+STOPPING_SECONDS = 4.0
+"""Time to notice and kill, in which the project writes on."""
+_READINGS = "while echo $(date +%s.%N) $(stat -f -c '%a %S' /); do sleep 0.5; done"
+
+
+class EngineClock:
+    """The engine's Unix time. Before the first reading it is this computer's."""
+
+    def __init__(self) -> None:
+        self._offsets: deque[float] = deque(maxlen=READINGS_KEPT)
+        self._offset = time.time() - time.monotonic()
+
+    def take(self, unix: float, arrived: float) -> None:
+        """`arrived`: the monotonic time at which the reading came."""
+        self._offsets.append(unix - arrived)
+        self._offset = max(self._offsets)
+
+    def now(self) -> tuple[float, float]:
+        """Return the monotonic time of this computer, and the engine's Unix time."""
+        monotonic = time.monotonic()
+        return monotonic, monotonic + self._offset
+
+
+class DiskWatch:
+    """Decides from the readings of one disk when a project must stop."""
+
+    def __init__(self) -> None:
+        self._reserve = 0
+        self._readings: deque[tuple[int, float]] = deque(maxlen=READINGS_KEPT // 2)
+
+    def is_nearly_full(self, free: int, now: float) -> bool:
+        self._reserve = self._reserve or max(RESERVE_BYTES_MIN, min(RESERVE_BYTES, free // 4))
+        self._readings.append((free, now))
+        before, then = self._readings[0]
+        rate = max(0, before - free) / max(now - then, 1.0)
+        return free - rate * STOPPING_SECONDS < self._reserve
+
+
+class Gauges:
+    """Reads clock and disk twice a second, in a container of ours."""
+
+    def __init__(self, engine: Engine, workspace: Path, stop: Callable[[str], None]) -> None:
+        """`stop` is called once, with the reason, if the engine's disk or that of `workspace` is nearly full."""
+        self._engine = engine
+        self._workspace = workspace
+        self._stop = stop
+        self.clock = EngineClock()
+        self._has_read = threading.Event()
+        self._running: tuple[subprocess.Popen[bytes], threading.Thread] | None = None
+
+    def begin(self, container: str) -> None:
+        """Return after the first reading."""
+        process = self._engine.spawn("exec", container, "sh", "-c", _READINGS)
+        others: deque[str] = deque([""], maxlen=1)
+        thread = threading.Thread(target=self._read, args=(process, others), name="coreto-gauges", daemon=True)
+        self._running = process, thread
+        thread.start()
+        if not self._has_read.wait(COMMAND_SECONDS):
+            raise ComposeError(_("Docker did not finish within {seconds} s.", seconds=round(COMMAND_SECONDS)))
+        if process.returncode is not None:
+            raise ComposeError(_("Docker reports: {reason}", reason=others[-1] or process.returncode))
+
+    def close(self) -> None:
+        if self._running is not None:
+            end(self._running[0])
+            self._running[1].join(COMMAND_SECONDS)
+
+    def _read(self, process: subprocess.Popen[bytes], others: deque[str]) -> None:
+        assert process.stdout is not None
+        disks, is_full = (DiskWatch(), DiskWatch()), False
+        with process:
+            while (line := read_line(process.stdout)) is not None:
+                arrived = time.monotonic()
+                try:
+                    unix, blocks, block_bytes = map(float, line.split())
+                except ValueError:
+                    others.append(line)
+                    continue
+                self.clock.take(unix, arrived)
+                frees = [int(blocks * block_bytes)]
+                with suppress(OSError):
+                    frees.append(shutil.disk_usage(self._workspace).free)
+                for disk, free in zip(disks, frees, strict=False):
+                    if not is_full and disk.is_nearly_full(free, arrived):
+                        is_full = True
+                        self._stop(
+                            _("The project was stopped, because the disk is filling up: {free} MiB are left. "
+                              "Look for a program that writes without end, or make room.", free=free >> 20)
+                        )  # fmt: skip
+                self._has_read.set()
+        self._has_read.set()

@@ -1,0 +1,86 @@
+"""Reads the files of a container through the engine, so that no link in them is followed on this machine."""
+
+from __future__ import annotations
+
+import posixpath
+import subprocess
+import tarfile
+import time
+from typing import IO
+
+import msgspec
+
+from coreto.tools.compose.engine import Engine, end
+
+FILES_MAX, SECONDS_MAX = 10_000, 60.0
+"""Reading stops at these limits."""
+BYTES_MAX, FILE_BYTES_MAX = 64 << 20, 32 << 20
+"""Maximum bytes that are kept of all files, and of one. The largest files are cut first."""
+END_BYTES = 1 << 20
+"""A file that is cut keeps this much of its beginning, and of its end."""
+
+
+class Files(msgspec.Struct):
+    """Regular files by their paths. `is_whole`: none was cut or left out."""
+
+    contents: dict[str, bytes] = {}
+    is_whole: bool = True
+
+
+def read_files(engine: Engine, container: str, path: str) -> Files:
+    """Return the files at or below an absolute path; none if the path does not exist."""
+    path = posixpath.normpath(path)
+    with engine.spawn("cp", f"{container}:{path}", "-", stderr=subprocess.DEVNULL) as process:
+        assert process.stdout is not None
+        try:
+            return read_archive(process.stdout, posixpath.dirname(path))
+        finally:
+            end(process)
+
+
+def read_archive(stream: IO[bytes], folder: str) -> Files:
+    """Read a tar stream whose names start from `folder`."""
+    files, size, deadline = Files(), 0, time.monotonic() + SECONDS_MAX
+    has_begun = False
+    try:
+        with tarfile.open(fileobj=stream, mode="r|") as archive:
+            has_begun = True
+            for count, member in enumerate(archive):
+                if count >= FILES_MAX or time.monotonic() > deadline:
+                    return Files(files.contents, is_whole=False)
+                if not (member.isfile() and (content := archive.extractfile(member))):
+                    continue
+                kept = content.read() if member.size <= FILE_BYTES_MAX else _ends(content, deadline)
+                files.contents[posixpath.join(folder, member.name)] = kept
+                size += len(kept)
+                files.is_whole = files.is_whole and len(kept) == member.size and size <= BYTES_MAX
+                while size > BYTES_MAX:
+                    size -= _cut_largest(files.contents)
+    except (tarfile.TarError, TimeoutError):
+        files.is_whole = not has_begun
+    return files
+
+
+def changed_files(engine: Engine, container: str) -> list[str]:
+    """Return what a container has added or changed outside its mounts, without the folders around it."""
+    paths = [line[2:] for line in engine.run("diff", container).splitlines() if line[:1] in ("A", "C")]
+    folders = {posixpath.dirname(path) for path in paths}
+    return sorted(path for path in paths if path not in folders)[:FILES_MAX]
+
+
+def _ends(content: IO[bytes], deadline: float) -> bytes:
+    first, last = content.read(END_BYTES), b""
+    while piece := content.read(END_BYTES):
+        if time.monotonic() > deadline:
+            raise TimeoutError
+        last = (last + piece)[-END_BYTES:]
+    return first + last
+
+
+def _cut_largest(contents: dict[str, bytes]) -> int:
+    """Keep at most half of the largest file, and return the number of bytes that this frees."""
+    path = max(contents, key=lambda one: len(contents[one]))
+    whole = contents[path]
+    kept = min(END_BYTES, len(whole) // 4)
+    contents[path] = whole[:kept] + whole[len(whole) - kept :]
+    return len(whole) - 2 * kept

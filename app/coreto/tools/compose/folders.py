@@ -1,0 +1,224 @@
+"""Finds the files of a project in a stranger's folder, and copies it. The tap and all checks use this, so they run the
+same compose file."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import stat
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from coreto.texts import _
+from coreto.tools.compose.engine import ComposeError
+from coreto.tools.compose.safety_checks import RefusedError
+from coreto.wire.names import printable
+
+NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+"""In Compose's order of preference."""
+RESULTS_MARKER = ".coreto-results"
+"""A file in each folder with the results of a check, so that it is not taken for a project."""
+DEPTH_MAX, FOLDERS_MAX = 6, 20_000
+"""How many folders down a file is looked for, and in how many folders."""
+FILES_MAX, BYTES_MAX = 200_000, 2 << 30
+"""Maximum size of a project; `node_modules` of a few services is far below."""
+NOT_COPIED = frozenset({".git", ".cache", "__pycache__", "__MACOSX"})
+NAMES_SHOWN = 5
+WINDOWS_PATH_MAX = 247
+"""Maximum length of a folder's path, unless Windows is set to allow more."""
+
+_OTHER_NAME = re.compile(r"(docker|podman)?[-_. ]?compose(?!.*override).*\.ya?ml(\.txt)?", re.IGNORECASE)
+_LIBRARIES = frozenset({"node_modules", "venv", "site-packages", "__pycache__", "vendor", "target"})
+_LITTER = frozenset({"__macosx", ".ds_store", "thumbs.db", "desktop.ini", "$recycle.bin", "system volume information"})
+
+
+class Choice(NamedTuple):
+    """One of several files that could be meant."""
+
+    file: Path
+    note: str
+    """A sentence that names the other files, or an empty string if there are none."""
+
+
+class TooLargeError(Exception):
+    """Raised if a folder is too large to copy."""
+
+
+# Finding.
+
+
+def find_compose_file(folder: Path, part: int | None = None) -> Choice:
+    """Return the compose file of the project in a folder; raise `ComposeError` if there is none."""
+    if not (found := compose_files(files_in(folder))):
+        raise ComposeError(
+            _("There is no compose file (compose.yaml or docker-compose.yml) in {folder}.", folder=folder)
+        )
+    file, note = choose(found, folder, part)
+    return Choice(folder / file, note)
+
+
+def compose_files(files: Iterable[Path]) -> list[Path]:
+    """Names such as `docker-compose.yml.txt` count only if no file has one of Compose's own."""
+    found = [file for file in files if _OTHER_NAME.fullmatch(file.name)]
+    return [file for file in found if file.name in NAMES] or found
+
+
+def files_in(folder: Path, depth: int = DEPTH_MAX) -> Iterator[Path]:
+    """Yield a project's own files, relative to its folder. No link is followed to a folder, or to the outside."""
+    for count, (place, folders, files) in enumerate(os.walk(folder)):
+        here = Path(place).relative_to(folder)
+        is_own = RESULTS_MARKER not in files and not (here.parts and "pyvenv.cfg" in files)
+        is_open = is_own and len(here.parts) < depth and count < FOLDERS_MAX
+        folders[:] = sorted(
+            one for one in folders if is_open and not (one[0] == "." or is_litter(one) or one in _LIBRARIES)
+        )
+        if is_own:
+            yield from (here / one for one in sorted(files) if not is_litter(one) and _is_file_in(here / one, folder))
+
+
+def choose(files: Sequence[Path], folder: Path, part: int | None) -> Choice:
+    """Prefer the file for this part of the assignment, then the one nearest to the top, then the one with the most
+    services, then the last. A folder with the teacher's skeleton has fewer services than the project."""
+
+    def order(file: Path) -> tuple[object, ...]:
+        is_due = part is not None and re.search(rf"(parte?|pt|entrega)[-_ ]?0?{part}(?!\d)", file.as_posix().lower())
+        preference = -NAMES.index(file.name) if file.name in NAMES else 0
+        services = _services(folder / file) if compose_files([file]) else 0
+        return bool(is_due), -len(file.parts), services, natural(file.parent.as_posix()), preference
+
+    chosen = max(sorted(files, key=lambda file: natural(file.name), reverse=True), key=order)
+    others = listed([file.as_posix() for file in files if file != chosen])
+    note = _("{file} was used, and not {others}.", file=printable(chosen.as_posix(), 100), others=others)
+    return Choice(chosen, note if others else "")
+
+
+def is_litter(name: str) -> bool:
+    """Whether macOS or Windows put this file or folder there."""
+    return name.lower() in _LITTER or name.startswith("._")
+
+
+def natural(name: str) -> str:
+    """Return a key that sorts g2 before g10."""
+    return re.sub(r"[0-9]+", lambda digits: digits[0].zfill(12), name.casefold())
+
+
+def listed(names: Collection[str]) -> str:
+    shown = [printable(name, 80) for name in names][:NAMES_SHOWN]
+    return ", ".join(shown) + (", …" if len(names) > NAMES_SHOWN else "")
+
+
+def _is_file_in(file: Path, folder: Path) -> bool:
+    path = folder / file
+    linked = os.path.islink(path)  # noqa: PTH114 -- it raises no error
+    is_outside = linked and not Path(os.path.realpath(path)).is_relative_to(os.path.realpath(folder))
+    return os.path.isfile(path) and not is_outside  # noqa: PTH113
+
+
+def _services(file: Path) -> int:
+    """Count the lines at the first level of indentation after `services:`."""
+    with suppress(OSError), file.open("rb") as opened:
+        text = opened.read(1 << 20).replace(b"\0", b"").decode("latin-1")
+        if found := re.search(r"^(?:ï»¿|ÿþ)?services:.*\n((?:[ \t#].*\n?|\r?\n)*)", text, re.MULTILINE):
+            indents = re.findall(r"^([ \t]+)[^\s#]", found[1], re.MULTILINE)
+            return indents.count(indents[0]) if indents else 0
+    return 0
+
+
+# Copying.
+
+
+def copy_tree(folder: Path, copy: Path, takes_over: Callable[[Path, Path], bool], bytes_max: int) -> list[Path]:
+    """Copy folders and regular files; return the copies of the files. Raise `TooLargeError` or `OSError`.
+
+    `takes_over` gets each entry and the place of its copy, and returns True if it has dealt with the entry itself. It
+    decides what becomes of a link. Times are not copied: BuildKit takes a file of another project for the same one if
+    name, size and time agree.
+    """
+    copied, count, size = [], 0, 0
+    waiting = [folder]
+    while waiting:
+        source = waiting.pop()
+        target = _however_long(copy / source.relative_to(folder))
+        if source != folder and takes_over(source, target):
+            continue
+        status = source.stat()
+        count, size = count + 1, size + status.st_size
+        if count > FILES_MAX or size > bytes_max:
+            raise TooLargeError
+        if stat.S_ISDIR(status.st_mode):
+            target.mkdir(parents=True)
+            target.chmod(status.st_mode & 0o777 | 0o700)
+            waiting += [inner for inner in source.iterdir() if inner not in (copy, *copy.parents[:3])]
+        elif stat.S_ISREG(status.st_mode):
+            shutil.copyfile(source, target)
+            target.chmod(status.st_mode & 0o777 | 0o600)
+            copied.append(target)
+    return copied
+
+
+def copy_project(folder: Path, copy: Path) -> None:
+    """Copy a Compose project without Git's files, caches and Python environments. Refuse links that lead outside."""
+
+    def takes_over(source: Path, target: Path) -> bool:
+        if _is_left_out(source):
+            return True
+        return is_link(source) and _copy_link(source, target, folder)
+
+    try:
+        copy_tree(folder, copy, takes_over, BYTES_MAX)
+    except TooLargeError:
+        sentence = _("The folder is too large to be copied: it may have {files} files and {size} GiB.",
+                     files=FILES_MAX, size=BYTES_MAX >> 30)  # fmt: skip
+        raise ComposeError(sentence) from None
+    except OSError as error:
+        raise _unreadable(error) from None
+
+
+def is_link(path: Path) -> bool:
+    status = path.lstat()
+    return stat.S_ISLNK(status.st_mode) or _is_junction(status)
+
+
+def _is_left_out(path: Path) -> bool:
+    """A Python environment links to this machine's Python, which no container has."""
+    return path.name in NOT_COPIED or os.path.isfile(path / "pyvenv.cfg")  # noqa: PTH113 -- it raises no error
+
+
+def _is_junction(status: os.stat_result) -> bool:
+    """Whether this is Windows' other kind of link to a folder."""
+    return getattr(status, "st_reparse_tag", 0) == getattr(stat, "IO_REPARSE_TAG_MOUNT_POINT", None)
+
+
+def _copy_link(link: Path, target: Path, folder: Path) -> bool:
+    """The new link is relative, or a container's writes could follow it into the original. Return False if what it
+    leads to must be copied instead: Windows makes links only in Developer Mode."""
+    end = Path(os.path.realpath(link))
+    if not end.is_relative_to(folder):
+        name = link.relative_to(folder).as_posix()
+        raise RefusedError([_("The link {name} leads outside the project's folder.", name=name)])
+    try:
+        target.symlink_to(os.path.relpath(end, link.parent), end.is_dir())
+    except OSError:
+        is_loop = any(Path(os.path.realpath(parent)) == end for parent in link.parents)
+        return is_loop or not end.exists()
+    return True
+
+
+def _however_long(path: Path) -> Path:
+    """The copy lies deeper than the original, and Windows takes a long path only with this prefix."""
+    is_too_long = len(str(path)) > WINDOWS_PATH_MAX and re.fullmatch("[A-Za-z]:", path.drive)
+    return type(path)(f"\\\\?\\{path}") if is_too_long else path
+
+
+def _unreadable(error: OSError) -> ComposeError:
+    if isinstance(error, PermissionError):
+        return ComposeError(
+            _(
+                "You may not read {file}. If a container wrote it in an earlier run, delete it or make it yours.",
+                file=error.filename,
+            )
+        )
+    return ComposeError(_("{file} cannot be copied: {reason}", file=error.filename, reason=error.strerror or error))

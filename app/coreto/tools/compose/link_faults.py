@@ -1,0 +1,105 @@
+"""Cuts, loss and changed bytes between containers, as firewall rules inside the sender.
+
+A packet that is dropped there never crosses the bridge, so the capture has only what arrives. The rules act on packets,
+not on messages: TCP sends a lost packet again, and a cut in one direction also stops the acknowledgements of the other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
+
+from coreto.faults.links import AnyLinkFault
+from coreto.tools.compose import helper_image
+from coreto.tools.compose.engine import Engine
+from coreto.tools.compose.plan import Plan
+
+AT_ONCE = 4
+"""Containers whose rules are changed together."""
+RANDOM_VALUES = 1 << 32
+"""`meta random` is in every kernel with nftables; `numgen` is missing in that of Docker Desktop for macOS."""
+
+
+TCP_HEADER_BYTES = 20, 60
+
+
+class Overwrite(NamedTuple):
+    """Replaces the bytes between `before` and `after` by as many others, in the packets that leave a TCP port."""
+
+    port: int
+    before: bytes
+    new: bytes
+    after: bytes
+    reach: int
+    """How many bytes of each packet's data are searched. Older kernels reject a rule for a byte beyond the 255th."""
+
+
+def overwrite_rules(change: Overwrite) -> list[str]:
+    """`nft` cannot search, so each position gets a rule. Linux computes the checksum of TCP after the firewall."""
+
+    def field(offset: int, value: bytes, verb: str) -> str:
+        return f" @th,{8 * offset},{8 * len(value)} {verb} 0x{value.hex()}" if value else ""
+
+    shortest, longest = TCP_HEADER_BYTES
+    return [
+        f"tcp sport {change.port}"
+        + field(offset - len(change.before), change.before, "==")
+        + field(offset + len(change.new), change.after, "==")
+        + field(offset, change.new, "set")
+        for offset in range(shortest + len(change.before), longest + change.reach)
+    ]
+
+
+def write_rules(source: str, faults: Iterable[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> list[str]:
+    """Return the rules of `nft` for what one container sends."""
+    return [
+        f"ip daddr {address} {_chance(fault.share)}drop"
+        for fault in faults
+        if fault.source == source
+        for address in addresses.get(fault.target, ())
+    ]
+
+
+class Firewalls:
+    """Keeps the rules in the containers equal to the active faults."""
+
+    def __init__(self, engine: Engine, plan: Plan, run: str) -> None:
+        self._engine = engine
+        self._plan = plan
+        self._run = run
+        self._rules: dict[str, list[str]] = {}
+
+    def forget(self, name: str) -> None:
+        """Note that a container starts anew, without rules."""
+        self._rules.pop(name, None)
+
+    def apply(self, faults: Sequence[AnyLinkFault], addresses: Mapping[str, Sequence[str]]) -> None:
+        """`addresses`: those of the containers that are running or paused."""
+        wanted = {name: write_rules(name, faults, addresses) for name in addresses}
+        changed = {name: rules for name, rules in wanted.items() if rules != self._rules.get(name, [])}
+        with ThreadPoolExecutor(AT_ONCE, "coreto-rules") as pool:
+            list(pool.map(self._put, changed, changed.values()))
+
+    def overwrite(self, name: str, changes: Iterable[Overwrite]) -> None:
+        """Change what a container sends, until the next `apply`."""
+        self._put(name, [*self._rules.get(name, []), *(rule for one in changes for rule in overwrite_rules(one))])
+
+    def try_out(self) -> None:
+        """Raise `ComposeError` if the engine's kernel cannot take our rules."""
+        self._load("none", [f"ip daddr 192.0.2.1 {_chance(0.5)}drop"])
+
+    def _put(self, name: str, rules: list[str]) -> None:
+        self._load(f"container:{self._plan.docker_name(name)}", rules)
+        self._rules[name] = rules
+
+    def _load(self, network: str, rules: list[str]) -> None:
+        """One transaction replaces the table; declaring it first lets `delete` succeed if there is none."""
+        chain = ["chain out {", "type filter hook output priority 0;", *rules, "}"]
+        script = "\n".join(["table ip coreto", "delete table ip coreto", "table ip coreto {", *chain, "}", ""])
+        start = helper_image.helper_arguments(self._run, network, "NET_ADMIN")
+        self._engine.run(*start, "--interactive", helper_image.IMAGE, "nft", "-f", "-", feed=script.encode())
+
+
+def _chance(share: float) -> str:
+    return "" if share >= 1 else f"meta random < {int(share * RANDOM_VALUES)} "

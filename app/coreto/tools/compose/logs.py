@@ -1,0 +1,69 @@
+"""Reads what a container prints, and keeps a loop that prints from drowning the other containers."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import threading
+from collections import deque
+
+from coreto.texts import _
+from coreto.tools.compose.builds import read_line
+from coreto.tools.compose.engine import Engine
+
+FIRST_LINES, LAST_LINES = 200, 50
+"""The lines that are kept of each second. The last ones explain a crash."""
+ERROR_LINES, ERROR_SECONDS = 9, 10
+"""The last lines on the error stream, in the last seconds of a container, are taken for the reason of its crash."""
+LEFT_OUT = re.compile(r"\[Coreto\] \D*\d+ ")
+"""Begins the line that stands for those that were left out, in either language."""
+
+Line = tuple[str, float]
+"""A text, and its time."""
+
+
+class Throttle:
+    """Chooses the lines of one container that are shown. May be used from any thread."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._second = self._count = self._held = 0
+        self._last: deque[Line] = deque(maxlen=LAST_LINES)
+
+    def take(self, text: str, moment: float) -> list[Line]:
+        """Return the lines to show now."""
+        with self._lock:
+            shown = []
+            if int(moment) > self._second:
+                shown, self._second, self._count = self._release(), int(moment), 0
+            self._count += 1
+            if self._count <= FIRST_LINES:
+                return [*shown, (text, moment)]
+            self._held += 1
+            self._last.append((text, moment))
+            return shown
+
+    def flush(self, now: float) -> list[Line]:
+        """Return the last lines of a second that is over."""
+        with self._lock:
+            return self._release() if now >= self._second + 1 else []
+
+    def _release(self) -> list[Line]:
+        lines, left_out = list(self._last), self._held - len(self._last)
+        self._held = 0
+        self._last.clear()
+        if left_out:
+            note = _("[Coreto] {count} more lines of this second were left out.", count=left_out)
+            lines.insert(0, (note, lines[0][1]))
+        return lines
+
+
+def last_errors(engine: Engine, container: str, ended: float) -> list[str]:
+    """Return the last lines on the error stream. The engine reads both streams at once, so after a burst a traceback
+    can stand hundreds of lines before the end of the log."""
+    since = f"--since={int(ended) - ERROR_SECONDS}"
+    with engine.spawn("logs", since, container, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
+        errors = process.stderr
+        assert errors is not None
+        lines = deque((line for line in iter(lambda: read_line(errors), None) if line.strip()), ERROR_LINES)
+    return [] if process.returncode else list(lines)

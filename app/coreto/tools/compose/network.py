@@ -1,0 +1,173 @@
+"""The networks of a run, and our own container in them: the visitor.
+
+The networks are `internal`, and their bridges have no address, so the project reaches neither the internet nor this
+machine; with Podman, a wall does that. The way in is a port on loopback, whose connections are carried through
+`docker exec` to the visitor.
+The visitor is also every container's name server. Docker asks it for the names that no running container has, so these
+questions and their answers cross the bridge, where they are captured.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import os
+import select
+import socket
+import subprocess
+import threading
+
+from coreto.net.own_address import LOOPBACK
+from coreto.texts import _
+from coreto.tools.compose import helper_image
+from coreto.tools.compose.engine import ComposeError, Engine, end
+from coreto.tools.compose.plan import RUN_LABEL, VISITOR, Plan
+from coreto.tools.compose.podman import wall_rules
+
+CONNECTIONS_MAX = 64
+"""Maximum connections into the project at one time; each is a process."""
+CHUNK_BYTES = 64 * 1024
+SLICE_SECONDS = 0.25
+"""Seconds between two checks whether a port should close."""
+RETRY_SECONDS = 0.5
+"""A connection that has ended is held this long, or ZeroMQ would try a dead container ten times a second."""
+
+NAME_SERVER = r"""
+use IO::Socket::INET;
+my %known = map { lc, 1 } @ARGV;
+my $socket = IO::Socket::INET->new(Proto => "udp", LocalPort => 53) or die;
+while (1) {
+    my $asker = $socket->recv(my $question, 1500);
+    next if length $question < 17;
+    my $name = lc unpack "x12 C/a", $question;
+    substr($question, 2, 2) = pack "n", $known{$name} ? 0x8180 : 0x8183;
+    $socket->send($question, 0, $asker);
+}
+"""
+"""Answers "no such name", or "no address" for the name of a container that is down (RFC 1035 §4.1.1). Every Debian
+image has Perl."""
+_HOLD_RULES = '{ echo "$0"; sleep infinity; } | nft --interactive'
+_AWAIT_TABLE = 'for try in $(seq 100); do nft list table inet "$0" | grep -q drop && exit; sleep 0.2; done; exit 1'
+
+
+class Networks:
+    """Creates the networks and the visitor; the workspace removes them."""
+
+    def __init__(self, engine: Engine, plan: Plan, run: str) -> None:
+        self._engine = engine
+        self._plan = plan
+        self._run = run
+        self.visitor = plan.docker_name(VISITOR)
+        self.bridges: list[str] = []
+        self.visitor_addresses: dict[str, str] = {}
+        """The visitor's address in each network."""
+        self._closed = threading.Event()
+        self._carriers: set[subprocess.Popen[bytes]] = set()
+        self._threads: list[threading.Thread] = []
+
+    def create(self) -> None:
+        own_options = () if self._engine.traits.is_podman else ("inhibit_ipv4=true",)
+        for number, (network, pools) in enumerate(self._plan.networks().items()):
+            name, bridge = self._plan.docker_name(network), f"co{self._run[-8:]}-{number}"
+            options = [f"--opt=com.docker.network.bridge.{one}" for one in (*own_options, f"name={bridge}")]
+            options += [f"--{key.replace('_', '-')}={value}" for pool in pools for key, value in pool.items()]
+            label = f"--label={RUN_LABEL}={self._run}"
+            self._engine.run("network", "create", "--driver=bridge", "--internal", label, *options, name)
+            self.bridges.append(bridge)
+            address = [f"--ip={_last_address(pool['subnet'])}" for pool in pools[:1]]
+            if number:
+                self._engine.run("network", "connect", *address, name, self.visitor)
+            else:
+                start = helper_image.helper_arguments(self._run, name, "NET_BIND_SERVICE")
+                own = ["--detach", f"--name={self.visitor}", *address]
+                known = sorted(host.partition(".")[0] for host in self._plan.host_names())
+                self._engine.run(
+                    *start, *own, helper_image.IMAGE, "perl", "-e", " ".join(NAME_SERVER.split()), "--", *known
+                )
+        joined = self._engine.inspect(self.visitor)[0]["NetworkSettings"]["Networks"]
+        self.visitor_addresses = {
+            network: joined[self._plan.docker_name(network)]["IPAddress"] for network in self._plan.networks()
+        }
+        if self._engine.traits.is_podman and not self._engine.traits.is_rootless:
+            self._build_wall()
+
+    def forward(self, name: str, port: int, local_port: int = 0) -> int:
+        """Listen on loopback for connections to a port of a container, and return the local port."""
+        try:
+            listening = socket.create_server((LOOPBACK, local_port))
+        except OSError as error:
+            sentence = _(
+                "Port {port} cannot be opened: {reason}", port=local_port, reason=os.strerror(error.errno or 0)
+            )
+            raise ComposeError(sentence) from None
+        target = f"TCP4:{self._plan.docker_name(name)}:{port},nodelay"
+        thread = threading.Thread(target=self._accept, args=(listening, target), name="coreto-forward", daemon=True)
+        self._threads.append(thread)
+        thread.start()
+        return int(listening.getsockname()[1])
+
+    def close(self) -> None:
+        """Close the ports and their connections."""
+        self._closed.set()
+        for thread in self._threads:
+            thread.join()
+        for carrier in list(self._carriers):
+            end(carrier)
+
+    def _build_wall(self) -> None:
+        """Podman gives each bridge an address of the machine; a rootless one has its bridges apart from the machine."""
+        table, name = self._run.replace("-", "_"), f"{self._run}.wall"
+        start = [
+            *helper_image.helper_arguments(self._run, "host", "NET_ADMIN"),
+            "--detach",
+            f"--name={name}",
+            helper_image.IMAGE,
+        ]
+        self._engine.run(*start, "sh", "-c", _HOLD_RULES, wall_rules(table, self.bridges))
+        try:
+            self._engine.run("exec", name, "sh", "-c", _AWAIT_TABLE, table)
+        except ComposeError:
+            sentence = _("Podman cannot keep the project away from this machine: use it without root, or use Docker.")
+            raise ComposeError(sentence) from None
+
+    def _accept(self, listening: socket.socket, target: str) -> None:
+        command = ("exec", "--interactive", self.visitor, "socat", "-", target)
+        with listening:
+            while not self._closed.is_set():
+                if len(self._carriers) >= CONNECTIONS_MAX:
+                    self._closed.wait(SLICE_SECONDS)
+                elif select.select([listening], [], [], SLICE_SECONDS)[0]:
+                    with contextlib.suppress(OSError, ComposeError):  # the caller sees a closed connection
+                        connection, _address = listening.accept()
+                        carrier = self._engine.spawn(*command, stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+                        self._carriers.add(carrier)
+                        ends = connection, carrier
+                        threading.Thread(target=self._carry, args=ends, name="coreto-forward", daemon=True).start()
+
+    def _carry(self, connection: socket.socket, carrier: subprocess.Popen[bytes]) -> None:
+        assert carrier.stdout is not None
+        inwards = threading.Thread(target=_carry_in, args=(connection, carrier), name="coreto-forward", daemon=True)
+        inwards.start()
+        with connection, carrier.stdout:
+            with contextlib.suppress(OSError):
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                while data := os.read(carrier.stdout.fileno(), CHUNK_BYTES):
+                    connection.sendall(data)
+                self._closed.wait(RETRY_SECONDS)
+                connection.shutdown(socket.SHUT_RDWR)
+            end(carrier)
+            inwards.join()
+        self._carriers.discard(carrier)
+
+
+def _carry_in(connection: socket.socket, carrier: subprocess.Popen[bytes]) -> None:
+    assert carrier.stdin is not None
+    with contextlib.suppress(OSError), carrier.stdin:
+        while data := connection.recv(CHUNK_BYTES):
+            carrier.stdin.write(data)
+            carrier.stdin.flush()
+
+
+def _last_address(subnet: str) -> str:
+    """Fixed addresses are mostly the first ones of a subnet."""
+    return str(ipaddress.ip_network(subnet, strict=False).broadcast_address - 1)

@@ -1,0 +1,349 @@
+"""Turns a project that `refusals` has accepted into the compose file that really runs.
+
+Theory of operation. Every replica becomes a service of its own, so that one name means one container. Containers,
+volumes and networks get the name of the run in front, and the names that the programs know live on as network aliases.
+Images get names of ours, or `image: python:3.12` beside `build` would replace the user's own image.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import re
+from collections.abc import Collection, Mapping
+from copy import deepcopy
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+import msgspec
+
+from coreto.texts import _
+from coreto.tools.compose.engine import ComposeError
+from coreto.tools.compose.engine_traits import Traits
+from coreto.tools.compose.safety_checks import DEFAULT_NETWORK_MODES, KEPT, is_time_zone
+
+CONTAINERS_MAX = 25
+"""Maximum containers that a project starts with; the page has room for no more."""
+JOINED_MAX = 10
+"""Maximum replicas that are added while it runs."""
+RUN_LABEL, IMAGE_LABEL = "coreto.run", "coreto.tap"
+VISITOR = "coreto"
+"""The name of our own container in the project's networks."""
+LOG_SIZE = "20m"
+"""Maximum size of the file in which Docker keeps the output of a container."""
+
+Model = dict[str, Any]
+
+
+class Limits(msgspec.Struct, frozen=True, kw_only=True):
+    """What a project may use. Memory and processes (threads count too) are those of each container."""
+
+    memory_mib: int = 1024
+    processes: int = 1024
+    build_seconds: float = 1800.0
+    start_seconds: float = 300.0
+    run_seconds: float = 7200.0
+
+
+class Mount(msgspec.Struct, frozen=True):
+    """A folder, file or volume in a container."""
+
+    kind: str
+    """`bind` or `volume`."""
+    source: str
+    """A path from the project's folder, or the name of a volume; empty for a volume without a name."""
+    target: str
+    read_only: bool = False
+
+
+class Container(msgspec.Struct, frozen=True):
+    """One container, as its project describes it."""
+
+    name: str
+    """Its `container_name`, else that of its service; a replica has its number at the end."""
+    service: str
+    image: str
+    mounts: tuple[Mount, ...]
+    ports: tuple[tuple[int, int], ...]
+    """The TCP ports that the project publishes: (port of the machine or 0, port of the container)."""
+    environment: dict[str, str]
+    interactive: bool
+    """Whether it expects somebody to type."""
+    number: int = 1
+    """Which replica of the service it is."""
+
+
+class Plan:
+    """The containers of one run, and the compose file that starts them."""
+
+    def __init__(
+        self, model: Model, copy: Path, run: str, origin: Path, limits: Limits, traits: Traits | None = None
+    ) -> None:
+        """`origin`, the original folder, names the images: the next run of the project finds them built."""
+        self._model = _normalised(model)
+        self.services: dict[str, Model] = self._model["services"]
+        self.copy = copy
+        self._run = run
+        self._limits = limits
+        self._traits = traits or Traits()
+        self.owner = f"coreto-{hashlib.sha256(os.fsencode(origin)).hexdigest()[:16]}"
+        """Names the project's own caches, in every run."""
+        self.builds: dict[str, list[str]] = {}
+        """The services of each image that must be built; services with the same `build` share one."""
+        self._images = self._name_images(origin)
+        self.containers: dict[str, Container] = {}
+        total = sum(map(_replicas, self.services.values()))
+        if not 0 < total <= CONTAINERS_MAX:
+            sentence = _(
+                "The project has {count} containers; Coreto runs from 1 to {limit}.", count=total, limit=CONTAINERS_MAX
+            )
+            raise ComposeError(sentence)
+        for service, settings in self.services.items():
+            for _replica in range(_replicas(settings)):
+                self.add(service)
+
+    def add(self, service: str) -> Container:
+        """Plan one more replica of a service."""
+        if service not in self.services:
+            raise ComposeError(_("The project has no service {name}.", name=service))
+        if len(self.containers) >= CONTAINERS_MAX + JOINED_MAX:
+            raise ComposeError(_("No more containers can be added."))
+        settings, number = self.services[service], len(self._names_of(service)) + 1
+        is_alone = number == 1 and _replicas(settings) == 1
+        name = settings.get("container_name", service) if is_alone else f"{service}-{number}"
+        while name in self.containers or name == VISITOR:
+            name += f"-{number}"
+        self.containers[name] = Container(
+            name,
+            service,
+            self._images[service],
+            tuple(self._mount(mount) for mount in settings.get("volumes", ()) if mount["type"] != "tmpfs"),
+            tuple(_port(port) for port in settings.get("ports", ()) if port.get("protocol", "tcp") == "tcp"),
+            given(settings.get("environment")),
+            bool(settings.get("stdin_open")),
+            number,
+        )
+        return self.containers[name]
+
+    def docker_name(self, name: str) -> str:
+        """Return what the engine calls a container, network or volume of this run."""
+        return f"{self._run}-{name}"
+
+    def networks(self) -> dict[str, list[dict[str, str]]]:
+        """Return each network, with its pools of addresses if a service has a fixed one in it."""
+        used: dict[str, list[dict[str, str]]] = {}
+        for settings in self.services.values():
+            for network, membership in settings.get("networks", {}).items():
+                used.setdefault(network, [])
+                if membership and "ipv4_address" in membership:
+                    pools = self._model["networks"][network].get("ipam", {}).get("config", ())
+                    used[network] = [
+                        {key: pool[key] for key in ("subnet", "ip_range", "gateway") if key in pool}
+                        for pool in pools
+                        if "." in pool.get("subnet", "")
+                    ]
+        return used or {"default": []}
+
+    def host_names(self) -> set[str]:
+        """Return the names that resolve while every container runs."""
+        names = {self.services[one.service].get("hostname", one.name) for one in self.containers.values()}
+        for container in self.containers.values():
+            for network in self.services[container.service].get("networks", {}):
+                names.update(self._aliases(container, network))
+        return names
+
+    def bound_paths(self) -> list[Path]:
+        """Return the files and folders of the copy that are mounted into a container."""
+        mounts = [mount for settings in self.services.values() for mount in settings.get("volumes", ())]
+        files = [item.get("file") for kind in ("secrets", "configs") for item in self._model.get(kind, {}).values()]
+        paths = [*(mount["source"] for mount in mounts if mount["type"] == "bind"), *filter(None, files)]
+        return sorted(set(map(Path, paths)))
+
+    def image_of(self, service: str) -> str:
+        if service not in self._images:
+            raise ComposeError(_("The project has no service {name}.", name=service))
+        return self._images[service]
+
+    def original_image(self, service: str) -> str:
+        """Return what `docker compose` would call the image of a service."""
+        return str(self.services[service].get("image") or f"{self._model['name']}-{service}")
+
+    def secret_file(self, name: str) -> str:
+        return str(self._model["secrets"][name]["file"])
+
+    def run_file(self, resolvers: Mapping[str, str], held: Collection[str] = ()) -> str:
+        """Return the compose file for running. `resolvers`: the address in each network that gets the questions
+        for unknown host names. No container waits for those in `held`."""
+        volumes = self._model.get("volumes", {})
+        return _written(
+            {
+                "services": {name: self._service(one, resolvers, held) for name, one in self.containers.items()},
+                "networks": {name: {"name": self.docker_name(name), "external": True} for name in self.networks()},
+                "volumes": {name: {"labels": {RUN_LABEL: self._run}} for name in volumes},
+                "secrets": self._files("secrets"),
+                "configs": self._files("configs"),
+            }
+        )
+
+    def _name_images(self, origin: Path) -> dict[str, str]:
+        images = {}
+        for service, settings in self.services.items():
+            if "build" in settings:
+                build = json.dumps([settings["build"], settings.get("platform")], sort_keys=True)
+                same_in_every_run = build.replace(json.dumps(str(self.copy))[1:-1], str(origin))
+                digest = hashlib.sha256(os.fsencode(f"{origin}{same_in_every_run}")).hexdigest()
+                images[service] = f"coreto-tap:{digest[:16]}"
+                self.builds.setdefault(images[service], []).append(service)
+        renamed = {self.services[service].get("image"): image for service, image in images.items()}
+        others = {name: one["image"] for name, one in self.services.items() if name not in images}
+        return images | {name: renamed.get(image, image) for name, image in others.items()}
+
+    def _service(self, container: Container, resolvers: Mapping[str, str], held: Collection[str]) -> Model:
+        settings = self.services[container.service]
+        memory = self._limits.memory_mib << 20
+        asked = settings.get("mem_limit") or settings.get("deploy", {}).get("resources", {}).get("limits", {})
+        wanted = int(asked.get("memory", 0) if isinstance(asked, dict) else asked)
+        memory = wanted if 0 < wanted < memory else memory  # to the engine, 0 and -1 mean no limit
+        service = {key: value for key, value in settings.items() if key in KEPT and value is not None} | {
+            "container_name": self.docker_name(container.name),
+            "image": container.image,
+            "pull_policy": "never",
+            "restart": "no",
+            "labels": {RUN_LABEL: self._run},
+            # Without a terminal, Python keeps what it prints until it has 8 KiB, and loses that in a kill.
+            "environment": {"PYTHONUNBUFFERED": "1", **container.environment},
+            "logging": {"driver": "json-file", "options": {"max-size": LOG_SIZE, "max-file": "2"}},
+            "stop_grace_period": "0s",  # Podman would wait for it when it removes the container
+            "volumes": self._volumes(settings),
+            "volumes_from": [self._first_of(source) for source in settings.get("volumes_from", ())],
+            "depends_on": {
+                name: {"condition": self._condition(wait["condition"])}
+                for other, wait in settings.get("depends_on", {}).items()
+                for name in self._names_of(other)
+                if name not in held
+            },
+        }
+        if self._traits.can_limit:
+            service |= {"mem_limit": memory, "memswap_limit": memory, "pids_limit": self._limits.processes}
+        for key in ("network_mode", "ipc", "pid"):
+            if mode := settings.get(key):
+                kind, _colon, other = mode.partition(":")
+                service[key] = f"{kind}:{self._first_of(other)}" if other else mode
+        if settings.get("healthcheck"):
+            service["healthcheck"] = _patient(settings["healthcheck"])
+        if "network_mode" in service:
+            return service
+        networks = {
+            network: {key: value for key, value in (membership or {}).items() if key == "ipv4_address"}
+            | {"aliases": self._aliases(container, network)}
+            for network, membership in settings["networks"].items()
+        }
+        return service | {"networks": networks, "dns": [resolvers[next(iter(networks))]], "dns_search": ["."]}
+
+    def _condition(self, wanted: str) -> str:
+        return "service_started" if wanted == "service_healthy" and not self._traits.checks_health else wanted
+
+    def _aliases(self, container: Container, network: str) -> list[str]:
+        service = container.service
+        links = [link.partition(":") for other in self.services.values() for link in other.get("links", ())]
+        own = (self.services[service]["networks"][network] or {}).get("aliases", ())
+        linked = [alias for target, _colon, alias in links if target == service and alias]
+        return sorted({service, container.name, f"{self._model['name']}-{service}-{container.number}", *own, *linked})
+
+    def _volumes(self, settings: Model) -> list[Model]:
+        mounts = [
+            {key: mount[key] for key in ("type", "source", "target", "read_only", "volume", "tmpfs") if key in mount}
+            | ({"bind": {"selinux": "z"}} if mount["type"] == "bind" else {})
+            for mount in settings.get("volumes", ())
+        ]
+        return mounts + self._pins(mounts)
+
+    def _pins(self, mounts: list[Model]) -> list[Model]:
+        """Return mounts that keep a container from replacing what another one mounts.
+
+        Docker follows links when it starts a container. With `./` in one container and `./data` in another, the first
+        could replace `data` by a link to `/`. But a mount point cannot be renamed or removed.
+        """
+        taken = {PurePosixPath(mount["target"]) for mount in mounts}
+        pins: dict[PurePosixPath, Model] = {}
+        for mount in mounts:
+            if mount["type"] != "bind" or mount.get("read_only"):
+                continue
+            outer = Path(mount["source"])
+            for inner in (path for path in self.bound_paths() if path.is_relative_to(outer)):
+                source, target = outer, PurePosixPath(mount["target"])
+                for part in inner.relative_to(outer).parts:
+                    source, target = source / part, target / part
+                    if target in taken:
+                        break
+                    pins[target] = {**mount, "source": str(source), "target": str(target)}
+        return list(pins.values())
+
+    def _files(self, kind: str) -> Model:
+        return {
+            name: {"file": item["file"]} if "file" in item else {"content": item.get("content", "")}
+            for name, item in self._model.get(kind, {}).items()
+        }
+
+    def _mount(self, mount: Model) -> Mount:
+        source = mount.get("source", "")
+        if mount["type"] == "bind":
+            source = Path(source).relative_to(self.copy).as_posix()
+        return Mount(mount["type"], source, mount["target"], bool(mount.get("read_only")))
+
+    def _names_of(self, service: str) -> list[str]:
+        return [name for name, container in self.containers.items() if container.service == service]
+
+    def _first_of(self, reference: str) -> str:
+        """Replace the service in `service` or `service:ro` by its first container."""
+        service, colon, mode = reference.partition(":")
+        if not self._names_of(service):
+            raise ComposeError(_("The project has no service {name}.", name=service))
+        return self._names_of(service)[0] + colon + mode
+
+
+def _patient(check: Model) -> Model:
+    """Give a health check at least a minute, or a busy computer makes a sound container unhealthy and Compose gives up.
+    Compose writes only a minute or more with `m` or `h`."""
+    short = [key for key in ("timeout", "start_period") if not re.search("m(?!s)|h", check.get(key, ""))]
+    return check | dict.fromkeys(short, "1m")
+
+
+def _replicas(settings: Model) -> int:
+    return max(0, int(settings.get("deploy", {}).get("replicas", settings.get("scale", 1))))
+
+
+def _port(port: Model) -> tuple[int, int]:
+    published = str(port.get("published", ""))
+    return int(published) if published.isdecimal() else 0, int(port["target"])
+
+
+def given(variables: Mapping[str, str | None] | None) -> dict[str, str]:
+    """Leave out variables without a value: Compose would take theirs from the user's environment."""
+    return {name: value for name, value in (variables or {}).items() if value is not None}
+
+
+def _normalised(model: Model) -> Model:
+    """Return a copy in which every mounted path is resolved, once: later, a container may have changed the links.
+
+    The engine's default network, which has a way out, becomes the project's. The machine's time zone is left out.
+    """
+    model = deepcopy(model)
+    for service in model["services"].values():
+        service["volumes"] = [mount for mount in service.get("volumes", ()) if not is_time_zone(mount)]
+        if service.get("network_mode") in DEFAULT_NETWORK_MODES:
+            del service["network_mode"]
+            service["networks"] = {"default": None}
+    for mount in (mount for service in model["services"].values() for mount in service.get("volumes", ())):
+        if mount["type"] == "bind":
+            mount["source"] = os.path.realpath(mount["source"])
+    for item in (item for kind in ("secrets", "configs") for item in model.get(kind, {}).values()):
+        if "file" in item:
+            item["file"] = os.path.realpath(item["file"])
+    return model
+
+
+def _written(model: Model) -> str:
+    """JSON is YAML; with every `$` doubled, Compose fills in no variable."""
+    return json.dumps(model, indent=1, ensure_ascii=False).replace("$", "$$")

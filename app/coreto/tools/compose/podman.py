@@ -1,0 +1,91 @@
+"""Makes up for what Podman does differently: its bridges have an address, its own name server answers there, and its
+logs have a timestamp on each piece of a line and end too early."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from datetime import datetime
+from typing import Literal
+
+from coreto.tools.capture.wire.dns import read_lookup
+
+STAMPS_KEPT = 1_000
+
+_STAMP = re.compile(r"(?<!^)\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(Z|[+-]\d\d:\d\d) ")
+_FILE_HEADER, _PACKET_HEADER, _ETHERNET, _IP_MIN, _UDP_HEADER = 24, 16, 14, 20, 8
+_IPV4, _UDP = b"\x08\x00", 17
+
+
+def without_inner_stamps(text: str) -> str:
+    return _STAMP.sub("", text)
+
+
+class FollowedLines:
+    """When a container exits, Podman's `logs --follow` skips lines and ends early. So the end of the log is read
+    again, and this tells which lines are new. Many lines can have one stamp."""
+
+    def __init__(self) -> None:
+        self._counts: dict[str, int] = {}
+
+    def note(self, stamp: str) -> bool:
+        """Note a line that was followed; it is always new."""
+        if _STAMP.fullmatch(f" {stamp} ", 1):  # else it is a remark of the client
+            self._counts[stamp] = self._counts.get(stamp, 0) + 1
+            if len(self._counts) > STAMPS_KEPT:
+                del self._counts[next(iter(self._counts))]
+        return True
+
+    def since(self) -> int | None:
+        """Return the Unix time from which to read again, or None if no line was followed."""
+        return int(datetime.fromisoformat(next(iter(self._counts))).timestamp()) - 1 if self._counts else None
+
+    def is_new(self, stamp: str) -> bool:
+        """Whether the next line of the second reading was not followed."""
+        if stamp in self._counts:
+            self._counts[stamp] -= 1
+            return self._counts[stamp] < 0
+        return stamp > next(iter(self._counts), "")
+
+
+def wall_rules(table: str, bridges: Collection[str]) -> str:
+    """Return one line for `nft` that lets only questions for names pass from the bridges to the machine.
+
+    The kernel removes a table with the flag `owner` when its process ends, in whatever way.
+    """
+    rules = "".join(f'iifname "{one}" udp dport 53 accept; iifname "{one}" drop; ' for one in bridges)
+    return f"table inet {table} {{ flags owner; chain in {{ type filter hook input priority -10; {rules}}}; }}"
+
+
+class OwnNamesFilter:
+    """Removes the lookups of the project's own names from a pcap stream of Ethernet frames.
+
+    Podman answers "no such name" for a container that is down, which would look like a mistyped name.
+    """
+
+    def __init__(self, names: Collection[str]) -> None:
+        self._labels = {name.partition(".")[0].lower() for name in names}
+        self._rest = b""
+        self._order: Literal["little", "big"] | None = None
+
+    def feed(self, data: bytes) -> bytes:
+        """Return the whole packets that have arrived and stay."""
+        data, at, kept = self._rest + data, 0, []
+        if self._order is None and len(data) >= _FILE_HEADER:
+            self._order, at = "big" if data[0] == 0xA1 else "little", _FILE_HEADER
+            kept.append(data[:at])
+        while self._order and at + _PACKET_HEADER <= len(data):
+            end = at + _PACKET_HEADER + int.from_bytes(data[at + 8 : at + 12], self._order)
+            if end > len(data):
+                break
+            if not self._is_own_lookup(data[at + _PACKET_HEADER : end]):
+                kept.append(data[at:end])
+            at = end
+        self._rest = data[at:]
+        return b"".join(kept)
+
+    def _is_own_lookup(self, frame: bytes) -> bool:
+        if len(frame) < _ETHERNET + _IP_MIN or frame[12:14] != _IPV4 or frame[_ETHERNET + 9] != _UDP:
+            return False
+        lookup = read_lookup(frame[_ETHERNET + 4 * (frame[_ETHERNET] & 15) + _UDP_HEADER :])
+        return lookup is not None and lookup.name.partition(".")[0].lower() in self._labels

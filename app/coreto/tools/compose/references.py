@@ -1,0 +1,171 @@
+"""Checks which other files a compose file names, before Compose reads it.
+
+`docker compose config` opens every `include`, `extends`, `env_file` and `label_file` at once, also on the network, and
+its output no longer shows where a value came from. So these keys are looked for first, in the YAML. While Compose
+reads, each path is replaced by the absolute one that was checked: how Compose would resolve it no longer matters.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+import yaml
+
+from coreto.texts import _
+from coreto.texts.user_text import UnreadableError, read_file
+from coreto.tools.compose.engine import ComposeError
+from coreto.tools.compose.safety_checks import RefusedError, is_inside
+
+FILE_BYTES_MAX = 1 << 20
+FILES_MAX = 50
+"""Maximum compose files of one project."""
+VALUES_MAX = 100_000
+"""Maximum values in a file once its anchors are expanded; ten nested anchors can stand for billions."""
+
+_NAMING_FILES = frozenset({"extends", "env_file", "label_file"})
+_NAMING_NO_FILE = frozenset({"service", "required", "format"})
+_NOT_LOCAL = re.compile(r"^~|^[\w@.+-]{2,}:|^[\w-]+\.com/")
+"""A home folder, or an address."""
+_ANCHOR_AND_TAG = re.compile(r"([&!]\S*\s+)*")
+_INNER_QUESTION_MARK, _STAND_IN = re.compile(r"(?<=[^\s\[{,])\?"), "\ue000"
+_PLAIN_TAG = re.compile(r"!reset|!override|tag:yaml\.org,2002:(?!binary)\w+")
+_INDENTATION = re.compile("^[ \u00a0]+(-[ \u00a0]+)?|(?<=:)\u00a0", re.MULTILINE)
+
+
+@contextmanager
+def checked_references(files: Sequence[Path], folder: Path, fill: Callable[[str], str]) -> Iterator[None]:
+    """Let these compose files, and those that they name, have only checked paths. Raise `RefusedError` if one names a
+    file outside `folder`. `fill` replaces the variables in a text."""
+    waiting, seen, sentences = list(files), set(files), []
+    texts: dict[Path, tuple[str, str]] = {}
+    while waiting:
+        file = waiting.pop()
+        text, paths = clean_text(file, folder), {}
+        for key, node in _references(text, file, folder):
+            written = node.value.replace(_STAND_IN, "?")
+            path = fill(written) if "$" in written else written
+            paths[node] = target = Path(os.path.normpath(file.parent / path.replace("\\", "/")))
+            if _NOT_LOCAL.search(path) or not is_inside(target, folder):
+                sentence = _("{file}: {setting} must name a file in the project's folder, not {path}.",
+                             file=file.name, setting=key, path=written)  # fmt: skip
+                sentences.append(sentence)
+            elif key in ("include", "extends") and os.path.isfile(target) and target not in seen:  # noqa: PTH113 -- it raises no error
+                seen.add(target)
+                waiting.append(target)
+            elif key == "env_file" and os.path.isfile(target):  # noqa: PTH113
+                clean_text(target, folder)
+        texts[file] = text, _with_paths(text, paths)
+        if len(seen) > FILES_MAX:
+            raise ComposeError(_("The project has more than {limit} compose files.", limit=FILES_MAX))
+    if sentences:
+        raise RefusedError(list(dict.fromkeys(sentences)))
+    try:
+        for file, (_text, checked) in texts.items():
+            file.write_bytes(checked.encode())
+        yield
+    finally:  # with the paths of this run in it, a build that copies the file would never be cached
+        for file, (text, _checked) in texts.items():
+            file.write_bytes(text.encode())
+
+
+def clean_text(file: Path, folder: Path) -> str:
+    """Rewrite a file of the copy as plain UTF-8, whichever editor saved it, and return its text."""
+    try:
+        text = read_file(file, FILE_BYTES_MAX)
+    except UnreadableError as error:
+        raise _invalid(file, folder, str(error)) from None
+    text = _INDENTATION.sub(lambda found: found[0].replace("\u00a0", " "), text)
+    file.write_bytes(text.encode())
+    return text
+
+
+def _with_paths(text: str, paths: dict[yaml.Node, Path]) -> str:
+    for node in sorted(paths, key=lambda one: -one.start_mark.index):
+        start, end = node.start_mark.index, node.end_mark.index
+        before = _ANCHOR_AND_TAG.match(text, start, end)
+        assert before is not None
+        path = json.dumps(str(paths[node]).replace("$", "$$"), ensure_ascii=False)
+        text = text[: before.end()] + path + text[len(text[:end].rstrip()) :]
+    return text
+
+
+def _references(text: str, file: Path, folder: Path) -> list[tuple[str, yaml.Node]]:
+    """Return (key, node) for each path in a compose file."""
+    # Compose accepts a tab between words, and since version 5 `[health?x=1]`. PyYAML does not.
+    text = _INNER_QUESTION_MARK.sub(_STAND_IN, text.replace("\t", " "))
+    try:
+        tops = list(yaml.compose_all(text, yaml.SafeLoader))
+        for top in tops:
+            _check_plain(top)
+        return [found for top in tops for key, node in _settings(top) for found in _paths(key, node)]
+    except yaml.MarkedYAMLError as error:
+        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        raise _invalid(file, folder, _("line {line}: {reason}", line=line, reason=error.problem)) from None
+    except (yaml.YAMLError, ValueError) as error:
+        raise _invalid(file, folder, str(error).partition("\n")[0]) from None
+    except RecursionError:
+        raise _invalid(file, folder, _("brackets are nested too deeply")) from None
+
+
+def _settings(top: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
+    """Yield the settings that name files. `extends: NAME` names a service."""
+    for key, value in _pairs(top):
+        if key == "include":
+            yield key, value
+        for _name, service in _pairs(value) if key == "services" else ():
+            for setting, node in _pairs(service):
+                if setting in _NAMING_FILES and not (setting == "extends" and isinstance(node, yaml.ScalarNode)):
+                    yield setting, node
+
+
+def _pairs(node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
+    """Yield the entries of a mapping, with those that it merges in from anchors."""
+    for key, value in node.value if isinstance(node, yaml.MappingNode) else ():
+        if key.value == "<<" or key.tag.endswith(":merge"):
+            for merged in value.value if isinstance(value, yaml.SequenceNode) else [value]:
+                yield from _pairs(merged)
+        else:
+            yield _word(key), value
+
+
+def _check_plain(top: yaml.Node) -> None:
+    waiting = [top]
+    for _count in range(VALUES_MAX):
+        if not waiting:
+            return
+        node = waiting.pop()
+        if not _PLAIN_TAG.fullmatch(node.tag):  # it could spell a key in a way that we do not read
+            raise ValueError(_("line {line}: {reason}", line=node.start_mark.line + 1, reason=node.tag))
+        if isinstance(node, yaml.MappingNode):
+            waiting += [part for pair in node.value for part in pair]
+        elif isinstance(node, yaml.SequenceNode):
+            waiting += node.value
+    raise ValueError(_("it has more than {limit} values", limit=VALUES_MAX))
+
+
+def _paths(key: str, node: yaml.Node) -> Iterator[tuple[str, yaml.Node]]:
+    if isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            yield from _paths(key, item)
+    elif isinstance(node, yaml.MappingNode):
+        for name, value in _pairs(node):
+            has_several = name == "path" and isinstance(value, yaml.SequenceNode) and len(value.value) > 1
+            if has_several or name == "project_directory":  # paths would start from another folder
+                raise RefusedError([_("An include with project_directory or several paths is not supported.")])
+            if name not in _NAMING_NO_FILE:
+                yield from _paths(name if name == "env_file" else key, value)
+    elif node.value not in ("", "~", "null") or (node.value and getattr(node, "style", None)):
+        yield key, node
+
+
+def _word(key: yaml.Node) -> str:
+    return key.value.lower() if isinstance(key.value, str) else ""
+
+
+def _invalid(file: Path, folder: Path, reason: str) -> ComposeError:
+    return ComposeError(_("{file} is not valid: {reason}", file=file.relative_to(folder).as_posix(), reason=reason))

@@ -1,0 +1,414 @@
+"""One run of a project: `with Run(…) as run`, then `build`, `start`, and faults."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Self
+
+from coreto.faults.active import FaultsInForce, RoleState
+from coreto.faults.links import AnyLinkFault, Drop, Partition
+from coreto.faults.roles import Kill, Pause, Restart, Resume
+from coreto.journal.event import Event
+from coreto.journal.recorder import Recorder
+from coreto.journal.sink import Sink, nowhere
+from coreto.net.own_address import LOOPBACK
+from coreto.texts import _
+from coreto.texts.quantities import write_duration
+from coreto.tools.compose import files
+from coreto.tools.compose import helper_image as helper
+from coreto.tools.compose.build_commands import build_jobs, build_options
+from coreto.tools.compose.builds import Job, Progress, build
+from coreto.tools.compose.engine import ComposeError, Engine
+from coreto.tools.compose.engine_clock_and_disk import Gauges
+from coreto.tools.compose.folders import copy_project, find_compose_file
+from coreto.tools.compose.link_faults import Firewalls, Overwrite
+from coreto.tools.compose.network import Networks
+from coreto.tools.compose.plan import RUN_LABEL, VISITOR, Container, Limits, Plan
+from coreto.tools.compose.project import read_project
+from coreto.tools.compose.safety_checks import is_inside
+from coreto.tools.compose.watch import Observer, State, Watch
+from coreto.tools.compose.workspace import Workspace
+
+STOP_SECONDS = 3
+"""Time between SIGTERM and SIGKILL in `stop`."""
+
+
+class Run:
+    """A copy of a project in the user's engine. Methods block, may be called from any thread, and raise
+    `ComposeError`."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        folder: Path,
+        observer: Observer | None = None,
+        *,
+        limits: Limits | None = None,
+        sink: Sink = nowhere,
+        file: Path | None = None,
+        profiles: Sequence[str] = (),
+    ) -> None:
+        """`observer` may also be set later, before `start`. `sink` gets an event for each fault. `file`: the compose
+        file, if it is not the one that `find_compose_file` finds."""
+        self._engine = engine
+        self._origin = Path(os.path.realpath(folder))
+        self.observer = observer
+        self._limits = limits or Limits()
+        self._sink = sink
+        self._file = file
+        self._profiles = profiles
+        self.lock = threading.Condition()
+        """Held whenever the observer or the sink is called."""
+        self.ended = threading.Event()
+        """Set when the time is up, the disk fills or the engine is lost; `end_reason` says which."""
+        self.end_reason = ""
+        self._acting = threading.RLock()
+        """One fault at a time."""
+        self._links: dict[tuple[str, str, str], AnyLinkFault] = {}
+        self._started: Watch | None = None
+        self._exits = ExitStack()
+
+    # Beginning and end.
+
+    def __enter__(self) -> Self:
+        """Remove what dead runs have left, copy the project and read it; raise `RefusedError` if it is not safe."""
+        file = Path(os.path.realpath(self._origin / (self._file or find_compose_file(self._origin).file)))
+        if not (is_inside(file, self._origin) and file.is_file()):
+            raise ComposeError(_("There is no file {file} in {folder}.", file=self._file or file, folder=self._origin))
+        with ExitStack() as exits:
+            self._space = Workspace.open(self._engine)
+            exits.callback(self._space.remove)
+            self.folder = self._space.path / "copy" / (self._origin.name or "project")
+            self.folder.parent.mkdir()
+            copy_project(self._origin, self.folder)
+            model = read_project(
+                self._engine, self.folder, self.folder / file.relative_to(self._origin), self._profiles
+            )
+            self._plan = Plan(model, self.folder, self._space.name, self._origin, self._limits, self._engine.traits)
+            self._networks = Networks(self._engine, self._plan, self._space.name)
+            self._firewalls = Firewalls(self._engine, self._plan, self._space.name)
+            self._gauges = Gauges(self._engine, self._space.path, self._stop_all)
+            self._recorder = Recorder("cluster", self._sink, now=self._gauges.clock.now)
+            exits.callback(self._gauges.close)
+            exits.callback(self._networks.close)
+            exits.callback(self.finish)
+            self._exits = exits.pop_all()
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self._exits.close()
+
+    def build(
+        self,
+        report: Callable[[Progress], None] = lambda progress: None,
+        warn: Callable[[str], None] = lambda sentence: None,
+    ) -> None:
+        """Create the networks, then build or pull every image; raise `BuildError` for the first that fails.
+        Before that, `warn` gets a sentence for each thing that this engine cannot do."""
+        traits, seconds = self._engine.traits, self._limits.build_seconds
+        lacks = list(traits.lacks())
+        for sentence in dict.fromkeys([*(lack.what for lack in lacks), *(lack.advice for lack in lacks)]):
+            warn(sentence)
+        jobs = build_jobs(self._plan, traits, self._space.path / "build")
+        if not self._engine.has_image(helper.IMAGE):
+            context = self._space.path / "helper"
+            context.mkdir(exist_ok=True)
+            (context / "Dockerfile").write_bytes(helper.DOCKERFILE.encode())
+            ours = Job((VISITOR,), ("build", *build_options(traits), f"--tag={helper.IMAGE}", context), helper.IMAGE)
+            build(self._engine, [ours], seconds, report, str)
+        self._networks.create()
+        self._gauges.begin(self._networks.visitor)
+        self._try_engine(warn)
+        build(self._engine, [*jobs, *self._pulls()], seconds, report, lambda: self.end_reason)
+
+    def start(self, hold: Collection[str] = ()) -> None:
+        """Begin to capture, then start the containers in the project's order; those in `hold` wait for `restart`.
+
+        If Compose gives up, raise `ComposeError`; the containers that did start run on.
+        """
+        assert self.observer is not None
+        for path in self._plan.bound_paths():
+            with suppress(OSError):  # it is a file, or Docker will say what is wrong
+                path.mkdir(parents=True)
+        self._raise_if_ended()
+        self._started = Watch(self._engine, self._plan, self.observer, self.lock, self._end, self._gauges.clock)
+        self._started.begin(self._space.name, self._networks.bridges)
+        timer = threading.Timer(self._limits.run_seconds, self._time_is_up)
+        timer.name, timer.daemon = "coreto-time-limit", True
+        self._exits.callback(timer.cancel)
+        try:
+            self._create_and_start(list(self.containers), hold)
+        finally:
+            timer.start()
+
+    def finish(self) -> None:
+        """Deliver what has been seen and tell the observer that this was all. The containers run on, unseen."""
+        if self._started is not None:
+            self._started.finish()
+
+    # What there is.
+
+    @property
+    def containers(self) -> dict[str, Container]:
+        return dict(self._plan.containers)
+
+    def now(self) -> float:
+        """Return the Unix time on the engine's clock."""
+        return self._gauges.clock.now()[1]
+
+    def state(self, name: str) -> State:
+        """`killed`: on purpose; `down`: by itself."""
+        if name not in self._plan.containers:
+            names = ", ".join(self.containers)
+            raise ComposeError(_("There is no {name} in this project: choose from {names}.", name=name, names=names))
+        return self._started.states.get(name, "created") if self._started else "created"
+
+    def faults(self) -> FaultsInForce:
+        states = {name: self.state(name) for name in self.containers}
+        roles = [RoleState(name, "down" if state == "created" else state) for name, state in states.items()]
+        return FaultsInForce(tuple(roles), tuple(self._links.values()))
+
+    def addresses(self) -> dict[str, str]:
+        """Return the name at each address that is in use."""
+        with self.lock:
+            return {address: name for name, several in self._watch.addresses.items() for address in several}
+
+    def log(self, name: str) -> list[str]:
+        """Return the last lines of a container's output."""
+        self.state(name)
+        with self.lock:
+            return list(self._watch.logs.get(name, ()))
+
+    def forward(self, name: str, port: int, local_port: int = 0) -> str:
+        """Return an address on loopback that leads to a port of a container, from inside the project's network."""
+        self.state(name)
+        assert self.observer is not None
+        with self.lock:  # only now, or the visitor would be a host of every project
+            for address in self._networks.visitor_addresses.values():
+                self.observer.name(address, VISITOR)
+        return f"tcp://{LOOPBACK}:{self._networks.forward(name, port, local_port)}"
+
+    def changed_files(self, name: str) -> list[str]:
+        """Return the paths that a container has written outside its mounts."""
+        return files.changed_files(self._engine, self._plan.docker_name(name))
+
+    def read_files(self, name: str, path: str) -> files.Files:
+        """Return the files at or below a path of a container, running or not."""
+        return files.read_files(self._engine, self._plan.docker_name(name), path)
+
+    # Faults.
+
+    def kill(self, name: str) -> None:
+        self._end_containers([name], "kill")
+
+    def stop(self, *names: str) -> None:
+        """End containers at once, as `docker compose stop` does: each may first say goodbye."""
+        self._end_containers(names, "stop", "-t", str(STOP_SECONDS))
+
+    def pause(self, name: str) -> None:
+        if not self._engine.traits.can_pause:
+            engine = self._engine.traits.name
+            raise ComposeError(_("{engine} cannot pause containers, so /pause does not work.", engine=engine))
+        self._switch(name, "pause", Pause(name).event(), "paused")
+
+    def resume(self, name: str) -> None:
+        self._switch(name, "unpause", Resume(name).event(), "running")
+
+    def restart(self, name: str) -> None:
+        """Start a container with the files that it had; if it is running, kill it first."""
+        with self._acting:
+            self._raise_if_ended()
+            is_alive = self.state(name) in ("running", "paused")
+            self._note(Restart(name).event())
+            if is_alive:
+                self._end_containers([name], "kill", is_noted=False)
+            self._firewalls.forget(name)
+            with self._watch.starting():
+                self._engine.run("start", self._plan.docker_name(name))
+            self._apply(self._links)
+
+    def join(self, service: str) -> str:
+        """Start one more replica of a service, and return its name."""
+        with self._acting:
+            name = self._plan.add(service).name
+            self._create_and_start([name], set(self.containers) - {name})
+            self._apply(self._links)
+            return name
+
+    def inject(self, faults: Iterable[AnyLinkFault]) -> None:
+        """Begin cuts and loss. Each replaces the fault of its class on its way; a share of 0 ends that one."""
+        with self._acting:
+            links = dict(self._links)
+            for fault in faults:
+                self.state(fault.source)
+                self.state(fault.target)
+                if fault.kind or not isinstance(fault, Partition | Drop):
+                    raise ComposeError(_("Between containers, only /partition and /drop work, and without --kind."))
+                links[fault.source, fault.target, fault.code()] = fault
+            self._apply({way: fault for way, fault in links.items() if not fault.ends})
+
+    def overwrite(self, name: str, changes: Iterable[Overwrite]) -> None:
+        """Change bytes in what a container sends, until the next restart, cut or heal."""
+        with self._acting:
+            self._admit(name)
+            self._firewalls.overwrite(name, changes)
+
+    def heal(self, ways: Collection[tuple[str, str]] = ()) -> None:
+        """End the faults on these ways, or all."""
+        with self._acting:
+            for name in (name for way in ways for name in way):
+                self.state(name)
+            self._apply({way: fault for way, fault in self._links.items() if ways and way[:2] not in ways})
+
+    # Private.
+
+    @property
+    def _watch(self) -> Watch:
+        if self._started is None:
+            raise ComposeError(_("The project is no longer running."))
+        return self._started
+
+    def _raise_if_ended(self) -> None:
+        if self.end_reason:
+            raise ComposeError(self.end_reason)
+
+    def _pulls(self) -> list[Job]:
+        wanted: dict[tuple[str, str], dict[str, None]] = {}
+        for one in self.containers.values():
+            if one.image not in self._plan.builds:
+                platform = self._plan.services[one.service].get("platform", "")
+                wanted.setdefault((one.image, platform), {})[one.service] = None
+        return [
+            Job(tuple(names), ("pull", *([f"--platform={platform}"] if platform else []), "--", image), image)
+            for (image, platform), names in wanted.items()
+            if not self._engine.has_image(image, platform)
+        ]
+
+    def _try_engine(self, warn: Callable[[str], None]) -> None:
+        """Try each thing that depends on the engine's machine, before minutes go into a build."""
+        run, bridge = self._space.name, self._networks.bridges[0]
+        try:
+            self._engine.run(*helper.tcpdump_arguments(self._engine.traits, run, bridge), "--list-data-link-types")
+        except ComposeError as error:
+            reason = error.lines[-1] if error.lines else error
+            raise ComposeError(_("The project's traffic cannot be captured: {reason}", reason=reason)) from None
+        try:
+            if self._plan.bound_paths():
+                start = [
+                    *helper.helper_arguments(run, "none", "DAC_OVERRIDE"),
+                    f"--volume={self.folder.parent}:/copy:z",
+                ]
+                self._engine.run(*start, helper.IMAGE, "test", "-d", f"/copy/{self.folder.name}")
+        except ComposeError as error:
+            sentence = _("The engine cannot read {folder}, so the project's folders cannot be mounted. Share that "
+                         "folder with it, and use an engine on this computer.",
+                         folder=self._space.path.parent)  # fmt: skip
+            raise ComposeError(sentence, error.lines) from None
+        try:
+            self._firewalls.try_out()
+        except ComposeError:
+            warn(_("The engine's kernel has no nftables, so /partition and /drop do not work."))
+
+    def _compose(self, file: str, text: str) -> tuple[str, ...]:
+        """Write a compose file, and return the arguments that use it."""
+        (self._space.path / file).write_bytes(text.encode())
+        return "compose", "--ansi=never", f"--project-name={self._space.name}", f"--file={self._space.path / file}"
+
+    def _create_and_start(self, names: Sequence[str], held: Collection[str]) -> None:
+        compose = self._compose("run.json", self._plan.run_file(self._networks.visitor_addresses, held))
+        seconds = self._limits.start_seconds
+        self._engine.run(*compose, "create", "--no-recreate", "--", *names, seconds=seconds)
+        with self.lock:
+            self._watch.states.update(dict.fromkeys(names, "created"))
+        problem = None
+        with self._watch.starting():
+            try:
+                if wanted := [name for name in names if name not in held]:
+                    self._engine.run(*compose, "start", "--", *wanted, seconds=seconds)
+            except ComposeError as error:
+                problem = str(error).replace(self._plan.docker_name(""), "")
+        if self.end_reason:  # some may have started after the others were stopped
+            self._kill_all()
+        if problem:
+            raise ComposeError(_("Not every container has started. {reason}", reason=problem))
+
+    def _admit(self, name: str) -> None:
+        if self.state(name) not in ("running", "paused"):
+            raise ComposeError(_("{name} is down: type /restart {name} to start it.", name=name))
+
+    def _end_containers(self, names: Sequence[str], *command: str, is_noted: bool = True) -> None:
+        with self._acting:
+            with self.lock:
+                for name in names:
+                    self._admit(name)
+                self._watch.doomed.update(names)
+                for name in names if is_noted else ():
+                    self._note(Kill(name).event())
+            try:
+                self._engine.run(*command, *map(self._plan.docker_name, names))
+            except ComposeError:
+                if alive := list(filter(self._is_alive, names)):
+                    self._watch.doomed.difference_update(alive)
+                    raise
+            self._watch.wait_until(lambda: self._watch.doomed.isdisjoint(names))
+
+    def _is_alive(self, name: str) -> bool:
+        """Ask the engine: a container may have exited by itself a moment ago."""
+        return bool(self._engine.inspect(self._plan.docker_name(name))[0]["State"]["Running"])
+
+    def _switch(self, name: str, command: str, event: Event, state: State) -> None:
+        with self._acting:
+            self._admit(name)
+            if self.state(name) != state:
+                self._engine.run(command, self._plan.docker_name(name))
+                with self.lock:
+                    if name in self._watch.addresses:
+                        self._watch.states[name] = state
+                    self._note(event)
+
+    def _apply(self, links: dict[tuple[str, str, str], AnyLinkFault]) -> None:
+        with self.lock:
+            addresses = dict(self._watch.addresses)
+        try:
+            self._firewalls.apply(list(links.values()), addresses)
+        except ComposeError:
+            alive = {name: several for name, several in addresses.items() if self._is_alive(name)}
+            self._firewalls.apply(list(links.values()), alive)
+        before, self._links = self._links, links
+        for way, fault in before.items():
+            if way not in links:
+                self._note(fault.event(on=False))
+        for way, fault in links.items():
+            if before.get(way) != fault:
+                self._note(fault.event(on=True))
+
+    def _note(self, event: Event) -> None:
+        with self.lock:
+            self._recorder.note(event)
+
+    def _end(self, reason: str) -> None:
+        self.end_reason = self.end_reason or reason
+        self.ended.set()
+
+    def _time_is_up(self) -> None:
+        limit = write_duration(self._limits.run_seconds)
+        self._stop_all(_("The project was stopped, because it has run for {time}.", time=limit))
+
+    def _stop_all(self, reason: str) -> None:
+        self.end_reason = self.end_reason or reason
+        if self._started is not None:
+            self._started.doomed.update(self.containers)
+            self._kill_all()
+            self.finish()
+        self.ended.set()
+
+    def _kill_all(self) -> None:
+        """Podman kills none of the containers that it is given if one of them is not running."""
+        with suppress(ComposeError):  # one has exited meanwhile
+            names = self._engine.run("ps", f"--filter=label={RUN_LABEL}={self._space.name}", "--format={{.Names}}")
+            if alive := set(names.split()) & set(map(self._plan.docker_name, self.containers)):
+                self._engine.run("kill", *alive)

@@ -1,0 +1,293 @@
+"""Reports what happens in a running project: packets, lines of the logs, starts and exits.
+
+Theory of operation. One thread reads each `tcpdump`, and one follows the log of each container until it exits. They put
+their news into one queue, and one thread delivers it. A container gets its address when it starts, and sends at once.
+So while any container is starting, the engine is asked for the addresses *after* news was taken from the queue and
+*before* it is delivered: the observer knows the name of every sender.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import queue
+import subprocess
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from datetime import datetime
+from functools import partial
+from typing import IO, Any, Literal, Protocol
+
+from coreto.texts import _
+from coreto.tools.compose import helper_image
+from coreto.tools.compose.builds import read_line
+from coreto.tools.compose.engine import COMMAND_SECONDS, ComposeError, Engine, end
+from coreto.tools.compose.engine_clock_and_disk import EngineClock
+from coreto.tools.compose.logs import ERROR_LINES, Throttle, last_errors
+from coreto.tools.compose.plan import Plan
+from coreto.tools.compose.podman import FollowedLines, OwnNamesFilter, without_inner_stamps
+
+NEWS_MAX = 2_000
+"""Maximum pieces of capture and lines that wait. Then the readers wait, and `tcpdump` may lose packets."""
+CHUNK_BYTES = 64 * 1024
+BUFFER_KIB = 64 * 1024
+"""The kernel's buffer for each `tcpdump`: about a thousand packets."""
+SLICE_SECONDS = 0.25
+"""Maximum time between two ticks."""
+LINES_KEPT = 200
+
+State = Literal["created", "running", "paused", "killed", "down"]
+
+
+class Observer(Protocol):
+    """Receives what happens, always under the watch's lock. Times are Unix seconds on the engine's clock."""
+
+    def feed(self, data: bytes, source: int = 0) -> None:
+        """Take the next piece of the pcap stream of network number `source`."""
+
+    def name(self, address: str, name: str) -> None: ...
+
+    def started(self, name: str, time: float) -> None: ...
+
+    def logged(self, name: str, text: str, time: float) -> None: ...
+
+    def exited(self, name: str, status: int, time: float, *, killed: bool = False) -> None: ...
+
+    def tick(self, now: float) -> None: ...
+
+    def finish(self) -> None: ...
+
+
+class Watch:
+    """Follows the containers of a plan from `begin` to `finish`."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        plan: Plan,
+        observer: Observer,
+        lock: threading.Condition,
+        lost: Callable[[str], None],
+        clock: EngineClock,
+    ) -> None:
+        """`lock` guards the observer and the fields below, and is notified of every change. `lost` gets the reason if
+        nothing more can be seen."""
+        self._engine = engine
+        self._plan = plan
+        self._observer = observer
+        self._lock = lock
+        self._lost = lost
+        self._clock = clock
+        self.states: dict[str, State] = {}
+        """The containers that exist."""
+        self.addresses: dict[str, list[str]] = {}
+        """The addresses of the containers that are running or paused."""
+        self.logs: dict[str, deque[str]] = {}
+        self.doomed: set[str] = set()
+        """The containers that are being ended on purpose."""
+        self._throttles: dict[str, Throttle] = {}
+        self._lives: dict[str, str] = {}
+        self._ends: dict[str, str] = {}
+        """When each container last started and ended, as the engine writes it."""
+        self._starts = self._starts_seen = self._starting = 0
+        """How many starts are over, how many of them before the last look at the engine, and how many go on."""
+        self._news: queue.Queue[Callable[[], None]] = queue.Queue(NEWS_MAX)
+        self._readers: dict[subprocess.Popen[bytes], threading.Thread] = {}
+        self._finished = threading.Event()
+        self._thread = threading.Thread(target=self._deliver, name="coreto-watch", daemon=True)
+
+    def begin(self, run: str, bridges: list[str]) -> None:
+        """Start a capture on each bridge, and wait until it listens."""
+        for source, bridge in enumerate(bridges):
+            options = f"-n -U --immediate-mode -B {BUFFER_KIB} -s 0 -w -".split()
+            start = helper_image.tcpdump_arguments(self._engine.traits, run, bridge)
+            process = self._engine.spawn(*start, *options, "tcp or udp port 53", stderr=subprocess.PIPE)
+            heard: queue.Queue[str] = queue.Queue()
+            self._read(process, partial(self._capture, process, source, heard))
+            try:
+                problem = heard.get(timeout=COMMAND_SECONDS)
+            except queue.Empty:
+                problem = _("Docker did not finish within {seconds} s.", seconds=round(COMMAND_SECONDS))
+            if problem:
+                raise ComposeError(_("The project's traffic cannot be captured: {reason}", reason=problem))
+        self._thread.start()
+
+    @contextmanager
+    def starting(self) -> Iterator[None]:
+        """Start containers only inside this block. After it, `states` and `addresses` have them."""
+        with self._lock:
+            self._starting += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._starting -= 1
+                self._starts = starts = self._starts + 1
+        self.wait_until(lambda: self._starts_seen >= starts)
+
+    def wait_until(self, holds: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + COMMAND_SECONDS
+        with self._lock:
+            while not holds():
+                if self._finished.is_set():
+                    raise ComposeError(_("The project is no longer running."))
+                if time.monotonic() > deadline:
+                    raise ComposeError(_("Docker did not finish within {seconds} s.", seconds=round(COMMAND_SECONDS)))
+                self._lock.wait(SLICE_SECONDS)
+
+    def finish(self) -> None:
+        """Deliver what has arrived, and then nothing more."""
+        self._finished.set()
+        if self._thread.is_alive() and self._thread is not threading.current_thread():
+            self._thread.join(COMMAND_SECONDS)
+        with self._lock:
+            readers, self._readers = self._readers, {}
+        for process in readers:
+            end(process)
+        for thread in readers.values():
+            thread.join(COMMAND_SECONDS)
+
+    # The thread that delivers.
+
+    def _deliver(self) -> None:
+        try:
+            while not self._finished.is_set():
+                self._deliver_waiting()
+            self._deliver_waiting()
+            with self._lock:
+                self._observer.finish()
+        except Exception as error:  # of any kind: a page that stands still would be wrong
+            self._finished.set()
+            self._lost(str(error) if isinstance(error, ComposeError) else repr(error))
+
+    def _deliver_waiting(self) -> None:
+        batch = []
+        with suppress(queue.Empty):
+            batch.append(self._news.get(timeout=SLICE_SECONDS))
+            batch += [self._news.get_nowait() for _waiting in range(self._news.qsize())]
+        with self._lock:
+            starts, must_look = self._starts, self._starting or self._starts > self._starts_seen
+            names = list(self.states)
+        seen = self._engine.inspect(*map(self._plan.docker_name, names)) if must_look else []
+        with self._lock:
+            for name, details in zip(names, seen, strict=False):
+                self._note_start(name, details)
+            self._starts_seen = starts
+            for deliver in batch:
+                deliver()
+            if self._news.empty():  # else a reply that waits in the queue would count as missing
+                now = self._clock.now()[1]
+                for name in self._throttles:
+                    self._note_held_lines(name, now)
+                self._observer.tick(now)
+            self._lock.notify_all()
+
+    def _note_start(self, name: str, details: dict[str, Any]) -> None:
+        life = details["State"]["StartedAt"]
+        if life.startswith("0001") or life == self._lives.get(name):
+            return
+        since = f"--since={self._ends.get(name, 1)}"
+        self._lives[name], self.states[name] = life, "running"
+        networks = details["NetworkSettings"]["Networks"] or {}
+        self.addresses[name] = [one["IPAddress"] for one in networks.values() if one["IPAddress"]]
+        for address in self.addresses[name]:
+            self._observer.name(address, name)
+        self._observer.started(name, self._unix_time(life))
+        self._throttles[name] = Throttle()
+        process = self._engine.spawn("logs", "--follow", "--timestamps", since, details["Id"])
+        self._read(process, partial(self._follow, process, name, since))
+
+    def _note_line(self, name: str, text: str, moment: float) -> None:
+        self.logs.setdefault(name, deque(maxlen=LINES_KEPT)).append(text)
+        self._observer.logged(name, text, moment)
+
+    def _note_held_lines(self, name: str, now: float) -> None:
+        for line in self._throttles[name].flush(now):
+            self._note_line(name, *line)
+
+    def _note_exit(self, name: str, state: dict[str, Any], errors: list[str]) -> None:
+        self._note_held_lines(name, math.inf)
+        is_killed, moment = name in self.doomed, self._unix_time(state["FinishedAt"])
+        self.doomed.discard(name)
+        self.states[name] = "killed" if is_killed else "down"
+        self._ends[name] = state["FinishedAt"]
+        self.addresses.pop(name, None)
+        if errors and errors[-1] not in list(self.logs.get(name, ()))[-ERROR_LINES:]:
+            for text in (_("[Coreto] Its last lines on the error stream were:"), *errors):
+                self._note_line(name, text, moment)
+        if state.get("OOMKilled"):
+            self._note_line(name, _("[Coreto] The container used more memory than it may."), moment)
+        self._observer.exited(name, state["ExitCode"], moment, killed=is_killed)
+
+    # The threads that read.
+
+    def _read(self, process: subprocess.Popen[bytes], read: Callable[[], None]) -> None:
+        def run() -> None:
+            try:
+                with process:
+                    read()
+            except ComposeError as error:
+                if not self._finished.is_set():
+                    self._lost(str(error))
+            with self._lock:
+                self._readers.pop(process, None)
+
+        with self._lock:
+            thread = self._readers[process] = threading.Thread(target=run, name="coreto-watch-read", daemon=True)
+            thread.start()
+
+    def _put(self, deliver: Callable[[], None]) -> None:
+        while not self._finished.is_set():
+            with suppress(queue.Full):
+                return self._news.put(deliver, timeout=SLICE_SECONDS)
+        return None
+
+    def _capture(self, process: subprocess.Popen[bytes], source: int, heard: queue.Queue[str]) -> None:
+        assert process.stdout is not None
+        assert process.stderr is not None
+        last = "tcpdump"
+        while (line := read_line(process.stderr)) is not None and "listening on" not in line:
+            last = line if line and "--help" not in line else last
+        heard.put(last if line is None else "")
+        sieve = OwnNamesFilter(self._plan.host_names()).feed if self._engine.traits.is_podman else bytes
+        while data := os.read(process.stdout.fileno(), CHUNK_BYTES):
+            if kept := sieve(data):
+                self._put(partial(self._observer.feed, kept, source))
+        raise ComposeError(_("The capture has ended, probably because Docker was stopped."))
+
+    def _follow(self, process: subprocess.Popen[bytes], name: str, first: str) -> None:
+        """`first`: the option that leaves out the container's earlier lives."""
+        assert process.stdout is not None
+        followed = FollowedLines()
+        self._take_lines(process.stdout, name, followed.note)
+        while not self._finished.is_set():  # the log can end a moment before the container does
+            state = self._engine.inspect(self._plan.docker_name(name))[0]["State"]
+            if not state["Running"]:
+                if self._engine.traits.is_podman:
+                    since = f"--since={followed.since()}" if followed.since() else first
+                    with self._engine.spawn("logs", "--timestamps", since, self._plan.docker_name(name)) as rest:
+                        assert rest.stdout is not None
+                        self._take_lines(rest.stdout, name, followed.is_new)
+                has_crashed = state["ExitCode"] and name not in self.doomed
+                ended = self._unix_time(state["FinishedAt"])
+                errors = last_errors(self._engine, self._plan.docker_name(name), ended) if has_crashed else []
+                self._put(partial(self._note_exit, name, state, errors))
+                return
+            self._finished.wait(SLICE_SECONDS)
+
+    def _take_lines(self, log: IO[bytes], name: str, is_new: Callable[[str], bool]) -> None:
+        throttle = self._throttles[name]
+        while (line := read_line(log)) is not None:
+            stamp, _space, text = line.partition(" ")
+            text = without_inner_stamps(text) if self._engine.traits.is_podman else text
+            for shown in throttle.take(text, self._unix_time(stamp)) if is_new(stamp) else ():
+                self._put(partial(self._note_line, name, *shown))
+
+    def _unix_time(self, stamp: str) -> float:
+        try:
+            return datetime.fromisoformat(stamp).timestamp()
+        except ValueError:
+            return self._clock.now()[1]

@@ -1,0 +1,102 @@
+"""The folder and the name of one run, and the removal of everything that a run leaves.
+
+Theory of operation. A run first makes a folder in the user's cache and locks it. Only then does it create anything in
+the engine, and everything there has a label with the folder's name. The system releases the lock when Coreto ends, in
+whatever way. So a folder that is not locked belongs to a dead run, and the next run removes what has that label, then
+the folder. Firewall rules are inside the containers, and end with them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import secrets
+import shutil
+import time
+from pathlib import Path
+
+import platformdirs
+
+from coreto.launcher.folder import FolderLock
+from coreto.store.files import make_folder
+from coreto.texts import _
+from coreto.tools.compose import helper_image
+from coreto.tools.compose.engine import ComposeError, Engine
+from coreto.tools.compose.plan import RUN_LABEL
+
+PREFIX = "coreto-"
+REMOVAL_TRIES, REMOVAL_PAUSE = 20, 0.5
+"""A container that is just being created or removed cannot be removed; seconds between two tries."""
+_LISTS = {"container": ("--all",), "network": (), "volume": ()}
+_REMOVALS = {"container": ("--force", "--volumes"), "network": (), "volume": ("--force",)}
+
+
+class Workspace:
+    """A private folder that stays locked while its run lives."""
+
+    def __init__(self, engine: Engine, path: Path) -> None:
+        self._engine = engine
+        self.path = path
+        self.name = path.name
+        self._lock = FolderLock(path / "lock")
+
+    @classmethod
+    def open(cls, engine: Engine) -> Workspace:
+        """Make a new workspace, and remove what dead runs have left."""
+        cache = platformdirs.user_cache_path("coreto", appauthor=False) / "tap"
+        home = Path(os.path.realpath(Path.home() / "coreto-tap" if engine.is_snap else cache))  # it reads no ~/.*
+        new = cls(engine, home / f"{PREFIX}{secrets.token_hex(4)}")
+        try:
+            make_folder(new.path)
+            new._lock.take()
+            (new.path / "locked").touch()
+            others = [cls(engine, mark.parent) for mark in home.glob(f"{PREFIX}*/locked")]
+        except OSError as error:
+            sentence = _("The folder {folder} cannot be used: {reason}", folder=home, reason=error.strerror)
+            raise ComposeError(sentence) from None
+        for other in others:
+            with contextlib.suppress(OSError, ComposeError):  # a third run was faster, or a later one will succeed
+                if not other._lock.is_held() and other._lock.take():
+                    other.remove()
+        return new
+
+    def remove(self) -> None:
+        """Remove the run's containers, networks, volumes and files. After a `ComposeError`, a later run does it."""
+        try:
+            self._remove_from_engine()
+            self._remove_files()
+        finally:
+            self._lock.release()
+        shutil.rmtree(self.path, ignore_errors=True)
+
+    def _remove_from_engine(self) -> None:
+        """Each try begins with the containers: one that was created after they were listed keeps its network."""
+        for left in reversed(range(REMOVAL_TRIES)):
+            try:
+                for kind, options in _LISTS.items():
+                    listing = [kind, "ls", *options, "--quiet", f"--filter=label={RUN_LABEL}={self.name}"]
+                    if found := self._engine.run(*listing).split():
+                        self._engine.run(kind, "rm", *_REMOVALS[kind], *found)
+            except ComposeError:
+                if not left:
+                    raise
+                time.sleep(REMOVAL_PAUSE)
+            else:
+                return
+
+    def _remove_files(self) -> None:
+        """What a container wrote into the copy belongs to root, and only another container can delete it."""
+        for folder in [path for path in self.path.iterdir() if path.is_dir()]:
+            shutil.rmtree(folder, ignore_errors=True)
+            if folder.exists() and self._engine.has_image(helper_image.IMAGE):
+                start = helper_image.helper_arguments(self.name, "none", "DAC_OVERRIDE", "FOWNER")
+                self._engine.run(
+                    *start,
+                    f"--volume={folder}:/copy:z",
+                    helper_image.IMAGE,
+                    "find",
+                    "/copy/",
+                    "-mindepth",
+                    "1",
+                    "-delete",
+                )

@@ -1,0 +1,353 @@
+"""Describes events: in a sentence, and in a short label for pictures."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from coreto.faults.active import fault_of
+from coreto.journal import events as ev
+from coreto.journal.event import Event
+from coreto.journal.event_sentences import (
+    CALL_REASONS,
+    CORRECTIONS,
+    END_REASONS,
+    LEFT_OUT_REASONS,
+    LOSS_REASONS,
+    REFUSAL_REASONS,
+    ROLE_REASONS,
+    in_words,
+    write_span,
+)
+from coreto.journal.finding_sentences import describe_finding
+from coreto.journal.tapped_sentences import GUESSES, ROLE_GUESSES, ROLE_NAMES
+from coreto.journal.traffic_events import Message
+from coreto.texts import N_, Sentence, _
+from coreto.texts.quantities import write_duration, write_shift
+from coreto.views.monitor import describe_violation
+
+EXCERPT_CHARACTERS = 24
+"""How much of a printed line a label has."""
+
+Variant = tuple[type[Event], str]
+"""The class of an event, and a code for its variant (see `_variant`)."""
+
+SENTENCES: dict[Variant, str] = {
+    (ev.Suspected, "silence"): N_("{who} suspects {suspect}: no message from it for {time}"),
+    (ev.Suspected, "link_broken"): N_("{who} suspects {suspect}: its connection was lost"),
+    (ev.CallStarted, ""): N_(
+        "{who} starts a pre-vote (round {round}, {why}): it asks the voters whether they still hear from a coordinator"
+    ),
+    (ev.CallEnded, "runs"): N_(
+        "{who} wins the pre-vote and runs for coordinator: a majority has not heard from a coordinator, and none of "
+        "the servers that answered ({answered}) has a higher rank"
+    ),
+    (ev.CallEnded, "in_vain"): N_(
+        "{who} runs for coordinator: it had withdrawn in favour of {higher}, which did not take over"
+    ),
+    (ev.CallEnded, "yielded"): N_("{who} withdraws in favour of {higher}, which has a higher rank"),
+    (ev.CallEnded, "denied"): N_(
+        "{who} loses the pre-vote and does not run for coordinator: {denied} heard from a coordinator"
+    ),
+    (ev.CallEnded, "unreached"): N_(
+        "{who} does not win the pre-vote: it got no answer from a majority (answers: {answered})"
+    ),
+    (ev.Promised, ""): N_(
+        "{who} accepts epoch {epoch}, proposed by {candidate}, and promises to refuse earlier epochs"
+    ),
+    (ev.PromiseRefused, ""): N_("{who} refuses epoch {epoch}, proposed by {candidate}: {why}"),
+    (ev.RoleChanged, "candidate"): N_("{who} proposes epoch {epoch} and asks the voters for their promises: {why}"),
+    (ev.RoleChanged, "establishing"): N_(
+        "{who} has the promises of {backers} for epoch {epoch}, and writes its noop (an entry without effect) as entry "
+        "{index}"
+    ),
+    (ev.RoleChanged, "coordinator"): N_(
+        "{who} is the coordinator in epoch {epoch}: its noop, entry {index}, is on the disks of a majority"
+    ),
+    (ev.RoleChanged, "follows"): N_("{who} follows {coordinator} in epoch {epoch}"),
+    (ev.RoleChanged, ""): N_("{who} steps down in epoch {epoch}: {why}"),
+    (ev.Announced, ""): N_("{who} announces itself as coordinator of epoch {epoch}, rank {rank}"),
+    (ev.FirstAcknowledged, ""): N_("{who} acknowledges the first write of epoch {epoch}: entry {index}"),
+    (ev.HandoverChanged, "waits"): N_(
+        "{asker} has a higher rank, and will ask to take over when its log has been up to date for {time}"
+    ),
+    (ev.HandoverChanged, "waits_longer"): N_(
+        "{asker} has a higher rank, and will ask to take over when its log has been up to date for {time}; this wait "
+        "is longer than usual, because last time it did not stay coordinator for long"
+    ),
+    (ev.HandoverChanged, "asked"): N_("{asker} asks to take over: it has a higher rank, and its log is up to date"),
+    (ev.HandoverChanged, "agreed"): N_("{who} agrees to hand over to {asker}, and accepts no more writes"),
+    (ev.HandoverChanged, "told"): N_("{who} asks {asker}, whose log is complete, to run for coordinator now"),
+    (ev.HandoverChanged, "in_vain"): N_("{who} stays coordinator: {asker} did not take over in time"),
+    (ev.RoleStarted, ""): N_("{who} is running again"),
+    (ev.RoleEnded, ""): N_("{who} is down: {why}"),
+    (ev.RoleEnded, "more"): N_("{who} is down: {why} ({detail})"),
+    (ev.Halted, ""): N_("{who} stops for good: {why}"),
+    (ev.StreamTrouble, ""): N_("{who} can use the NATS stream again"),
+    (ev.StreamTrouble, "more"): N_("{who} reports: {why}"),
+    (ev.LogDamaged, ""): N_("{who} finds damaged entries in its log: {first} to {last}"),
+    (ev.LogMended, ""): N_("{who} has repaired its log"),
+    (ev.VoterMissing, ""): N_("{voter} has not answered for a minute"),
+    (ev.ServerLost, ""): N_("the broker no longer sends requests to {who}: {why}"),
+    (ev.ServerListed, ""): N_("the reference lists {who} with rank {rank}"),
+    (ev.BrokerOpened, ""): N_("the broker starts to forward writes, at entry {start} of the log"),
+    (ev.MembersChanged, ""): N_("{who} proposes the voters {voters}"),
+    (ev.Heard, ""): N_("{who} receives message {span} of the topic {topic}"),
+    (ev.Heard, "more"): N_("{who} receives messages {span} of the topic {topic}"),
+    (ev.ClusterRefused, ""): N_("{who} refuses a server that another user of this machine started"),
+    (ev.ClusterRefused, "older"): N_("{who} refuses a server that runs an older version"),
+    (ev.ClusterRefused, "more"): N_("{who} refuses a server from another cluster ({other})"),
+    (ev.Violated, ""): N_("a rule is broken: {why}"),
+    (ev.JournalFull, ""): N_("the journal has reached its maximum size ({bytes} bytes)"),
+    (ev.AddressChanged, ""): N_("this machine no longer has the address {former}"),
+    (ev.AddressChanged, "more"): N_("this machine's address is now {host} (it was {former})"),
+    (ev.DiskRoom, ""): N_("the disk that holds {folder} has {room} MB left"),
+    (ev.FilesScarce, ""): N_("{who} refuses connections: only {most} files may be open"),
+    (ev.ClockCorrected, ""): N_("{who} corrects its clock by {shift}, {why}"),
+    (ev.ClockJumped, ""): N_(
+        "this machine's clock jumped by {jump}: the machine was asleep, or somebody changed the time"
+    ),
+    (ev.ClockJumped, "more"): N_("{who} adjusts its clock by {jump}, because the clock of its machine jumped"),
+    (ev.ClockSet, ""): N_("somebody changes the clock of {who} by {shift}"),
+    (ev.Sent, ""): N_("{who} sends to {peer}: {cargo}"),
+    (ev.Received, ""): N_("{who} receives from {peer}: {cargo}"),
+    (ev.HostSeen, ""): N_("{who} seems to have the role {its_role}: {why}"),
+    (ev.HostSeen, "corrected"): N_("{who} has the role {its_role}: {why}"),
+    (ev.HostSeen, "unknown"): N_("the role of {who} is unknown: {why}"),
+    (ev.Inferred, "lamport"): N_("the field {value} is taken as the Lamport value: {why}"),
+    (ev.Inferred, "unknown"): N_("the Lamport field is unknown: {why}"),
+    (ev.Inferred, "format"): N_("the format is taken to be {value}: {why}"),
+    (ev.CoordinatorNamed, ""): N_("{who} announces itself on the topic {topic}, and seems to be the coordinator"),
+    (ev.CoordinatorNamed, "more"): N_(
+        "{who} names {coordinator} on the topic {topic}, which seems to be the coordinator"
+    ),
+    (ev.Logged, ""): N_("{who} prints: {text}"),
+    (ev.Applied, ""): N_("{who} applies entries {first} to {last}"),
+    (ev.LogChanged, ""): N_("{who} has entries up to {last}: on disk up to {durable}, committed up to {commit}"),
+    (ev.TimerSet, ""): N_("{who} sets its election timer to {time}"),
+}
+
+LABELS: dict[Variant, tuple[str, ...]] = {
+    (ev.Suspected, "silence"): (N_("suspects {suspect}"), N_("no message for {time}")),
+    (ev.Suspected, "link_broken"): (N_("suspects {suspect}"), N_("connection lost")),
+    (ev.CallStarted, ""): (N_("pre-vote, round {round}"), N_("asks the voters")),
+    (ev.CallEnded, "runs"): (N_("pre-vote granted"), N_("becomes candidate")),
+    (ev.CallEnded, "in_vain"): (N_("pre-vote granted"), N_("becomes candidate")),
+    (ev.CallEnded, "yielded"): (N_("withdraws"), N_("in favour of {higher}")),
+    (ev.CallEnded, "denied"): (N_("pre-vote denied"), "{denied}"),
+    (ev.CallEnded, "unreached"): (N_("pre-vote fails"), N_("no majority")),
+    (ev.Promised, ""): (N_("promise for epoch {epoch}"), N_("to {candidate}")),
+    (ev.PromiseRefused, ""): (N_("refuses epoch {epoch}"), N_("to {candidate}")),
+    (ev.RoleChanged, "candidate"): (N_("candidate"), N_("epoch {epoch}")),
+    (ev.RoleChanged, "establishing"): (N_("has enough promises"), N_("noop is entry {index}")),
+    (ev.RoleChanged, "coordinator"): (N_("coordinator"), N_("of epoch {epoch}")),
+    (ev.RoleChanged, "follows"): (N_("follows {coordinator}"), N_("epoch {epoch}")),
+    (ev.RoleChanged, ""): (N_("steps down"), N_("epoch {epoch}")),
+    (ev.Announced, ""): (N_("announces itself"), N_("epoch {epoch}")),
+    (ev.FirstAcknowledged, ""): (N_("first ack"), N_("entry {index}")),
+    (ev.HandoverChanged, "waits"): (N_("waits to take over"), "{time}"),
+    (ev.HandoverChanged, "waits_longer"): (N_("waits to take over"), "{time}"),
+    (ev.HandoverChanged, "asked"): (N_("{asker} asks"), N_("to take over")),
+    (ev.HandoverChanged, "agreed"): (N_("agrees to hand over"), N_("to {asker}")),
+    (ev.HandoverChanged, "told"): (N_("hands over"), N_("to {asker}")),
+    (ev.HandoverChanged, "in_vain"): (N_("gave up waiting for"), "{asker}"),
+    (ev.Halted, ""): (N_("stops for good"),),
+    (ev.StreamTrouble, ""): (N_("NATS works again"),),
+    (ev.StreamTrouble, "more"): (N_("problem with NATS"),),
+    (ev.LogDamaged, ""): (N_("log damaged"), "{span}"),
+    (ev.LogMended, ""): (N_("log repaired"),),
+    (ev.VoterMissing, ""): (N_("voter does not answer"), "{voter}"),
+    (ev.ServerLost, ""): (N_("no more requests"), N_("for {who}")),
+    (ev.ServerListed, ""): (N_("adds {who} to the list"), N_("rank {rank}")),
+    (ev.BrokerOpened, ""): (N_("forwards writes"), N_("from entry {start}")),
+    (ev.MembersChanged, ""): (N_("proposes voters"), "{voters}"),
+    (ev.Heard, ""): ("{topic}", "{span}"),
+    (ev.Heard, "more"): ("{topic}", "{span}"),
+    (ev.ClusterRefused, ""): (N_("refuses a server from another cluster"), ""),
+    (ev.ClusterRefused, "older"): (N_("refuses an older version"), ""),
+    (ev.ClusterRefused, "more"): (N_("refuses a server from another cluster"), "{other}"),
+    (ev.Violated, ""): (N_("rule broken"), "{rule}"),
+    (ev.AddressChanged, ""): (N_("address changed"), N_("none")),
+    (ev.AddressChanged, "more"): (N_("address changed"), "{host}"),
+    (ev.DiskRoom, ""): (N_("free disk space"), "{room} MB"),
+    (ev.FilesScarce, ""): (N_("refuses connections"), N_("limit: {most} files")),
+    (ev.ClockCorrected, ""): (N_("corrects its clock"), "{ms}, {how}"),
+    (ev.ClockJumped, ""): (N_("clock jumps"), "{shift}"),
+    (ev.ClockJumped, "more"): (N_("clock jumps"), "{shift}"),
+    (ev.ClockSet, ""): (N_("clock changed"), "{ms}"),
+    (ev.Applied, ""): (N_("applies {span}"),),
+    (ev.HostSeen, ""): ("≈ {its_role}",),
+    (ev.HostSeen, "corrected"): ("{its_role}",),
+    (ev.HostSeen, "unknown"): (N_("role unknown"),),
+    (ev.CoordinatorNamed, ""): (N_("announces itself"), N_("≈ coordinator")),
+    (ev.CoordinatorNamed, "more"): (N_("names {coordinator}"), N_("≈ coordinator")),
+    (ev.Logged, ""): (N_("prints"), "{excerpt}"),
+}
+"""The labels of events, with at most two lines each."""
+
+REASONS = {
+    ev.CallStarted: CALL_REASONS,
+    ev.PromiseRefused: REFUSAL_REASONS,
+    ev.RoleChanged: ROLE_REASONS,
+    ev.RoleEnded: END_REASONS,
+    ev.ServerLost: LOSS_REASONS,
+    ev.HostSeen: ROLE_GUESSES,
+    ev.Inferred: GUESSES,
+}
+"""The meaning of the codes in `reason`."""
+
+
+def say(event: Event) -> str:
+    """Return the sentence for an event, without its lane and time."""
+    match event:
+        case ev.FaultChanged():
+            return fault_of(event).say(event)
+        case ev.ClockRound():
+            return _clock_round(event)
+        case ev.Explained(title=title, text=text):
+            return text or title
+        case ev.Found():
+            return describe_finding(event)
+        case _:
+            variant = _variant(event)
+            return _(SENTENCES[variant], **_fields(event)) if variant in SENTENCES else _kind(event)
+
+
+def label_of(event: Event) -> tuple[str, ...]:
+    """Return the label of an event that is not a message."""
+    if isinstance(event, ev.ClockRound):
+        return _("Berkeley round {number}", number=event.round), _("agreed") if event.agreed else _("no majority")
+    fields = _fields(event)
+    if "seconds" in fields:
+        fields["time"] = write_duration(round(fields["seconds"], 2))
+    return tuple(line and _(line, **fields) for line in LABELS.get(_variant(event), ())) or (_kind(event),)
+
+
+def cargo_of(message: Message) -> str:
+    """Return the label of a message: its kind and a detail, such as its log entries."""
+    if message.pattern:
+        return _tapped_cargo(message)
+    if message.kind in ("promise", "prepare", "refuse") and message.epoch:
+        return _("{service} · epoch {epoch}", service=message.kind, epoch=message.epoch)
+    if message.kind == "announcement":
+        return _("{service} · via the proxy", service=message.kind)
+    if message.first:
+        return f"{message.kind} {_span(message.first, message.last)}"
+    if message.kind == "ack" and message.last:
+        return f"{message.kind} {message.last}"
+    return f"{message.kind} x{message.count}" if message.count > 1 else message.kind
+
+
+def _tapped_cargo(message: Message) -> str:
+    kind = message.kind
+    if message.pattern == "reply" and kind != "reply":
+        return _("{service} · reply", service=kind)
+    return f"{kind} “{message.topic}”" if message.topic or message.pattern == "subscription" else kind
+
+
+def _kind(event: Event) -> str:
+    return str(event.__struct_config__.tag).replace("_", " ")
+
+
+def _variant(event: Event) -> Variant:
+    """Return the key under which `SENTENCES` and `LABELS` contain the texts for an event."""
+    match event:
+        case ev.RoleChanged(state="candidate" | "establishing" | "coordinator" as code):
+            pass
+        case ev.RoleChanged(coordinator=coordinator):
+            code = "follows" if coordinator else ""
+        case ev.CallEnded(outcome="runs", higher=higher):
+            code = "in_vain" if higher else "runs"
+        case ev.CallEnded(outcome=code) | ev.HandoverChanged(step=code) | ev.Suspected(reason=code):
+            pass
+        case ev.ClusterRefused(older=True):
+            code = "older"
+        case (
+            ev.RoleEnded(detail=detail)
+            | ev.ClusterRefused(other=detail)
+            | ev.AddressChanged(host=detail)
+            | ev.ClockJumped(name=detail)
+            | ev.StreamTrouble(reason=detail)
+        ):
+            code = "more" if detail else ""
+        case ev.Heard(first=first, last=last):
+            code = "more" if last > first else ""
+        case _:
+            code = _tapped_variant(event)
+    return type(event), code
+
+
+def _tapped_variant(event: Event) -> str:
+    match event:
+        case ev.HostSeen(role="unknown") | ev.Inferred(value=""):
+            return "unknown"
+        case ev.HostSeen(corrected=True):
+            return "corrected"
+        case ev.Inferred(what=what):
+            return what
+        case ev.CoordinatorNamed(name=name, coordinator=coordinator) if coordinator != name:
+            return "more"
+        case _:
+            return ""
+
+
+def _fields(event: Event) -> dict[str, Any]:
+    fields: dict[str, Any] = {name: getattr(event, name) for name in event.__struct_fields__}
+    for name in ("answered", "denied", "higher", "backers", "voters"):
+        if isinstance(fields.get(name), list | tuple):
+            fields[name] = ", ".join(fields[name]) or _("nobody")
+    fields["who"] = fields.get("name") or event.lane
+    fields["its_role"] = in_words(ROLE_NAMES, event.role)
+    fields["excerpt"] = fields.get("text", "")[:EXCERPT_CHARACTERS]
+    match event:
+        case ev.Halted(reason=reason, fields=more) | ev.StreamTrouble(reason=reason, fields=more):
+            fields["why"] = str(Sentence(reason, more)).removesuffix(".")
+        case ev.Violated():
+            fields["why"] = describe_violation(event)
+        case ev.ClockCorrected(how=how):
+            fields["why"] = in_words(CORRECTIONS, how)
+        case ev.Applied(first=first, entries=entries):
+            fields["last"] = first + len(entries) - 1
+        case ev.DiskRoom(free=free):
+            fields["room"] = free // 1024**2
+        case ev.Sent() | ev.Received():
+            fields["cargo"] = _cargo(event)
+        case _ if type(event) in REASONS:
+            fields["why"] = in_words(REASONS[type(event)], fields["reason"])
+    if "seconds" in fields:
+        seconds = fields["seconds"]
+        fields |= {"time": write_duration(round(seconds, 3)), "shift": write_shift(seconds), "jump": _jump(seconds)}
+        fields["ms"] = f"{seconds * 1000:+.1f} ms"
+    if "first" in fields:
+        fields["span"] = _span(fields["first"], fields["last"])
+    return fields
+
+
+def _span(first: int, last: int) -> str:
+    return f"{first}..{last}" if last > first else f"{first}"
+
+
+def _jump(seconds: float) -> str:
+    return f"{'+' if seconds > 0 else '-'}{write_span(seconds)}" if abs(seconds) >= 1 else write_shift(seconds)
+
+
+def _clock_round(event: ev.ClockRound) -> str:
+    out = [f"{row.name} ({in_words(LEFT_OUT_REASONS, row.left_out)})" for row in event.clocks if row.left_out]
+    fields = {"who": event.name, "number": event.round, "count": len(event.clocks), "names": ", ".join(out)}
+    if not event.agreed:
+        return _(
+            "{who} compared {count} clocks in round {number}: no majority of them agreed, so none was corrected",
+            **fields,
+        )
+    if out:
+        return _("{who} compared {count} clocks in round {number}, and left out {names}", **fields)
+    if len(event.clocks) == 1:
+        return _("{who} had no other clock to compare in round {number}", **fields)
+    return _("{who} compared {count} clocks in round {number}", **fields)
+
+
+def _cargo(event: ev.Sent | ev.Received) -> str:
+    if event.pattern:
+        return f"{_tapped_cargo(event)} {getattr(event, 'payload', '')}".rstrip()
+    entries = f" {event.first}..{event.last}" if event.first else f" ..{event.last}" if event.last else ""
+    times = f" (x{event.count})" if event.count > 1 else ""
+    return f"{event.kind}{entries}{times}"

@@ -1,0 +1,80 @@
+"""Reads the two most frequent requests quickly: messages in a channel and direct messages.
+
+A request that follows Coreto's schema exactly is decoded in one typed pass. For anything else, this module returns
+None, and `envelope` reads the request again. If this module accepts a request, `envelope` must return the same result.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from coreto.wire.codec import MALFORMED
+from coreto.wire.name_codes import hash_of
+from coreto.wire.names import clean_channel, clean_name, clean_text
+from coreto.wire.refusal import RefusalError
+from coreto.wire.services import AnyRequest, DirectText, Incoming, Level, PublishText, Shape, read_id, read_index
+from coreto.wire.timestamps import as_clock, timestamp_kind
+
+
+class _Data(msgspec.Struct):
+    timestamp: float | int
+    """The timestamp of the reply has the same type."""
+    clock: int
+    message: str
+    id: str | None = None
+    level: Level | None = None
+    min_index: int = 0
+    entrances: bool = False
+    name_code: str = ""
+
+
+class _PublishData(_Data, kw_only=True):
+    user: str
+    channel: str
+
+
+class _DirectData(_Data, kw_only=True):
+    src: str
+    dst: str
+
+
+class _Publish(msgspec.Struct, tag_field="service", tag="publish"):
+    data: _PublishData
+
+
+class _Direct(msgspec.Struct, tag_field="service", tag="message"):
+    data: _DirectData
+
+
+_PUBLISH, _MESSAGE = b"\xa7publish", b"\xa7message"
+"""The encoded names of the two services."""
+_decoder = msgspec.msgpack.Decoder(_Publish | _Direct)
+
+
+_PLAIN = Shape()
+_PLAIN_UNTIL = 1e10
+"""Timestamps up to this one are certainly seconds."""
+
+
+def read_typed(raw: bytes) -> Incoming | None:
+    """Parse a request that follows Coreto's schema exactly; return None for any other request."""
+    if _PUBLISH not in raw and _MESSAGE not in raw:
+        return None
+    try:
+        data: _PublishData | _DirectData = _decoder.decode(raw).data
+        if isinstance(data, _PublishData):
+            service = "publish"
+            request: AnyRequest = PublishText(
+                clean_name(data.user), clean_channel(data.channel), clean_text(data.message)
+            )
+        else:
+            service = "message"
+            request = DirectText(clean_name(data.src), clean_name(data.dst), clean_text(data.message))
+        name = read_id(data.id)
+    except (*MALFORMED, RefusalError):
+        return None
+    is_plain = isinstance(data.timestamp, float) and 0 <= data.timestamp <= _PLAIN_UNTIL
+    shape = _PLAIN if is_plain else Shape("msgpack", timestamp_kind(data.timestamp))
+    level, index = data.level or "session", read_index(data.min_index)
+    code_hash = hash_of(data.name_code)
+    return Incoming(shape, service, request, as_clock(data.clock), name, level, index, "", data.entrances, code_hash)

@@ -1,0 +1,46 @@
+"""Reads only the service and the Lamport value of a message, for the journal."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from coreto.wire.codec import MALFORMED
+from coreto.wire.names import printable
+from coreto.wire.timestamps import as_clock
+
+
+class _Head(msgspec.Struct):
+    service: str = ""
+
+
+class _Data(msgspec.Struct, frozen=True):
+    clock: Any = None
+
+
+class _StampedHead(msgspec.Struct):
+    service: str = ""
+    data: _Data = _Data()
+
+
+_decoder = msgspec.msgpack.Decoder(_Head)
+_stamped = msgspec.msgpack.Decoder(_StampedHead)
+_stamped_json = msgspec.json.Decoder(_StampedHead)
+
+
+def service_of(raw: bytes) -> str:
+    """Return the `service` of any MessagePack message, or an empty string if it is missing."""
+    try:
+        return printable(_decoder.decode(raw).service)
+    except MALFORMED:
+        return ""
+
+
+def stamp_of(raw: bytes) -> tuple[str, int]:
+    """Return the `service` and the Lamport value of a message, or an empty string and 0 if they are missing."""
+    try:
+        head = (_stamped_json if raw[:1] == b"{" else _stamped).decode(raw)
+    except MALFORMED:
+        return service_of(raw), 0
+    return printable(head.service), as_clock(head.data.clock) or 0

@@ -1,0 +1,40 @@
+"""Takes the picture of docs/en/tap.md from the system of the tests. Run by `scripts/page-pictures --tap`."""
+
+import tempfile
+from pathlib import Path
+
+from coreto.journal.event import Event
+from coreto.tools.capture.tap import Tap
+from tests.support.browser import chromium
+from tests.support.captures import BROKER, CLIENTS, PROXY, REFERENCE, SERVERS, System, pcap
+from tests.support.lenses import exported, tab
+
+DOCS = Path(__file__).parents[3] / "docs/pictures/page"
+HOSTS = SERVERS | CLIENTS | {"broker": BROKER, "proxy": PROXY, "reference": REFERENCE}
+
+
+def main() -> None:
+    system = System().chat()
+    system.announce("alfa")
+    system.chat(40).request("bia", "beta", "history", answered=False)
+    system.wire.wait(4)
+    system.announce("beta")
+    for _again in range(20):
+        system.wire.wait(0.2)
+        for server in SERVERS:
+            system.request("ana", server, "publish", "oi")
+    events: list[Event] = []
+    tap = Tap(events.append, names={address: name for name, address in HOSTS.items()})
+    tap.feed(pcap(system.wire.packets))
+    tap.finish()
+    with tempfile.TemporaryDirectory() as folder, chromium() as browser:
+        address = exported(events, Path(folder), "chat")
+        with tab(browser, address) as page:
+            page.wait_for_selector(".tap-findings li")
+            for lang in ("pt", "en"):
+                page.get_by_role("button", name=lang.upper(), exact=True).click()
+                page.screenshot(path=DOCS / f"tap.{lang}.png")
+
+
+if __name__ == "__main__":
+    main()

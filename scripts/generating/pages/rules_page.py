@@ -1,0 +1,51 @@
+"""Writes docs/en/check-rules.md and docs/pt/check-rules.md from the rules: `scripts/commands`."""
+
+from pathlib import Path
+
+from coreto.texts import LANGUAGES, _, speaking
+from coreto.tools.check.editions import BUILT_IN, read_edition
+from coreto.tools.check.reports.listing import FAMILIES, describe
+from coreto.tools.check.rules.catalogue import EVERY_RULE
+
+PAGES = {language: Path(__file__).parents[3] / f"docs/{language}/check-rules.md" for language in LANGUAGES}
+HEADS = {
+    "en": "# The rules of `coreto check`\n\n[Em português](../pt/check-rules.md)\n\n<!-- Made by scripts/commands. -->"
+    "\n\nThe assignment has five parts. A 3 in the column of a year means that the rule applies from part 3 of that "
+    "year's assignment. A `·` marks advice, which costs no points. `coreto check list P23` shows what the assignment "
+    "demands, and how to fix a program that breaks the rule. "
+    "[check.md](check.md) explains the check of one program, and [check-system.md](check-system.md) that of a system.",
+    "pt": "# As regras do `coreto check`\n\n[In English](../en/check-rules.md)\n\n<!-- Made by scripts/commands. -->"
+    "\n\nO enunciado tem cinco partes. Um 3 na coluna de um ano indica que a regra vale a partir da parte 3 do "
+    "enunciado daquele ano. Um `·` marca um conselho, que não tira pontos. `coreto check list P23` mostra o que o "
+    "enunciado exige e como corrigir um programa que viola a regra. "
+    "[check.md](check.md) explica a verificação de um programa, e [check-system.md](check-system.md), a de um sistema.",
+}
+COLUMNS = {"en": ("rule", "what holds", "why"), "pt": ("regra", "o que vale", "por quê")}
+
+
+def page(language):
+    editions = [read_edition(name) for name in BUILT_IN]
+    with speaking(language):
+        due = [{one.rule for one in describe(edition, [edition])} for edition in editions]
+        parts = [HEADS[language]]
+        for letter, heading in FAMILIES.items():
+            rows = [(COLUMNS[language][0], *BUILT_IN, *COLUMNS[language][1:]), ["---"] * (3 + len(BUILT_IN))]
+            for number, rule in EVERY_RULE.items():
+                since = [first_part(rule, one) if number in own else "" for one, own in zip(editions, due, strict=True)]
+                texts = [cell(_(text)) if text else "" for text in (rule.title, rule.why)]
+                rows += [(number, *since, *texts)] if number.startswith(letter) else []
+            parts += [f"## {_(heading)}", "\n".join(f"| {' | '.join(row)} |" for row in rows)]
+    return "\n\n".join(parts) + "\n"
+
+
+def first_part(rule, edition):
+    return str(min((edition.demands[name].part for name in rule.demands if name in edition.demands), default="·"))
+
+
+def cell(text):
+    return " ".join(text.replace("|", "\\|").replace("<", "&lt;").split())
+
+
+if __name__ == "__main__":
+    for language, path in PAGES.items():
+        path.write_text(page(language), "utf-8")

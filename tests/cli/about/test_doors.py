@@ -1,0 +1,67 @@
+"""The first screen of the command line, and the one entry to learning."""
+
+import json
+import re
+
+import pytest
+
+from coreto.cli.about.short_help import GROUPS
+from coreto.cli.commands import COMMANDS
+from coreto.cli.teaching.learn import MANUAL, NUMBERED
+from coreto.teaching.learning_path import steps
+from coreto.teaching.scenarios.reading import names
+from coreto.texts import LANGUAGES
+from tests.support.program import run
+
+LINES_MAX = 40
+
+
+def listed(text):
+    return re.findall(r"^  ([a-z-]+)  ", text, re.MULTILINE)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_help_fits_one_screen_and_begins_with_the_chat(language):
+    shown = run("--lang", language, "--help").stdout
+    assert len(shown.splitlines()) <= LINES_MAX
+    assert max(map(len, shown.splitlines())) < 80
+    assert listed(shown)[:3] == ["up", "chat", "learn"]
+    assert "coreto help" in shown
+
+
+def test_every_command_is_listed_once_in_the_complete_help():
+    assert sorted(listed(run("help").stdout)) == sorted(command.name for command in COMMANDS)
+    assert len(GROUPS) > 1
+
+
+def test_help_with_a_command_explains_that_command():
+    assert run("help", "scenario", "run").stdout == run("scenario", "run", "--help").stdout
+    assert "did you mean 'learn'" in run("help", "lern", "--lang", "en").stderr
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_path_of_learning_has_the_tour_the_lessons_the_scenarios_and_the_scripts(language):
+    listed = json.loads(run("learn", "--json", "--lang", language).stdout)["steps"]
+    found = [step["name"] for step in listed]
+    assert found[0] == "tour"
+    assert {"first-chat", "own-client", "figure-8", *names()} <= set(found)
+    assert len(set(found)) == len(found)
+    assert [step["number"] for step in listed] == list(range(1, len(listed) + 1))
+    assert {MANUAL, *(step.name for step in steps(language))} == set(NUMBERED)
+
+
+def test_scenario_is_listed_under_its_lesson():
+    lines = [line.split()[:2] for line in run("learn", "--lang", "en").stdout.splitlines()]
+    place = lines.index(["lesson", "clocks"])
+    assert lines[place - 1 : place + 2] == [["Which", "clock"], ["lesson", "clocks"], ["scenario", "clocks-and-a-liar"]]
+
+
+def test_step_runs_its_command_by_number_and_by_name():
+    page = run("guide", "ten-minutes", "--lang", "en").stdout
+    assert run("learn", "2", "--lang", "en").stdout == page == run("learn", "ten-minutes", "--lang", "en").stdout
+    assert "Figure 8" in run("learn", "figure-8", "--lang", "en", commands="quit\n").stdout
+
+
+def test_unknown_step_is_a_usage_error_with_a_suggestion():
+    finished = run("learn", "figure8", "--lang", "en")
+    assert (finished.returncode, finished.stderr.strip()) == (2, "There is no step figure8. Did you mean figure-8?")

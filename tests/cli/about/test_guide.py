@@ -1,0 +1,93 @@
+"""`coreto guide`: the pages of docs/ in a terminal."""
+
+import json
+import re
+
+import pytest
+
+from coreto.prompt.interpreter.parse import parse
+from coreto.teaching import manual
+from coreto.teaching.manual import chapters, documents, questions
+from tests.support.program import run
+
+PAGES = documents()
+LESSONS = sorted(path for path in PAGES if re.fullmatch(r"../lessons/(?!README).+\.md", path))
+TYPED = re.compile(r"^> (/.+?)(?: {2,}.*)?$", re.MULTILINE)
+
+
+@pytest.mark.parametrize(("language", "title"), [("en", "Ten minutes"), ("pt", "Dez minutos")])
+def test_guide_lists_its_chapters_in_the_language_of_the_reader(language, title):
+    finished = run("guide", "--lang", language)
+    assert finished.returncode == 0
+    assert title in finished.stdout
+
+
+@pytest.mark.parametrize("name", ["ten-minutes", "dez-minutos"])
+def test_chapter_is_found_by_its_name_in_either_language(name):
+    assert run("guide", name, "--lang", "pt").stdout.startswith("Dez minutos com o Coreto\n─")
+
+
+def test_question_sheet_of_a_lesson_contains_no_answers():
+    sheet = run("guide", "first-chat", "--sheet", "--lang", "en").stdout
+    assert "1. Which server coordinates?" in sheet
+    assert "highest rank" not in sheet
+
+
+@pytest.mark.parametrize("words", [["nothing"], ["glossary", "--sheet"]], ids=" ".join)
+def test_unknown_chapter_gives_a_one_sentence_error(words):
+    finished = run("guide", *words)
+    assert finished.returncode == 2
+    assert finished.stderr.count("\n") == 1
+
+
+def test_saved_guide_contains_every_page_and_the_question_sheets(tmp_path):
+    folder = tmp_path / "course"
+    assert json.loads(run("guide", "--save", folder, "--json").stdout) == {"file": str(folder / "README.md")}
+    relinked = {path: PAGES[path].replace(b"(../../../app/", b"(../../app/") for path in LESSONS}
+    assert {path: (folder / path).read_bytes() for path in PAGES} == PAGES | relinked
+    assert "Nomes:" in (folder / "pt/lessons/first-chat.txt").read_text("utf-8")
+
+
+def test_guide_is_not_saved_into_a_folder_with_other_files(tmp_path):
+    (tmp_path / "README.md").write_text("mine")
+    assert run("guide", "--save", tmp_path).returncode == 1
+    assert [path.read_text() for path in tmp_path.iterdir()] == ["mine"]
+
+
+def test_every_chapter_has_a_unique_name():
+    for language in ("en", "pt"):
+        names = [chapter.name for chapter in chapters(PAGES, language)]
+        assert len(set(names)) == len(names)
+
+
+def test_guide_lists_every_lesson():
+    listed = {chapter.path for language in ("en", "pt") for chapter in chapters(PAGES, language)}
+    assert set(LESSONS) <= listed
+
+
+@pytest.mark.parametrize("path", LESSONS)
+def test_lesson_asks_the_same_questions_in_both_languages(path):
+    twin = path.replace("/en/", "/pt/")
+    assert len(questions(PAGES[path].decode())) == len(questions(PAGES[twin].decode())) >= 5
+
+
+@pytest.mark.parametrize("path", LESSONS)
+def test_every_command_in_a_lesson_exists(path):
+    for line in TYPED.findall(PAGES[path].decode()):
+        parse(line)
+
+
+def test_links_and_pictures_are_shown_without_markdown_in_the_terminal():
+    page = run("guide", "coordinator-killed", "--lang", "en").stdout
+    assert "(picture: The coordinator is killed)" in page
+    assert "](" not in page
+
+
+def test_pages_checked_out_with_crlf_have_the_same_chapters(tmp_path, monkeypatch):
+    pages = manual.documents()
+    for name, content in pages.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(content.replace(b"\n", b"\r\n") if name.endswith(".md") else content)
+    monkeypatch.setattr(manual, "FOLDER", tmp_path)
+    assert manual.documents() == pages
+    assert {"ten-minutes", "first-chat"} <= {chapter.name for chapter in manual.chapters(manual.documents(), "en")}

@@ -1,0 +1,44 @@
+"""`coreto selftest`, as users and scripts run it."""
+
+import argparse
+import json
+
+from coreto.cli.about import selftest
+from coreto.net.security import Gatekeeper
+from tests.support.program import run
+
+SECONDS = 90.0
+
+
+def test_selftest_prints_its_checks_and_the_result():
+    finished = run("selftest", "--lang", "en", seconds=SECONDS)
+    assert finished.returncode == 0, finished.stdout + finished.stderr
+    *checks, verdict = finished.stdout.splitlines()
+    assert any(line.startswith("ok   stored") for line in checks)
+    assert not any(line.startswith("FAIL") for line in checks)
+    assert "works on this machine" in verdict
+    assert finished.stderr == ""
+
+
+def test_selftest_is_translated_into_portuguese():
+    finished = run("selftest", "--lang", "pt", seconds=SECONDS)
+    assert finished.returncode == 0
+    assert finished.stdout.splitlines()[-1].endswith("funciona nesta máquina.")
+
+
+def test_selftest_that_runs_servers_as_processes_prints_its_result_as_json():
+    finished = run("selftest", "--processes", "--json", seconds=SECONDS)
+    assert finished.returncode == 0, finished.stdout + finished.stderr
+    data = json.loads(finished.stdout)
+    assert data["passed"] is True
+    assert all(rule["passed"] for rule in data["rules"])
+
+
+def test_machine_without_encryption_fails_the_selftest_before_a_cluster_starts(monkeypatch, capsys):
+    monkeypatch.setattr(Gatekeeper, "start", lambda _keeper: None)
+    monkeypatch.setattr(Gatekeeper, "stop", lambda _keeper: None)
+    monkeypatch.setattr(selftest, "KEY_MS", 300)
+    assert selftest.run(argparse.Namespace(json=True, lang="en", processes=False)) == 1
+    data = json.loads(capsys.readouterr().out)
+    assert data["passed"] is False
+    assert "Encryption fails" in data["missing"]

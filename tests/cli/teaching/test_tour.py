@@ -1,0 +1,56 @@
+"""`coreto tour`, without pauses."""
+
+import json
+
+import pytest
+
+from coreto.teaching.tour.chapters import Narrator
+from tests.support.program import run
+
+SECONDS = 180.0
+CHAPTERS = 7
+
+
+@pytest.mark.parametrize(
+    ("language", "word"),
+    [("pt", "Nada se perde"), ("en", "Nothing is lost")],
+)
+def test_tour_prints_its_chapters_and_a_verdict(language, word, tmp_path):
+    finished = run("tour", "--fast", "--lang", language, "--out", tmp_path / "tour", seconds=SECONDS)
+    assert finished.returncode == 0, finished.stdout + finished.stderr
+    assert finished.stderr == ""
+    assert [line[:5] for line in finished.stdout.splitlines() if line.startswith("[")] == [
+        f"[{number}/{CHAPTERS}]" for number in range(1, CHAPTERS + 1)
+    ]
+    assert word in finished.stdout
+    assert "noop" in finished.stdout
+    assert finished.stdout.splitlines()[-1].startswith("tour ")
+    assert (tmp_path / "tour/journal.jsonl").stat().st_size > 0
+    assert "noop" in (tmp_path / "tour/diagram.svg").read_text(encoding="utf-8")
+    assert "Berkeley" in (tmp_path / "tour/plot.svg").read_text(encoding="utf-8")
+
+
+def test_tour_prints_its_verdict_as_json(tmp_path):
+    finished = run("tour", "--json", "--out", tmp_path, seconds=SECONDS)
+    assert finished.returncode == 0, finished.stdout + finished.stderr
+    data = json.loads(finished.stdout)
+    assert data["verdict"] == "valid"
+    assert {"stored", "happened", "clocks"} <= {row["rule"] for row in data["rules"]}
+
+
+def test_unusable_folder_gives_a_clear_error(tmp_path):
+    (tmp_path / "file").write_text("")
+    finished = run("tour", "--fast", "--out", tmp_path / "file", "--lang", "en")
+    assert finished.returncode == 1
+    assert finished.stdout == ""
+    assert "--out" in finished.stderr
+
+
+def test_tour_pauses_after_each_text_except_in_fast_mode(monkeypatch):
+    waited: list[float] = []
+    narrator = Narrator(lambda line: None, fast=False)
+    monkeypatch.setattr(narrator._pause, "wait", waited.append)
+    narrator.say("one two three four")
+    narrator.show(["a line"])
+    assert [seconds > 0 for seconds in waited] == [True, True]
+    Narrator(lambda line: None, fast=True).say("many words " * 1000)

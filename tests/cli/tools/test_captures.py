@@ -1,0 +1,238 @@
+"""`coreto tap FILE`, and captures in the commands that take a journal."""
+
+import gzip
+import json
+import re
+from urllib.request import urlopen
+from xml.etree import ElementTree
+
+import pytest
+
+from coreto.cli import main
+from coreto.cli.tools import tap as command
+from coreto.texts import activate
+from coreto.tools.capture import recent_events
+from tests.support.captures import BROKER, CLIENTS, PROTO, ROLES, SERVERS, System, Wire, pcap, pcapng
+from tests.support.program import start
+
+HOSTILE = "</script><img src=x onerror=alert(1)>\x1b[2J{x}"
+OURS = re.compile(r"noop|epoch|majority|--journal|adds 1")
+
+
+@pytest.fixture
+def ran(capsys):
+    def run(*arguments, status=0):
+        assert main([str(argument) for argument in arguments]) == status
+        return capsys.readouterr()
+
+    yield run
+    activate("en")
+
+
+def story(form="msgpack"):
+    system = System(form).chat()
+    system.announce("alfa")
+    system.chat(3).request("ana", "alfa", "history", answered=False)
+    system.kill("alfa")
+    system.wire.wait(4)
+    system.announce("beta")
+    system.request("bia", "beta", "publish", "oi")
+    return system.wire.packets
+
+
+@pytest.fixture
+def capture(tmp_path):
+    path = tmp_path / "run.pcap"
+    path.write_bytes(pcap(story()))
+    return path
+
+
+def test_summary_says_who_is_who_and_marks_what_is_inferred(ran, capture):
+    lines = [" ".join(line.split()) for line in ran("tap", capture).out.splitlines()]
+    assert any(line.startswith("alfa 10.0.0.11 ≈ server PUB, REP, REQ, SUB") for line in lines)
+    assert any(line.startswith("broker 10.0.0.2 ≈ broker DEALER :5556, ROUTER :5555") for line in lines)
+    assert "Format: MessagePack" in lines
+    assert any(line.startswith("Lamport field: ≈ tick") for line in lines)
+    assert "Coordinator: ≈ beta (by the latest announcement)" in lines
+    assert "+2.7s ana got no reply to its request “history”: alfa went down or closed the connection." in lines
+    assert "alfa saiu do ar ou fechou a conexão" in ran("tap", capture, "--lang", "pt").out
+
+
+def test_json_has_the_promised_keys(ran, capture):
+    data = json.loads(ran("tap", capture, "--json").out)
+    assert {host["address"]: host["role"] for host in data["hosts"]} == ROLES
+    assert (data["formats"], data["lamport"], data["coordinator"]) == (["msgpack"], "tick", "beta")
+    assert [one["from"] for one in data["announcements"]] == ["alfa", "beta"]
+    assert data["messages"] == sum(host["sent"] for host in data["hosts"]) > 200
+    assert [one["code"] for one in data["findings"]] == ["unanswered"]
+
+
+def test_compressed_pcapng_without_a_suffix_gives_the_same_messages(ran, capture, tmp_path):
+    (tmp_path / "other").write_bytes(gzip.compress(pcapng(story())))
+    assert ran("tap", tmp_path / "other").out == ran("tap", capture).out
+    assert "bia" in ran("diagram", tmp_path / "other").out
+
+
+def test_proto_files_and_corrections_are_found_beside_the_capture_or_in_the_project(ran, tmp_path):
+    def read(*flags):
+        data = json.loads(ran("tap", tmp_path / "run.pcap", "--json", *flags).out)
+        return data["lamport"], [host["name"] for host in data["hosts"] if host["corrected"]]
+
+    project = tmp_path / "project"
+    (project / "src").mkdir(parents=True)
+    (tmp_path / "run.pcap").write_bytes(pcap(story("protobuf")))
+    (project / "src/chat.proto").write_text(PROTO)
+    (project / "check.toml").write_text('[client]\nrun = "x"\n[tap]\nroles = { ana = "unknown" }\n')
+    assert read() == ("6", [])
+    assert read("--proto", project / "src/chat.proto") == ("tick", [])
+    assert read("--project", project) == ("tick", ["ana"])
+    (project / "src/chat.proto").rename(tmp_path / "chat.proto")
+    (project / "check.toml").rename(tmp_path / "check.toml")
+    assert read() == ("tick", ["ana"])
+
+
+def test_mistake_in_the_corrections_names_its_line(ran, capture, tmp_path):
+    (tmp_path / "check.toml").write_text('[tap]\nlamprot = "x"\n')
+    assert re.search(r"check.toml:2: .*lamport", ran("tap", capture, status=2).err)
+
+
+def test_project_that_is_no_folder_is_refused(ran, capture, tmp_path):
+    assert "nowhere" in ran("tap", capture, "--project", tmp_path / "nowhere", status=2).err
+
+
+@pytest.mark.parametrize("words", [["tap"], ["diagram"], ["plot"], ["export", "page"], ["open", "--no-browser"]])
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [(b"", "empty"), (b"hello", "not a capture"), (b"\x1f\x8bxx", "not a capture"), (None, "read")],
+)
+def test_file_that_is_no_capture_gets_one_sentence(ran, tmp_path, words, content, cause):
+    if content is not None:
+        (tmp_path / "x.pcap").write_bytes(content)
+    said = ran(*words, tmp_path / "x.pcap", status=1)
+    assert (said.out, cause in said.err, said.err.count("\n")) == ("", True, 1)
+
+
+def test_cut_off_capture_is_still_summarised_and_drawn(ran, capture):
+    capture.write_bytes(capture.read_bytes()[:-30])
+    assert re.search(r"≈ beta.*cut off after packet", ran("tap", capture).out, re.DOTALL)
+    drawn = ran("diagram", capture)
+    assert ("bia" in drawn.out, drawn.err.count("cut off")) == (True, 1)
+
+
+def test_capture_without_zeromq_says_so(ran, capture):
+    wire = Wire()
+    wire.tcp("10.0.0.1", "10.0.0.2", 80)[0].write(b"GET / HTTP/1.1\r\n")
+    capture.write_bytes(pcap(wire.packets))
+    assert "No ZeroMQ message was found. Packets read: 3." in ran("tap", capture).out
+    assert "not ZeroMQ: 1" in ran("diagram", capture, status=1).err
+
+
+def test_views_say_nothing_of_our_own_protocol_and_draw_no_broker_that_does_not_exist(ran, capture):
+    wire = Wire()
+    near, far = wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
+    for clock, kind in enumerate(["append", "ack", "announcement", "requests", "promise"]):
+        near.send(b"", json.dumps({"op": kind, "clock": 2 * clock + 1}).encode())
+        far.send(b"", json.dumps({"clock": 2 * clock + 2}).encode())
+    capture.write_bytes(pcap(wire.packets))
+    picture = json.loads(ran("diagram", capture, "--json").out)
+    assert (picture["lanes"], len(picture["arrows"])) == ([SERVERS["alfa"], CLIENTS["ana"]], 10)
+    for words in (["diagram"], ["diagram", "--svg", "-"], ["plot"], ["plot", "--svg", "-"]):
+        shown = ran(*words, capture).out
+        assert not OURS.search(shown)
+        assert not re.search("broker|proxy", shown)
+    assert "No announcement" in ran("diagram", capture, "--around", "coordinator", status=1).err
+
+
+def test_diagram_shows_the_announcement_a_channel_or_a_kind(ran, capture):
+    def drawn(*flags):
+        return json.loads(ran("diagram", capture, "--json", *flags).out)
+
+    picture = drawn("--around", "coordinator")
+    assert [picture["lanes"][span["lane"]] for span in picture["reigns"]] == ["beta"]
+    assert {arrow["label"] for arrow in drawn("--channel", "geral")["arrows"]} == {"post “geral”"}
+    assert {arrow["label"] for arrow in drawn("--kinds", "history", "--from", "+0s")["arrows"]} == {"history"}
+
+
+def test_value_that_fell_is_drawn(ran, capture):
+    system = System().chat()
+    system.clocks["ana"] = 0
+    system.request("ana", "alfa", "list")
+    capture.write_bytes(pcap(system.wire.packets))
+    assert re.search(r"\(1\) list.*\*\*\* The Lamport value of ana fell", ran("diagram", capture).out, re.DOTALL)
+
+
+def test_plot_has_the_clocks_reply_times_and_rates_of_a_capture(ran, capture):
+    series = json.loads(ran("plot", capture, "--json").out)
+    curves = {panel["key"]: [curve["label"] for curve in panel["curves"]] for panel in series["panels"]}
+    authors = ["alfa", "ana", "beta", "bia", "reference"]
+    assert curves == {"lamport": authors, "latency": ["p50", "p99"], "messages": authors}
+    assert [mark["words"] for mark in series["coordinators"]] == ["≈ alfa", "≈ beta"]
+
+
+def test_exported_journal_is_drawn_like_the_capture_and_has_values_from_the_first_message_on(ran, capture, tmp_path):
+    journal = tmp_path / "run.jsonl"
+    ran("export", "lines", capture, "--output", journal)
+    assert ran("diagram", journal).out == ran("diagram", capture).out
+    first = next(event for event in map(json.loads, journal.read_text("utf-8").splitlines()) if "stamp_field" in event)
+    assert (first["lane"], first["role"], first["clock"], json.loads(first["payload"])["op"]) == (
+        "alfa",
+        "server",
+        1,
+        "rank",
+    )
+    assert "is a journal" in ran("tap", journal, status=1).err
+
+
+def test_rotated_files_are_one_capture(ran, capture, tmp_path):
+    packets = story()
+    for name, part in (("a.pcap", packets[:100]), ("b.pcap", packets[100:])):
+        (tmp_path / name).write_bytes(pcap(part))
+    for word in ("diagram", "tap"):
+        assert ran(word, tmp_path / "a.pcap", tmp_path / "b.pcap") == ran(word, capture)
+
+
+def test_capture_with_more_messages_than_a_picture_gets_says_so(ran, capture, monkeypatch):
+    monkeypatch.setattr(command, "EVENTS_MAX", 10)
+    assert re.search(r"Only the last \d+ of the \d+ messages", ran("diagram", capture).err)
+
+
+def test_large_capture_is_drawn_from_a_temporary_file_like_a_small_one(ran, capture, monkeypatch):
+    small = [ran(word, capture) for word in ("diagram", "plot")]
+    monkeypatch.setattr(recent_events, "IN_MEMORY_EVENTS_MAX", 10)
+    monkeypatch.setattr(recent_events, "BLOCK_EVENTS", 64)
+    assert [ran(word, capture) for word in ("diagram", "plot")] == small
+
+
+def test_summary_shortens_long_lists_and_gives_each_cure_once(ran, capture):
+    system = System()
+    for number in range(40):
+        system.wire.connect(f"10.0.1.{number}", "REQ", BROKER, "ROUTER")
+        system.wire.connect(f"10.0.1.{number}", "PUSH", BROKER, "ROUTER")
+    capture.write_bytes(pcap(system.wire.packets))
+    shown = ran("tap", capture).out
+    assert (shown.count("≈ client"), shown.count("its PUSH socket"), shown.count("→")) == (12, 4, 1)
+    assert ("which --json lists: 30." in shown, "36 more of this kind" in shown) == (True, True)
+
+
+def test_text_of_strangers_stays_text(ran, capture):
+    system = System()
+    system.announce("alfa", HOSTILE)
+    system.request("ana", "alfa", HOSTILE, HOSTILE, answered=False)
+    system.wire.wait(5)
+    capture.write_bytes(pcapng(system.chat(1).wire.packets, names={BROKER: HOSTILE}))
+    for words in (["tap"], ["diagram"]):
+        shown = ran(*words, capture).out
+        assert ("onerror" in shown, "\x1b" in shown) == (True, False)
+    svg = ElementTree.fromstring(ran("diagram", capture, "--svg", "-").out)
+    assert not [element for element in svg.iter() if element.tag.endswith("img")]
+    assert "<img src=x" not in ran("export", "page", capture).out
+
+
+def test_open_serves_a_capture(capture):
+    with start("open", "--no-browser", capture) as program:
+        try:
+            address = re.search(r"http://\S+", program.stderr.readline())[0]
+            with urlopen(address, timeout=60) as page:
+                assert page.status == 200
+        finally:
+            program.kill()

@@ -1,0 +1,229 @@
+"""The broker: its limits, and what clients have seen (replication.md §7 and §8)."""
+
+import pytest
+
+from coreto.core.broker.dispatch import (
+    READS_HELD_MAX,
+    READS_OPEN_MAX,
+    SPREAD_MAX,
+    WRITES_OPEN_MAX,
+)
+from coreto.core.broker.rate_limit import BURST, PUSH_BACK
+from coreto.core.broker.served_cluster import KEEP
+from coreto.core.framing import ITEMS_PER_FRAME
+from coreto.core.server.requests import LOST_START
+from coreto.core.settings import Settings
+from coreto.wire.broker_messages import write_backend
+from coreto.wire.envelope import read
+from coreto.wire.limits import FRAME_BYTES_PEER, NAME_CHARACTERS, TEXT_BYTES
+from tests.core.broker.dispatching import READ, START, WRITE, Broker, client, opened_broker
+from tests.support.machines import request
+
+LONGEST = "🙂" * NAME_CHARACTERS
+
+
+@pytest.fixture
+def broker():
+    return opened_broker("a", "b", "c")
+
+
+# Limits.
+
+
+def test_number_of_open_writes_is_limited(broker):
+    for _ in range(WRITES_OPEN_MAX):
+        broker.request(WRITE)
+    assert broker.told() == []
+    broker.request(WRITE, "late")
+    assert broker.told() == [("late", "overloaded")]
+    broker.answer("a", 1, "ok", 9)
+    broker.request(WRITE, "later")
+    assert broker.told() == [("x", "ok")]
+
+
+@pytest.mark.parametrize(
+    "raw",
+    [
+        request("publish", user=LONGEST, channel=LONGEST, message="🙂" * (TEXT_BYTES // 4)),
+        request("places", user=LONGEST, ignored=[LONGEST] * 1000),
+    ],
+    ids=["publish", "places"],
+)
+def test_frame_full_of_the_longest_requests_is_small_enough_for_a_server(raw):
+    broker = opened_broker("a")
+    assert read(raw).refusal is None
+    for number in range(ITEMS_PER_FRAME):
+        broker.machine.on_request(client(str(number)), raw, broker.now)
+    broker.flush()
+    assert len(broker.frames[-1].items) == ITEMS_PER_FRAME
+    assert len(write_backend(broker.frames[-1])) < FRAME_BYTES_PEER
+
+
+def test_waiting_reads_leave_room_for_other_requests():
+    broker = Broker()
+    broker.ready("a", leads=True)
+    for number in range(READS_HELD_MAX):
+        broker.machine.on_request(client(str(number)), READ, broker.now)
+    broker.request(READ, "late")
+    assert broker.told() == [("late", "overloaded")]
+    broker.request(request("status"))
+    assert broker.copies() == [("a", -READS_HELD_MAX - 1)]
+
+
+def test_number_of_open_reads_is_limited(broker):
+    for _ in range(READS_OPEN_MAX):
+        broker.machine.on_request(client(), READ, broker.now)
+    broker.flush()
+    broker.request(READ, "late")
+    assert broker.told() == [("late", "overloaded")]
+
+
+def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker):
+    """n - floor < 262,144: the servers keep the outcomes of all these writes."""
+    broker.request(WRITE, "slow")
+    for n in range(2, SPREAD_MAX + 1):
+        broker.request(WRITE)
+        broker.answer("a", n, "ok", 9)
+    assert "overloaded" not in {code for _, code in broker.told()}
+    broker.request(WRITE, "late")
+    assert broker.told() == [("late", "overloaded")]
+    broker.answer("a", 1, "ok", 9)
+    broker.request(WRITE, "later")
+    assert broker.told() == [("slow", "ok")]
+
+
+@pytest.mark.parametrize("raw", [WRITE, READ])
+def test_too_many_requests_from_one_client_are_refused_after_a_delay(raw):
+    broker = opened_broker("a", settings=Settings(client_rate=8.0))
+    for _ in range(int(BURST) + 1):
+        broker.request(raw, "flooding")
+    broker.request(raw, "other")
+    assert len(broker.work["a"]) == BURST + 1, "the last one of the flooding client went to no server"
+    assert broker.told() == []
+    broker.wait(PUSH_BACK + 0.1, "a")
+    assert broker.told() == [("flooding", "overloaded")]
+
+
+# What clients have seen.
+
+
+def min_indexes(broker):
+    work, broker.work = broker.work, {}
+    return [item.min_index for items in work.values() for item in items]
+
+
+def test_read_reflects_everything_any_client_has_seen(broker):
+    """§8, session: users may tell each other what they have read, or use another connection."""
+    broker.request(WRITE)
+    broker.answer("a", 1, "ok", 41)
+    min_indexes(broker)
+    broker.request(READ)
+    broker.request(READ, "another connection")
+    assert min_indexes(broker) == [41, 41]
+
+
+def test_minimum_index_of_reads_never_decreases(broker):
+    for number, index in ((-1, 41), (-2, 30)):
+        broker.request(READ)
+        broker.answer("a", number, "ok", index)
+    min_indexes(broker)
+    broker.request(READ)
+    assert min_indexes(broker) == [41]
+
+
+def test_read_through_a_new_broker_reflects_every_entry_committed_before_the_broker_registered(broker):
+    """The earlier broker may have shown this entry to the client."""
+    broker.request(READ)
+    assert min_indexes(broker) == [START]
+
+
+def test_server_that_lags_for_a_heartbeat_gets_no_reads_while_others_keep_up(broker):
+    broker.request(WRITE)
+    broker.answer("a", 1, "ok", 41)
+    for _ in range(2):
+        broker.ready("a", leads=True, applied=50)
+        broker.ready("b", applied=41)
+        broker.ready("c", applied=40)
+    broker.copies()
+    for _ in range(6):
+        broker.request(READ)
+    assert {link for link, _ in broker.copies()} == {"a", "b"}
+
+
+def test_server_that_lags_briefly_still_gets_reads(broker):
+    """Under load every heartbeat is slightly older than the latest answer."""
+    for index in range(50, 500, 50):
+        for name in "abc":
+            broker.ready(name, leads=name == "a", applied=index - 10)
+        broker.request(WRITE)
+        broker.answer("a", index // 50, "ok", index)
+    broker.copies()
+    for _ in range(6):
+        broker.request(READ)
+    assert {link for link, _ in broker.copies()} == {"a", "b", "c"}
+
+
+def test_local_read_does_not_lower_the_minimum_index_of_later_reads():
+    """The client may have seen newer data before this local read."""
+    broker = Broker()
+    broker.ready("a", leads=True)
+    broker.request(request("users", level="local"))
+    broker.answer("a", -1, "ok", 5)
+    broker.opened(1001)
+    min_indexes(broker)
+    broker.request(READ)
+    assert min_indexes(broker) == [1001]
+
+
+def test_reads_continue_while_the_broker_registers_again(broker):
+    """The index that clients have seen is kept."""
+    broker.request(WRITE)
+    broker.answer("a", 1, LOST_START)
+    min_indexes(broker)
+    broker.request(READ)
+    assert min_indexes(broker) == [START]
+
+
+def test_minimum_index_of_reads_is_reset_in_a_different_cluster(broker):
+    broker.request(WRITE)
+    broker.answer("a", 1, "ok", 41)
+    min_indexes(broker)
+    broker.now += KEEP
+    broker.ready("d", leads=True, counter=9, cluster="c2")
+    broker.opened(START + 1)
+    broker.request(READ)
+    assert min_indexes(broker) == [START + 1]
+
+
+# Answers of the broker itself.
+
+
+def test_message_that_is_not_a_request_is_refused(broker):
+    broker.machine.refuse(client(), "parts_many", {"limit": 8}, broker.now)
+    broker.flush()
+    ((_, data),) = broker.replies
+    assert (data["status"], data["code"]) == ("erro", "bad_request")
+    assert "8" in data["description"] == data["message"]
+
+
+def test_status_contains_the_number_of_open_requests(broker):
+    broker.request(WRITE)
+    broker.request(READ)
+    status = broker.machine.status(broker.now)
+    assert (status["open_writes"], status["open_reads"], status["start"]) == (1, 1, START)
+    assert status["servers"] == ["a", "b", "c"]
+
+
+def test_idle_broker_has_no_deadline():
+    broker = Broker()
+    assert broker.machine.deadline() == float("inf")
+    broker.request(READ)
+    assert broker.machine.deadline() < float("inf")
+
+
+@pytest.mark.parametrize("raw", [request("login"), b"\xc1"], ids=["a field is missing", "no message"])
+def test_refusal_by_the_broker_has_the_keys_of_a_refusal_by_a_server(broker, raw):
+    broker.request(raw)
+    ((_client, data),) = broker.replies
+    assert (data["code"], data["server"]) == ("bad_request", "a")
+    assert data.keys() >= {"epoch", "epoch_id"}

@@ -1,0 +1,89 @@
+"""Which cluster a broker or a reference serves (replication.md M7)."""
+
+import pytest
+
+from coreto.core.broker.served_cluster import KEEP, WAITING_MAX, ServedCluster
+
+PATIENCE = 1.0
+STEP = 0.5
+"""Seconds between two heartbeats of a cluster."""
+
+
+class Role:
+    """A role that hears heartbeats of clusters."""
+
+    def __init__(self, cluster=""):
+        self.now = 100.0
+        self.machine = ServedCluster(PATIENCE, cluster)
+
+    def hear(self, cluster, *, was_served=False):
+        """Return what becomes of a server that sends a heartbeat."""
+        if self.machine.admits(cluster, self.now, was_served=was_served):
+            return "served"
+        return "stops" if self.machine.excludes(cluster) else "waits"
+
+    def wait(self, seconds, *clusters):
+        """Let time pass while the servers of these clusters send heartbeats; return what became of each cluster."""
+        found = {}
+        for _ in range(round(seconds / STEP)):
+            self.now += STEP
+            found = {cluster: self.hear(cluster) for cluster in clusters}
+        return found
+
+
+@pytest.fixture
+def role():
+    """A role that has served the cluster `ours` for a minute."""
+    made = Role()
+    made.hear("ours", was_served=True)
+    made.wait(60.0, "ours")
+    return made
+
+
+def test_first_cluster_is_served_after_a_moment():
+    role = Role()
+    assert role.hear("ours") == "waits"
+    assert role.wait(PATIENCE, "ours") == {"ours": "served"}
+
+
+def test_server_of_another_cluster_must_stop_while_the_served_one_is_alive(role):
+    assert role.hear("other") == "waits"
+    assert role.wait(PATIENCE + STEP, "ours", "other") == {"ours": "served", "other": "stops"}
+
+
+def test_restarted_role_serves_the_cluster_that_was_served_before():
+    """Although it hears the other one first."""
+    role = Role()
+    assert role.hear("other") == "waits"
+    assert role.hear("ours", was_served=True) == "served"
+    assert role.wait(PATIENCE + STEP, "other", "ours") == {"other": "stops", "ours": "served"}
+
+
+def test_cluster_that_was_replaced_on_purpose_makes_room_for_the_next_one(role):
+    assert role.wait(KEEP - STEP, "next") == {"next": "waits"}, "its servers must not stop"
+    assert role.wait(PATIENCE, "next") == {"next": "served"}
+
+
+def test_replacement_that_was_refused_before_waits_after_the_old_cluster_has_stopped(role):
+    assert role.wait(3.0, "next", "ours")["next"] == "stops"
+    role.wait(60.0, "ours")
+    assert role.wait(KEEP - STEP, "next") == {"next": "waits"}
+
+
+def test_cluster_whose_servers_all_restart_is_served_immediately(role):
+    role.now += KEEP - STEP
+    assert role.hear("other") == "waits"
+    assert role.hear("ours") == "served"
+
+
+def test_named_cluster_is_the_only_one_that_is_ever_served():
+    role = Role("ours")
+    assert role.wait(3 * KEEP, "other") == {"other": "stops"}
+    assert role.hear("other", was_served=True) == "stops"
+    assert role.hear("ours") == "served"
+
+
+def test_many_other_clusters_are_forgotten(role):
+    for number in range(3 * WAITING_MAX):
+        role.hear(f"other{number}")
+    assert len(role.machine._waiting) == WAITING_MAX

@@ -1,0 +1,381 @@
+"""An inbox delivers every message once and in order (replication.md §8, "Publication")."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from coreto.core.client.inbox import (
+    CONFIRM_TRIES,
+    FETCH_AGAIN,
+    FETCH_PACE,
+    LATEST,
+    POLL,
+    RECONNECT,
+    ChannelChange,
+    Fetch,
+    Inbox,
+)
+from coreto.core.settings import DEFAULTS
+from coreto.wire.publication import HistoryPage, Publication
+
+BEGAN, NOW = 99.0, 100.0
+
+
+def item(seq, topic="geral"):
+    return Publication(topic, False, "ana", str(seq), seq, seq + 10, str(seq), 0.0, 0)
+
+
+def items(*seqs):
+    return [item(seq) for seq in seqs]
+
+
+@pytest.fixture
+def inbox():
+    """Follows `geral`, which is empty."""
+    made = Inbox(DEFAULTS)
+    made.follow("geral", direct=False, now=BEGAN, after=0)
+    answer(made, now=BEGAN)
+    return made
+
+
+def hear(inbox, *seqs, now=NOW):
+    for seq in seqs:
+        inbox.on_publication(item(seq), now)
+
+
+def answer(inbox, *seqs, more=False, now=NOW):
+    """Answer the current fetch with these messages; return after which message it asked."""
+    (fetch,) = inbox.fetches()
+    inbox.on_history(fetch, HistoryPage(tuple(items(*seqs)), more), now)
+    return fetch.after
+
+
+def shown(inbox):
+    return [publication.seq for publication in inbox.take()]
+
+
+def test_published_message_is_delivered_only_if_it_is_also_in_the_history(inbox):
+    hear(inbox, 1)
+    assert shown(inbox) == []
+    assert answer(inbox, 1) == 0
+    assert shown(inbox) == [1]
+
+
+def test_stored_message_is_delivered_instead_of_a_forged_publication_with_the_same_number(inbox):
+    """protocol.md §3: XSUB is open to anybody."""
+    forged = Publication("geral", False, "ana", "forged", 1, 11, "1", 0.0, 0)
+    inbox.on_publication(forged, NOW)
+    for moment in range(CONFIRM_TRIES):
+        answer(inbox, now=NOW + moment)
+        inbox.tick(NOW + moment + 1)
+    assert inbox.fetches() == []
+    later = NOW + CONFIRM_TRIES + 1
+    hear(inbox, 1, now=later)
+    answer(inbox, 1, now=later)
+    assert [publication.message for publication in inbox.take()] == ["1"]
+
+
+def test_no_messages_are_fetched_after_a_repeated_publication(inbox):
+    hear(inbox, 1)
+    answer(inbox, 1)
+    hear(inbox, 1, 1, now=NOW + 1)
+    assert inbox.fetches() == []
+
+
+def test_frequent_messages_are_fetched_together(inbox):
+    hear(inbox, 1)
+    answer(inbox, 1)
+    hear(inbox, 2, 3, 4)
+    assert inbox.fetches() == []
+    assert inbox.deadline() == NOW + FETCH_PACE
+    inbox.tick(NOW + FETCH_PACE)
+    answer(inbox, 2, 3, 4)
+    assert shown(inbox) == [1, 2, 3, 4]
+
+
+def test_fetches_for_all_topics_share_one_limit(inbox):
+    inbox.follow("redes", direct=False, now=NOW, after=0)
+    inbox.fetches()
+    hear(inbox, 1)
+    answer(inbox, 1)
+    hear(inbox, 2)
+    assert inbox.deadline() == NOW + 2 * FETCH_PACE
+
+
+def test_unanswered_fetch_is_repeated(inbox):
+    hear(inbox, 3, 4, 5)
+    assert len(inbox.fetches()) == 1
+    inbox.tick(NOW + FETCH_AGAIN - 0.1)
+    assert inbox.fetches() == []
+    inbox.tick(NOW + FETCH_AGAIN)
+    assert len(inbox.fetches()) == 1
+
+
+def test_long_history_is_fetched_page_by_page(inbox):
+    hear(inbox, 5)
+    assert answer(inbox, 1, 2, more=True) == 0
+    assert answer(inbox, 3, 4, 5) == 2
+    assert shown(inbox) == [1, 2, 3, 4, 5]
+
+
+def test_latest_messages_are_fetched_after_some_time_without_publications(inbox):
+    """Scenario S26: the last message of a burst may be lost, and no later one shows the gap."""
+    assert inbox.deadline() == BEGAN + DEFAULTS.tail_poll
+    inbox.tick(BEGAN + DEFAULTS.tail_poll)
+    assert answer(inbox, 1, now=NOW + 6) == 0
+    assert shown(inbox) == [1]
+
+
+def test_topic_that_only_begins_with_a_subscribed_name_is_ignored(inbox):
+    """SUB matches prefixes: `ana` also receives `anabela`."""
+    inbox.on_publication(item(1, "geral-2"), NOW)
+    assert inbox.fetches() == []
+    assert inbox.take() == []
+
+
+def test_publication_without_a_number_is_delivered_immediately(inbox):
+    hear(inbox, 0, 0)
+    assert shown(inbox) == [0, 0]
+    assert inbox.fetches() == []
+
+
+def test_newly_subscribed_topic_delivers_only_later_messages():
+    inbox = Inbox(DEFAULTS)
+    inbox.follow("geral", direct=False, now=NOW)
+    hear(inbox, 8)
+    assert answer(inbox, 7) == LATEST
+    assert inbox.take() == []
+    inbox.tick(NOW + FETCH_PACE)
+    assert answer(inbox, 8) == 7
+    assert shown(inbox) == [8]
+
+
+def test_newly_subscribed_empty_topic_delivers_its_first_message():
+    inbox = Inbox(DEFAULTS)
+    inbox.follow("geral", direct=False, now=NOW)
+    answer(inbox)
+    hear(inbox, 1, now=NOW + 1)
+    answer(inbox, 1)
+    assert shown(inbox) == [1]
+
+
+def test_messages_of_an_unsubscribed_topic_are_not_delivered(inbox):
+    inbox.leave("geral")
+    inbox.leave("geral")
+    hear(inbox, 1)
+    inbox.on_history(Fetch("geral", False, 0), HistoryPage(tuple(items(1))), NOW)
+    assert inbox.take() == []
+    assert inbox.deadline() == float("inf")
+
+
+class Channel:
+    """The channel `geral` on a server. Every message and every change takes one log index."""
+
+    def __init__(self):
+        self.index = 10
+        self.create()
+
+    def create(self):
+        self.index += 1
+        self.created, self.messages = self.index, []
+
+    def publish(self, text):
+        self.index += 1
+        seq = len(self.messages) + 1
+        self.messages.append(Publication("geral", False, "ana", text, seq, self.index, text, 0.0, 0))
+        return self.messages[-1]
+
+    def answer(self, inbox, now=NOW):
+        """Answer all fetches until there are no more, and return the delivered texts."""
+        while fetches := inbox.fetches():
+            for fetch in fetches:
+                after = fetch.after if fetch.after != LATEST else len(self.messages) - 1
+                page = HistoryPage(tuple(self.messages[max(after, 0) :]), False, self.index, self.created)
+                inbox.on_history(fetch, page, now)
+        return [publication.message for publication in inbox.take()]
+
+
+@pytest.mark.parametrize("heard", [True, False], ids=["with publications", "without publications"])
+def test_all_messages_are_delivered_after_a_channel_was_deleted_and_created_again(heard):
+    channel, inbox = Channel(), Inbox(DEFAULTS)
+    for number in range(3):
+        channel.publish(f"old {number}")
+    inbox.follow("geral", direct=False, now=BEGAN)
+    assert channel.answer(inbox, BEGAN) == []
+    channel.create()
+    texts = [f"new {number}" for number in range(5)]
+    for text in texts:
+        message = channel.publish(text)
+        if heard:
+            inbox.on_publication(message, NOW)
+    inbox.tick(NOW + DEFAULTS.tail_poll)
+    assert channel.answer(inbox, NOW + DEFAULTS.tail_poll) == texts
+    inbox.on_publication(channel.publish("last"), NOW + 20)
+    assert channel.answer(inbox, NOW + 20) == ["last"]
+
+
+def test_old_messages_are_not_repeated_if_another_channel_takes_the_name():
+    channel, inbox = Channel(), Inbox(DEFAULTS)
+    inbox.follow("geral", direct=False, now=BEGAN)
+    other = Channel()
+    other.publish("written elsewhere")
+    channel.index = 20
+    assert channel.answer(inbox, BEGAN) == []
+    other.created, other.index = 5, 30
+    inbox.on_publication(other.publish("after the renaming"), NOW)
+    assert other.answer(inbox, NOW) == ["after the renaming"]
+
+
+def test_reply_from_before_the_channel_was_created_again_is_ignored():
+    channel, inbox = Channel(), Inbox(DEFAULTS)
+    inbox.follow("geral", direct=False, now=BEGAN, after=0)
+    channel.publish("old")
+    assert channel.answer(inbox) == ["old"]
+    late = HistoryPage(tuple(channel.messages), False, channel.index, channel.created)
+    channel.create()
+    inbox.on_publication(channel.publish("new"), NOW + 1)
+    assert channel.answer(inbox, NOW + 1) == ["new"]
+    inbox.on_history(Fetch("geral", False, 0), late, NOW + 1)
+    assert channel.answer(inbox, NOW + 1) == []
+
+
+steps = st.lists(
+    st.one_of(
+        st.tuples(st.just("publish"), st.integers(1, 4)),
+        st.tuples(st.just("deliver"), st.integers(0, 10**6)),
+        st.tuples(st.just("repeat"), st.integers(0, 10**6)),
+        st.tuples(st.just("lose"), st.integers(0, 10**6)),
+        st.tuples(st.just("answer"), st.integers(0, 4)),
+        st.tuples(st.just("wait"), st.floats(0.0, 3.0)),
+    ),
+    max_size=60,
+)
+
+
+@given(steps, st.integers(1, 3))
+def test_every_message_is_delivered_once_and_in_order_despite_loss_and_repetition(given_steps, page):
+    """I10: a subscriber that backfills sees seq 1..n without gap or repeat."""
+    inbox = Inbox(DEFAULTS)
+    inbox.follow("geral", direct=False, now=NOW, after=0)
+    on_the_way: list[int] = []
+    seen: list[int] = []
+    stored, now = 0, NOW
+    asked = inbox.fetches()
+
+    def give(lag):
+        fetch = asked.pop(0)
+        known = range(fetch.after + 1, stored - lag + 1)
+        part = items(*known)[:page]
+        inbox.on_history(fetch, HistoryPage(tuple(part), len(part) < len(known)), now)
+
+    for step, value in given_steps:
+        if step == "publish":
+            on_the_way += range(stored + 1, stored + int(value) + 1)
+            stored += int(value)
+        elif step == "deliver" and on_the_way:
+            hear(inbox, on_the_way.pop(int(value) % len(on_the_way)), now=now)
+        elif step == "repeat" and on_the_way:
+            hear(inbox, on_the_way[int(value) % len(on_the_way)], now=now)
+        elif step == "lose" and on_the_way:
+            on_the_way.pop(int(value) % len(on_the_way))
+        elif step == "answer" and asked:
+            give(int(value))
+        elif step == "wait":
+            now += value
+            inbox.tick(now)
+        asked += inbox.fetches()
+        seen += shown(inbox)
+        assert seen == list(range(1, len(seen) + 1))
+    for _ in range(stored + 10):
+        now = max(now, inbox.deadline())
+        inbox.tick(now)
+        asked += inbox.fetches()
+        while asked:
+            give(0)
+            asked += inbox.fetches()
+    assert seen + shown(inbox) == list(range(1, stored + 1))
+
+
+class Names:
+    """An inbox that follows the channels `a` and `b`, and servers on which these get other names."""
+
+    def __init__(self):
+        self.inbox, self.now = Inbox(DEFAULTS), NOW
+        self.names = {1: "a", 2: "b"}
+        self.texts = {1: [], 2: []}
+        self.about = ""
+        for name in "ab":
+            self.inbox.follow(name, direct=False, now=self.now, after=0)
+        assert self.settle() == []
+
+    def settle(self):
+        """Answer the fetches of a few polls; return what the inbox shows."""
+        for _poll in range(4):
+            self.now += DEFAULTS.tail_poll
+            self.inbox.tick(self.now)
+            for fetch in self.inbox.fetches():
+                self._answer(fetch)
+        return [x if isinstance(x, ChannelChange) else (x.topic, x.message) for x in self.inbox.take()]
+
+    def _answer(self, fetch):
+        created = fetch.created or next((at for at, name in self.names.items() if name == fetch.topic), 0)
+        if created:
+            name = self.names[created]
+            texts = enumerate(self.texts[created][fetch.after :], fetch.after + 1)
+            rows = tuple(Publication(fetch.topic, False, "ana", text, seq, 10 + seq, "", 0.0, 0) for seq, text in texts)
+            renamed = name if name != fetch.topic else ""
+            self.inbox.on_history(fetch, HistoryPage(rows, False, 0, created, self.about, renamed, not name), self.now)
+
+
+@pytest.mark.parametrize(
+    ("names", "changes"),
+    [
+        ("cb", [("a", "rename", "c")]),
+        ("bc", [("b", "rename", "c"), ("a", "rename", "b")]),
+        (["b", ""], [("b", "remove"), ("a", "rename", "b")]),
+        ("ba", []),
+    ],
+)
+def test_subscription_follows_its_channel_whichever_names_are_passed_on(names, changes):
+    servers = Names()
+    servers.names = dict(enumerate(names, 1))
+    servers.texts[1].append("oi")
+    assert servers.settle() == [*(ChannelChange(*change) for change in changes), (names[0], "oi")]
+
+
+def test_new_topic_is_shown_once():
+    servers = Names()
+    servers.about = "sexta"
+    assert servers.settle() == [ChannelChange(name, "topic", "sexta") for name in "ab"]
+
+
+# Without the proxy.
+
+
+def test_history_is_asked_often_until_the_servers_have_found_the_proxy_again(inbox):
+    inbox.on_proxy(BEGAN, is_up=False)
+    assert inbox.deadline() == BEGAN + POLL
+    inbox.tick(NOW + 0.1)
+    answer(inbox, 1, 2, now=NOW + 0.1)
+    assert (shown(inbox), inbox.deadline()) == ([1, 2], NOW + POLL)
+    inbox.on_proxy(NOW + 0.2, is_up=True)
+    asked = []
+    while (now := inbox.deadline()) < NOW + DEFAULTS.tail_poll:
+        inbox.tick(now)
+        answer(inbox, now=now)
+        asked.append(now)
+    assert RECONNECT <= asked[-1] - (NOW + 0.2) <= RECONNECT + POLL
+
+
+def test_first_connection_to_the_proxy_causes_no_extra_fetches(inbox):
+    inbox.on_proxy(BEGAN, is_up=True)
+    assert inbox.deadline() == BEGAN + DEFAULTS.tail_poll
+
+
+def test_unanswered_fetch_is_repeated_at_a_new_entrance_at_once(inbox):
+    hear(inbox, 1)
+    assert inbox.fetches()
+    inbox.on_reconnected(NOW + 0.1)
+    inbox.tick(NOW + 0.1)
+    answer(inbox, 1)
+    assert shown(inbox) == [1]

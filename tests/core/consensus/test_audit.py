@@ -1,0 +1,183 @@
+"""Servers compare the state their logs were applied to; a minority that differs halts (replication.md §10)."""
+
+import pytest
+
+from coreto.core.consensus.audit import MARK_EVERY, MARKS_MAX, NO_MARK, Audit
+from coreto.core.settings import DEFAULTS
+from coreto.wire.log import POSITION_ZERO, make_batch
+from coreto.wire.peer import Ack, Append
+from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, login
+
+FIVE = config_of("abcde")
+VOTERS = ("a", "b", "c")
+AT, GOOD, BAD = MARK_EVERY, 7, 8
+
+
+@pytest.fixture
+def audit():
+    """Server `a` with the mark GOOD."""
+    own = Audit()
+    own.record(AT, GOOD)
+    return own
+
+
+# Marks.
+
+
+def test_state_hash_is_recorded_after_every_thousand_entries():
+    audit = Audit()
+    audit.record(AT - 1, GOOD)
+    assert audit.latest == NO_MARK
+    audit.record(AT, GOOD)
+    assert audit.latest == (AT, GOOD)
+
+
+def test_state_hash_is_agreed_on_when_a_majority_reports_it(audit):
+    audit.record_peer("r-b", (AT, GOOD))
+    audit.count("r-a", FIVE)
+    assert audit.agreed == NO_MARK, "two of five"
+    audit.record_peer("r-c", (AT, GOOD))
+    audit.count("r-a", FIVE)
+    assert audit.agreed == (AT, GOOD)
+
+
+def test_state_hash_is_not_agreed_on_without_a_majority(audit):
+    for name, digest in (("b", GOOD), ("c", BAD), ("d", BAD)):
+        audit.record_peer(f"r-{name}", (AT, digest))
+    audit.count("r-a", FIVE)
+    assert audit.agreed == NO_MARK
+    assert not audit.contradicts(audit.agreed)
+
+
+def test_half_of_the_voters_is_not_a_majority(audit):
+    audit.record_peer("r-b", (AT, GOOD))
+    audit.count("r-a", config_of("abcd"))
+    assert audit.agreed == NO_MARK
+
+
+def test_state_hash_of_a_learner_does_not_count_towards_the_majority(audit):
+    audit.record_peer("r-x", (AT, GOOD))
+    audit.record_peer("r-y", (AT, GOOD))
+    audit.count("r-a", FIVE)
+    assert audit.agreed == NO_MARK
+
+
+def test_majority_can_agree_on_a_hash_that_differs_from_ours(audit):
+    for name in "bcd":
+        audit.record_peer(f"r-{name}", (AT, BAD))
+    audit.count("r-a", FIVE)
+    assert audit.contradicts(audit.agreed)
+
+
+def test_agreed_state_hash_is_never_replaced_by_an_earlier_one(audit):
+    audit.record(2 * AT, GOOD)
+    for index in (2 * AT, AT):
+        for name in "bcd":
+            audit.record_peer(f"r-{name}", (index, GOOD))
+        audit.count("r-a", FIVE)
+    assert audit.agreed == (2 * AT, GOOD)
+
+
+def test_state_hash_that_cannot_be_compared_does_not_count_as_different(audit):
+    assert not audit.contradicts((2 * AT, BAD))
+    for place in range(2, MARKS_MAX + 2):
+        audit.record(place * AT, GOOD)
+    assert not audit.contradicts((AT, BAD))
+    assert audit.contradicts((2 * AT, BAD))
+
+
+# In a server.
+
+
+def log_to(index):
+    return make_batch(1, epoch(1, "c"), [entry(login(n + 1), n) for n in range(index)], 0)
+
+
+def append(*batches, prev=POSITION_ZERO, commit=0, mark=NO_MARK):
+    message = Append(epoch=epoch(1, "c"), prev=prev, batches=batches, commit=commit, published=0, nonce=1, mark=mark)
+    return from_peer("c", message)
+
+
+@pytest.fixture
+def follower():
+    """A server that has applied enough entries for one mark."""
+    server = Server("b", VOTERS)
+    server.hear(append(log_to(AT), commit=AT))
+    assert server.node.chat.applied == AT
+    return server
+
+
+@pytest.fixture
+def coordinator(follower):
+    follower.wait(DEFAULTS.suspect_low)
+    establish(follower, "a", "c")
+    return follower
+
+
+def own_mark(server):
+    return (AT, server.node.chat.digest)
+
+
+def ack(server, name, mark):
+    return from_peer(name, Ack(epoch=server.node.replica.epoch, match=AT, nonce=10**6, mark=mark))
+
+
+def test_follower_sends_its_state_hash_with_every_ack(follower):
+    follower.said(Ack)
+    follower.hear(append(prev=log_to(AT).position))
+    assert [message.mark for _, message in follower.said(Ack)] == [own_mark(follower)]
+
+
+def test_follower_with_a_different_state_halts_and_explains_what_to_do(follower):
+    before = list(follower.disk.batches)
+    index, digest = own_mark(follower)
+    follower.said(Ack)
+    follower.hear(append(prev=log_to(AT).position, mark=(index, digest + 1)))
+    assert f"entry {AT} differs" in follower.halted
+    assert "coreto reset" in follower.halted
+    assert (follower.said(Ack), follower.disk.batches) == ([], before), "it confirms nothing, and its files stay"
+
+
+def test_follower_with_the_same_state_continues(follower):
+    follower.hear(append(prev=log_to(AT).position, mark=own_mark(follower)))
+    assert follower.halted == ""
+
+
+def test_follower_compares_state_hashes_only_for_applied_entries():
+    server = Server("b", VOTERS)
+    server.hear(append(log_to(10), commit=10, mark=(AT, BAD)))
+    assert server.halted == ""
+
+
+def test_lagging_follower_compares_the_state_hash_when_it_has_caught_up():
+    server = Server("b", VOTERS)
+    server.hear(append(log_to(10), commit=10, mark=(AT, BAD)))
+    server.hear(append(log_to(AT), commit=AT, mark=(AT, BAD)))
+    assert server.halted == "", "it applies first"
+    server.hear(append(prev=log_to(AT).position, commit=AT, mark=(AT, BAD)))
+    assert server.halted
+
+
+def test_coordinator_sends_the_agreed_state_hash(coordinator):
+    coordinator.hear(ack(coordinator, "a", own_mark(coordinator)))
+    coordinator.said(Append)
+    coordinator.turn(DEFAULTS.heartbeat)
+    assert {message.mark for _, message in coordinator.said(Append)} == {own_mark(coordinator)}
+
+
+def test_coordinator_does_not_send_a_state_hash_before_a_majority_reports_it(coordinator):
+    coordinator.turn(DEFAULTS.heartbeat)
+    assert {message.mark for _, message in coordinator.said(Append)} == {NO_MARK}
+
+
+def test_coordinator_with_a_different_state_halts(coordinator):
+    wrong = (AT, coordinator.node.chat.digest + 1)
+    coordinator.hear(ack(coordinator, "a", wrong))
+    assert coordinator.halted == ""
+    coordinator.hear(ack(coordinator, "c", wrong))
+    assert f"entry {AT} differs" in coordinator.halted
+
+
+def test_one_follower_with_a_different_state_does_not_stop_the_coordinator(coordinator):
+    coordinator.hear(ack(coordinator, "a", own_mark(coordinator)), ack(coordinator, "c", (AT, BAD)))
+    assert coordinator.halted == ""

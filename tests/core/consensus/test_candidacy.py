@@ -1,0 +1,277 @@
+"""From candidate to coordinator: promises and the best log (replication.md §6.2).
+
+Sources: VR Revisited §4.2, Paxos phase 1, Omni-Paxos.
+"""
+
+import msgspec
+import pytest
+
+from coreto.core.consensus.replica import Role
+from coreto.core.settings import DEFAULTS
+from coreto.wire.log import Batch, Config, Epoch, Noop, Position, make_batch
+from coreto.wire.peer import Ack, Append, Entries, Fetch, HandoverNow, Prepare, Promise, Refuse
+from tests.core.consensus.mending import rows
+from tests.support.machines import (
+    Server,
+    acknowledge,
+    config_of,
+    entry,
+    epoch,
+    establish,
+    from_peer,
+    login,
+    position,
+    promise,
+    stand,
+)
+
+VOTERS = ("a", "b", "c")
+
+
+def batch_of(counter, first, bodies, before=0, name="a"):
+    return make_batch(first, epoch(counter, name), [entry(body) for body in bodies], before)
+
+
+def holding(batches, name="b", voters=VOTERS, commit=0):
+    """A server whose disk holds these batches."""
+    server = Server(name, voters)
+    server.disk.batches = list(batches)
+    server.disk.meta["commit"] = (commit,)
+    server.start()
+    return server
+
+
+OLD: Batch = batch_of(1, 1, [Noop(), login(1, "old"), login(2, "older")])
+NEW: Batch = batch_of(3, 1, [Noop(), login(1, "new")], name="c")
+
+
+def entries_of(server, name, *batches, prev=None):
+    where = prev or Position(Epoch(0, ""), 0)
+    return from_peer(name, Entries(epoch=server.node.replica.promised, prev=where, batches=batches))
+
+
+@pytest.fixture
+def b():
+    return Server("b", VOTERS)
+
+
+def test_candidate_stores_its_own_promise_before_it_sends_prepare(b):
+    """P1 and D1: set promised, sync, then send PREPARE."""
+    b.slow_disk = True
+    made = stand(b, "a")
+    assert b.said(Prepare) == []
+    b.sync()
+    assert b.disk.meta["promised"] == tuple(made)
+    assert [(to, message.epoch) for to, message in b.said(Prepare)] == [("a", made), ("c", made)]
+
+
+def test_prepare_message_is_repeated_to_voters_that_have_not_sent_a_promise(b):
+    """P6: every 100 ms."""
+    stand(b, "a")
+    b.said(Prepare)
+    b.turn(DEFAULTS.prepare_again)
+    assert [to for to, _ in b.said(Prepare)] == ["a", "c"]
+
+
+def test_candidate_without_promises_from_a_majority_gives_up_after_the_quorum_timeout(b):
+    """P6."""
+    made = stand(b, "a")
+    b.wait(DEFAULTS.quorum_timeout + 0.1)
+    assert b.plays(Role.FOLLOWER)
+    assert b.node.replica.promised == made
+    assert b.entries() == []
+
+
+def test_candidate_with_promises_from_a_majority_appends_a_noop(b):
+    """P4: it appends a noop with its epoch."""
+    made = stand(b, "a")
+    b.hear(promise(b, "a"))
+    assert b.plays(Role.ESTABLISHING)
+    assert b.entries() == [Noop()]
+    assert b.node.log.last == Position(made, 1)
+
+
+def test_a_promise_for_a_different_epoch_is_ignored(b):
+    """P2: a PROMISE for another epoch or candidate is ignored."""
+    stand(b, "a")
+    b.hear(msgspec.structs.replace(promise(b, "a"), epoch=epoch(99, "b")))
+    assert b.plays(Role.CANDIDATE)
+
+
+def test_repeated_promise_is_counted_once():
+    five = Server("b", "abcde")
+    stand(five, "a", "c")
+    five.hear(promise(five, "a"), promise(five, "a"))
+    assert five.plays(Role.CANDIDATE)
+    five.hear(promise(five, "c"))
+    assert five.plays(Role.ESTABLISHING)
+
+
+def test_server_becomes_coordinator_only_after_its_noop_is_committed(b):
+    """P5: only then does it announce itself and report itself as coordinator."""
+    stand(b, "a")
+    b.hear(promise(b, "a"))
+    assert b.node.coordinator_name() == ""
+    assert b.published == []
+    acknowledge(b, "a")
+    assert b.plays(Role.COORDINATOR)
+    assert b.node.coordinator_name() == "b"
+    assert [effect.topic for effect in b.published] == [b"servers"]
+
+
+def test_candidate_steps_down_if_its_noop_is_not_acknowledged_in_time(b):
+    """P6."""
+    stand(b, "a")
+    b.hear(promise(b, "a"))
+    b.wait(DEFAULTS.quorum_timeout + 0.1)
+    assert b.plays(Role.FOLLOWER)
+
+
+def test_candidate_waits_for_its_noop_while_a_voter_copies_the_log():
+    """Otherwise the servers would depose each other until the voter has everything."""
+    server = holding(rows(epoch(1), *[1] * 10))
+    stand(server, "a")
+    server.hear(promise(server, "a"))
+    made = server.node.replica.promised
+    for match in range(1, 11):
+        server.turn(DEFAULTS.quorum_timeout * 0.8)
+        server.hear(from_peer("a", Ack(epoch=made, match=match, nonce=10**6)))
+        assert server.plays(Role.ESTABLISHING), match
+    server.hear(from_peer("a", Ack(epoch=made, match=11, nonce=10**6)))
+    assert server.plays(Role.COORDINATOR)
+
+
+def test_candidate_adopts_the_best_log_of_all_servers_that_sent_a_promise():
+    """P3 and P4; VR Revisited §4.2: the log of the greatest view, not the longest (scenario S3)."""
+    server = holding([OLD])
+    stand(server, "c")
+    server.hear(promise(server, "c", NEW.position))
+    assert [(to, message.upto) for to, message in server.said(Fetch)] == [("c", 2)]
+    server.hear(entries_of(server, "c", NEW))
+    assert server.plays(Role.ESTABLISHING)
+    assert server.entries() == [Noop(), login(1, "new"), Noop()]
+
+
+def test_log_of_a_newer_epoch_is_better_than_a_longer_one():
+    """§2: "more up to date" compares epochs first."""
+    server = holding([NEW])
+    stand(server, "a")
+    server.hear(promise(server, "a", OLD.position))
+    assert server.said(Fetch) == []
+    assert server.entries() == [Noop(), login(1, "new"), Noop()]
+
+
+def test_candidate_waits_until_it_has_received_the_better_log():
+    server = holding([OLD])
+    stand(server, "c")
+    server.hear(promise(server, "c", NEW.position))
+    server.turn()
+    assert server.plays(Role.CANDIDATE)
+
+
+def test_entries_from_the_wrong_server_or_for_the_wrong_epoch_are_ignored():
+    server = holding([OLD])
+    stand(server, "c")
+    server.hear(promise(server, "c", NEW.position))
+    other = entries_of(server, "a", NEW)
+    stale = msgspec.structs.replace(entries_of(server, "c", NEW), epoch=epoch(1))
+    server.hear(other, stale)
+    assert server.plays(Role.CANDIDATE)
+    assert server.node.log.last == OLD.position
+
+
+def test_log_that_differs_from_the_promised_one_is_not_adopted():
+    """P4: if the sender of the log follows a newer epoch meanwhile, the candidate gives up and starts again later."""
+    server = holding([OLD])
+    stand(server, "c")
+    server.hear(promise(server, "c", position(3, 2, "c")))
+    server.hear(entries_of(server, "c", batch_of(2, 1, [Noop(), login(1, "other")])))
+    server.turn()
+    assert server.plays(Role.FOLLOWER)
+
+
+def test_refusal_by_the_server_with_the_best_log_ends_the_candidacy():
+    server = holding([OLD])
+    stand(server, "c")
+    server.hear(promise(server, "c", NEW.position))
+    server.hear(from_peer("c", Refuse(promised=epoch(9, "c"))))
+    assert server.plays(Role.FOLLOWER)
+
+
+def test_majority_is_counted_in_the_configuration_of_the_best_log():
+    """P3 and scenario S19: not in the candidate's own configuration, which may be old."""
+    wider: Config = config_of("abcde")
+    best = batch_of(3, 1, [Noop(), wider], name="c")
+    server = Server("b", VOTERS)
+    stand(server, "c")
+    server.said(Prepare)
+    server.hear(promise(server, "c", best.position, wider))
+    assert server.said(Fetch) == []
+    assert {to for to, _ in server.said(Prepare)} == {"a", "d", "e"}, "it asks the voters it did not know"
+    server.hear(promise(server, "d"))
+    assert [to for to, _ in server.said(Fetch)] == ["c"]
+    server.hear(entries_of(server, "c", best))
+    assert server.plays(Role.ESTABLISHING)
+    assert server.node.log.config == wider
+
+
+def test_server_halts_if_the_best_log_contradicts_a_committed_entry():
+    """A4 and D8: it keeps its files."""
+    server = holding([OLD], commit=2)
+    stand(server, "c")
+    server.hear(promise(server, "c", NEW.position))
+    server.hear(entries_of(server, "c", NEW, prev=Position(OLD.epoch, 2)))
+    assert "would remove entry" in server.halted
+    assert server.disk.batches == [OLD]
+
+
+def test_server_halts_if_the_best_log_is_shorter_than_its_committed_one():
+    """An older copy of a disk has taken part in an election (D6). Otherwise there would never be a coordinator."""
+    server = holding([OLD], commit=2)
+    stand(server, "c")
+    server.hear(promise(server, "c", Position(epoch(4, "c"), 1)))
+    assert "would remove entry 2" in server.halted
+
+
+def test_server_sends_its_log_only_to_the_candidate_that_has_its_promise():
+    server = holding([OLD])
+    server.hear(from_peer("c", Prepare(epoch=epoch(5, "c"), commit=0)))
+    server.hear(from_peer("c", Fetch(epoch=epoch(5, "c"), after=1, upto=9)))
+    ((to, lent),) = server.said(Entries)
+    assert (to, lent.prev) == ("c", position(1, 1))
+    assert [item.body for batch in lent.batches for item in batch.entries()] == [login(1, "old"), login(2, "older")]
+    server.hear(from_peer("a", Fetch(epoch=epoch(4, "a"), after=0, upto=9)))
+    assert server.said(Entries) == []
+    assert [message.promised for _, message in server.said(Refuse)] == [epoch(5, "c")]
+
+
+def test_committing_the_noop_also_commits_the_entries_of_the_old_epoch(b):
+    """§12, noop and C1."""
+    server = holding([OLD])
+    establish(server, "a")
+    assert server.node.replica.commit == 4
+
+
+def test_candidate_that_sends_a_promise_for_a_newer_epoch_becomes_a_follower():
+    """P2: a server leaves any role when it promises a newer epoch."""
+    server = Server("b", VOTERS)
+    stand(server, "a")
+    server.hear(from_peer("c", Prepare(epoch=epoch(9, "c"), commit=0)))
+    assert server.plays(Role.FOLLOWER)
+    assert [(to, message.epoch) for to, message in server.said(Promise)] == [("c", epoch(9, "c"))]
+    assert server.said(Ack) == []
+    assert server.said(Append) == []
+
+
+def test_candidate_outside_the_adopted_configuration_commits_the_log_and_steps_down():
+    """C4: its noop commits the entries of the log, and then a voter takes over."""
+    b = Server("b", VOTERS)
+    stand(b, "a", "c")
+    without = batch_of(3, 1, [Noop(), config_of("ac")], name="c")
+    b.hear(promise(b, "c", without.position, config_of("ac")), promise(b, "a"))
+    b.hear(entries_of(b, "c", without))
+    assert b.plays(Role.ESTABLISHING)
+    acknowledge(b, "c", "a")
+    assert b.plays(Role.FOLLOWER)
+    assert b.node.replica.commit == 3
+    assert [to for to, _ in b.said(HandoverNow)] in (["a"], ["c"])

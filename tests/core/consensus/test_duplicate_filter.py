@@ -1,0 +1,49 @@
+"""A repeated message is accepted once, however late it arrives."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from coreto.core.consensus.peer_memory import SENDERS_MAX, TAKEN_MAX, DuplicateFilter
+
+
+def test_each_message_number_from_a_sender_is_accepted_once():
+    once = DuplicateFilter()
+    assert [once.admits("a", 1), once.admits("b", 1), once.admits("a", 1), once.admits("a", 2)] == [
+        True,
+        True,
+        False,
+        True,
+    ]
+
+
+def test_message_number_that_arrives_after_a_higher_one_is_accepted():
+    once = DuplicateFilter()
+    assert once.admits("a", 2)
+    assert once.admits("a", 1)
+
+
+def test_message_number_below_all_remembered_ones_is_rejected():
+    """It cannot be distinguished from a repeated one."""
+    once = DuplicateFilter()
+    assert all(once.admits("a", number) for number in range(2, TAKEN_MAX + 3))
+    assert not once.admits("a", 1)
+    assert not once.admits("a", 2)
+    assert not once.admits("a", 3)
+    assert once.admits("a", TAKEN_MAX + 3)
+
+
+def test_least_recently_active_sender_is_removed_first():
+    once = DuplicateFilter()
+    assert once.admits("often", 1)
+    for number in range(SENDERS_MAX):
+        assert once.admits(f"sender {number}", 1)
+        assert not once.admits("often", 1)
+    assert once.admits("sender 0", 1)
+
+
+@given(st.lists(st.tuples(st.sampled_from("ab"), st.integers(1, 20)), max_size=100))
+def test_message_numbers_in_any_order_are_accepted_exactly_once(arrivals):
+    once, taken = DuplicateFilter(), set()
+    for arrival in arrivals:
+        assert once.admits(*arrival) == (arrival not in taken)
+        taken.add(arrival)

@@ -1,0 +1,344 @@
+"""A coordinator hands over to a server of higher rank that has returned (replication.md §6.5)."""
+
+import pytest
+
+from coreto.core.consensus.handover import ASK_AGAIN, LAG_MAX, LOST_SOON, STABLE_MAX, Asker, Giver
+from coreto.core.consensus.replica import Role
+from coreto.core.settings import DEFAULTS, Settings
+from coreto.wire.log import POSITION_ZERO, BrokerKey
+from coreto.wire.peer import Append, HandoverAsk, HandoverNow, Prepare, Refuse
+from tests.core.consensus.group import Group
+from tests.core.consensus.leading import Lead
+from tests.support.machines import Server, epoch, establish, from_peer, request, stand
+
+VOTERS = ("a", "b", "c")
+STABLE = DEFAULTS.stable
+
+
+# The asker alone.
+
+
+@pytest.fixture
+def asker():
+    """Its log has kept up since second 0."""
+    made = Asker(DEFAULTS, 0.0)
+    made.heard(0.0, equal=True)
+    return made
+
+
+def test_server_of_higher_rank_requests_a_handover_after_its_log_has_kept_up_long_enough(asker):
+    assert not asker.wants(STABLE - 0.1)
+    assert asker.wants(STABLE)
+
+
+def test_handover_request_is_repeated_after_a_wait(asker):
+    assert asker.wants(STABLE)
+    assert not asker.wants(STABLE + ASK_AGAIN / 2)
+    assert asker.wants(STABLE + ASK_AGAIN)
+
+
+def test_falling_behind_restarts_the_wait_before_a_handover(asker):
+    asker.heard(5.0, equal=False)
+    asker.heard(6.0, equal=True)
+    assert not asker.wants(STABLE + 5.0)
+    assert asker.wants(STABLE + 6.0)
+
+
+def test_change_of_coordinator_restarts_the_wait_before_a_handover(asker):
+    asker.follow()
+    assert not asker.wants(STABLE)
+    assert asker.deadline() == float("inf")
+
+
+def test_server_with_preemption_turned_off_does_not_request_a_handover():
+    asker = Asker(Settings(preempt=False), 0.0)
+    asker.heard(0.0, equal=True)
+    assert not asker.wants(1000.0)
+    assert asker.deadline() == float("inf")
+
+
+def test_each_short_tenure_doubles_the_wait_before_a_handover_up_to_a_limit(asker):
+    """H4."""
+    required = [asker.stable]
+    for _ in range(6):
+        asker.established(0.0)
+        required.append(asker.stable)
+    assert required[:3] == [STABLE, 2 * STABLE, 4 * STABLE]
+    assert required[-1] == STABLE_MAX
+
+
+def test_long_tenure_resets_the_wait_before_a_handover_only_once(asker):
+    asker.established(0.0)
+    assert not asker.has_lasted(LOST_SOON - 0.1)
+    assert asker.has_lasted(LOST_SOON)
+    assert asker.stable == STABLE
+    assert not asker.has_lasted(LOST_SOON + 1.0)
+
+
+def test_failed_handover_doubles_the_wait_before_the_next_handover(asker):
+    asker.failed()
+    assert asker.stable == 2 * STABLE
+
+
+def test_stored_wait_before_a_handover_is_used_after_a_restart():
+    assert Asker(DEFAULTS, 80.0).stable == 80.0
+    assert Asker(DEFAULTS, 0.0).stable == STABLE
+
+
+# The coordinator alone.
+
+
+@pytest.fixture
+def giver():
+    """It has coordinated since second 0, long enough at second 100."""
+    return Giver(DEFAULTS, 0.0)
+
+
+def test_coordinator_refuses_a_handover_right_after_its_election(giver):
+    """H2."""
+    giver.start_if_allowed("r-c", 0, DEFAULTS.min_tenure - 0.1)
+    assert giver.successor == ""
+    giver.start_if_allowed("r-c", 0, DEFAULTS.min_tenure)
+    assert giver.successor == "r-c"
+
+
+def test_handover_to_a_server_that_lacks_many_entries_is_refused(giver):
+    giver.start_if_allowed("r-c", LAG_MAX + 1, 100.0)
+    assert giver.successor == ""
+    giver.start_if_allowed("r-c", LAG_MAX, 100.0)
+    assert giver.successor == "r-c"
+
+
+def test_only_one_handover_is_accepted_at_a_time(giver):
+    giver.start_if_allowed("r-c", 0, 100.0)
+    giver.start_if_allowed("r-d", 0, 100.0)
+    assert giver.successor == "r-c"
+
+
+def test_next_coordinator_is_told_to_take_over_only_when_it_has_the_whole_log(giver):
+    giver.start_if_allowed("r-c", 2, 100.0)
+    assert [giver.is_due(match, 7) for match in (5, 7, 7)] == [False, True, False]
+
+
+def test_second_handover_to_a_server_is_refused_for_a_while_if_the_first_one_failed(giver):
+    """H2, and scenario S34: commands are accepted again."""
+    giver.start_if_allowed("r-c", 0, 100.0)
+    giver.tick(100.0 + DEFAULTS.yield_time)
+    assert giver.successor == ""
+    giver.start_if_allowed("r-c", 0, 102.0)
+    assert giver.successor == ""
+    giver.start_if_allowed("r-d", 0, 102.0)
+    assert giver.successor == "r-d", "others may ask"
+    giver.tick(200.0)
+    giver.start_if_allowed("r-c", 0, 200.0)
+    assert giver.successor == "r-c"
+
+
+# In servers.
+
+
+def heartbeat(rank=1, *, commit=0, counter=1):
+    message = Append(
+        epoch=epoch(counter, "a"), prev=POSITION_ZERO, batches=(), commit=commit, published=0, nonce=1, rank=rank
+    )
+    return from_peer("a", message)
+
+
+def follow(server, seconds, step=0.1, **changes):
+    for _ in range(round(seconds / step)):
+        server.time.now += step
+        server.hear(heartbeat(**changes))
+
+
+def asks(server):
+    return [to for to, _ in server.said(HandoverAsk)]
+
+
+def test_follower_of_higher_rank_requests_a_handover():
+    server = Server("b", VOTERS, rank=2)
+    follow(server, STABLE - 0.5)
+    assert asks(server) == []
+    follow(server, 1.0)
+    assert asks(server) == ["a"]
+
+
+def test_new_epoch_restarts_the_wait_before_a_follower_requests_a_handover():
+    server = Server("b", VOTERS, rank=2)
+    follow(server, STABLE - 0.5)
+    follow(server, 1.0, counter=2)
+    assert asks(server) == []
+
+
+def test_follower_of_lower_rank_does_not_request_a_handover():
+    server = Server("b", VOTERS, rank=2)
+    follow(server, STABLE + 5.0, rank=3)
+    assert asks(server) == []
+
+
+def test_follower_that_lacks_committed_entries_does_not_request_a_handover():
+    server = Server("b", VOTERS, rank=2)
+    follow(server, STABLE + 5.0, commit=1)
+    assert asks(server) == []
+
+
+def test_learner_of_higher_rank_does_not_request_a_handover():
+    server = Server("x", VOTERS, rank=9)
+    follow(server, STABLE + 5.0)
+    assert asks(server) == []
+
+
+def test_removed_server_of_higher_rank_does_not_request_a_handover():
+    server = Lead("c", VOTERS)
+    server.change("remove", "c")
+    server.settle()
+    follow(server, 2 * STABLE + 5.0, rank=0, counter=2)
+    assert asks(server) == []
+
+
+@pytest.fixture
+def lead():
+    """It has coordinated long enough to hand over."""
+    made = Lead("b", VOTERS)
+    made.pass_time(DEFAULTS.min_tenure + 0.2)
+    return made
+
+
+def ask(lead, name="c", counter=1):
+    return from_peer(name, HandoverAsk(epoch=epoch(counter, "b"), last=lead.node.log.last))
+
+
+def test_coordinator_hands_over_to_a_follower_with_the_whole_log(lead):
+    lead.hear(ask(lead))
+    assert [(to, message.epoch) for to, message in lead.said(HandoverNow)] == [("c", epoch(1, "b"))]
+
+
+def test_coordinator_does_not_accept_commands_during_a_handover(lead):
+    """Scenario S34."""
+    lead.hear(ask(lead))
+    before = lead.node.log.last.index
+    lead.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
+    assert lead.node.log.last.index == before
+    lead.pass_time(DEFAULTS.yield_time + 0.2)
+    assert lead.node.log.last.index == before + 1
+
+
+def test_handover_waits_until_the_next_coordinator_has_the_whole_log(lead):
+    lead.alive = {"a"}
+    lead.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
+    lead.settle()
+    lead.hear(ask(lead))
+    assert lead.said(HandoverNow) == []
+    lead.alive = {"a", "c"}
+    lead.turn(DEFAULTS.heartbeat)
+    lead.settle()
+    assert [to for to, _ in lead.said(HandoverNow)] == ["c"]
+
+
+@pytest.mark.parametrize(("name", "counter"), [("x", 1), ("c", 7)], ids=["no voter", "another epoch"])
+def test_handover_request_from_an_unknown_server_or_for_an_old_epoch_is_ignored(lead, name, counter):
+    lead.hear(ask(lead, name, counter))
+    assert lead.said(HandoverNow) == []
+    assert lead.node.replica.takes_commands
+
+
+def test_server_that_is_told_to_take_over_becomes_a_candidate():
+    """H3: voters answer although their coordinator is alive."""
+    server = Server("b", VOTERS, rank=2)
+    server.hear(heartbeat())
+    server.hear(from_peer("a", HandoverNow(epoch=epoch(1, "a"))))
+    assert server.plays(Role.CANDIDATE)
+    assert {message.handover for _, message in server.said(Prepare)} == {True}
+
+
+@pytest.mark.parametrize(("name", "counter"), [("c", 1), ("a", 2)], ids=["not the coordinator", "another epoch"])
+def test_order_to_take_over_from_the_wrong_server_or_epoch_is_ignored(name, counter):
+    server = Server("b", VOTERS, rank=2)
+    server.hear(heartbeat())
+    server.hear(from_peer(name, HandoverNow(epoch=epoch(counter, "a"))))
+    assert server.plays(Role.FOLLOWER)
+
+
+# What is kept on disk.
+
+
+def test_doubled_wait_before_a_handover_survives_a_crash():
+    """H4: otherwise a crash would reset the wait."""
+    server = Server("b", VOTERS)
+    establish(server, "a")
+    server.turn()
+    assert server.disk.meta["stable"] == (2 * STABLE,)
+    server.start()
+    server.node.on_rank(9, server.time.now)
+    follow(server, STABLE + 2.0, counter=2)
+    assert asks(server) == []
+    follow(server, STABLE, counter=2)
+    assert set(asks(server)) == {"a"}
+
+
+def test_wait_before_a_handover_keeps_doubling_across_restarts():
+    server = Server("b", VOTERS)
+    for factor in (2, 4, 8):
+        establish(server, "a")
+        server.turn()
+        assert server.disk.meta["stable"] == (factor * STABLE,)
+        server.start()
+
+
+def test_doubled_wait_after_a_failed_handover_is_stored():
+    server = Server("b", VOTERS, rank=2)
+    server.hear(heartbeat())
+    server.hear(from_peer("a", HandoverNow(epoch=epoch(1, "a"))))
+    server.wait(DEFAULTS.quorum_timeout + 0.2)
+    assert server.plays(Role.FOLLOWER)
+    assert server.disk.meta["stable"] == (2 * STABLE,)
+
+
+def test_wait_before_a_handover_stays_the_same_if_an_ordinary_candidacy_fails():
+    server = Server("b", VOTERS)
+    stand(server, "a", "c")
+    server.hear(from_peer("a", Refuse(promised=epoch(9))))
+    server.turn()
+    assert server.plays(Role.FOLLOWER)
+    assert "stable" not in server.disk.meta
+
+
+def test_default_wait_before_a_handover_is_stored_only_once():
+    lead = Lead("b", VOTERS)
+    lead.sleep(LOST_SOON)
+    assert lead.disk.meta["stable"] == (STABLE,)
+    lead.slow_disk = True
+    lead.pass_time(1.0)
+    assert [persist.meta for persist in lead.unsynced if ("stable", (STABLE,)) in persist.meta] == []
+
+
+def test_coordinator_hands_over_to_a_returning_server_of_higher_rank_and_no_write_is_lost():
+    group = Group(*VOTERS)
+    group.pass_time(0.5)
+    group.cut = {"c"}
+    group.pass_time(4.0)
+    assert group["b"].plays(Role.COORDINATOR)
+    group["b"].ask(request("login", user="ana"))
+    group.cut = set()
+    group.pass_time(3.0)
+    assert group.coordinators() == ["b"], "it follows first"
+    group.pass_time(2 * STABLE + 2.0)
+    assert group.coordinators() == ["c"]
+    assert group["c"].ask(request("users", level="local"))["users"] == ["ana"]
+
+
+@pytest.mark.parametrize("stable", [STABLE, STABLE_MAX])
+def test_long_wait_before_a_handover_delays_neither_writes_nor_an_election(stable):
+    group = Group(*VOTERS)
+    group.pass_time(0.5)
+    group.cut = {"c"}
+    group.pass_time(4.0)
+    group["c"].disk.meta["stable"] = (stable,)
+    group["c"].start()
+    group["c"].node.on_rank(3, group.time.now)
+    group.cut = set()
+    group.pass_time(3.0)
+    assert group.coordinators() == ["b"]
+    assert group["b"].node.replica.takes_commands
+    group.cut = {"b"}
+    group.pass_time(DEFAULTS.suspect_high + 2 * DEFAULTS.call_round)
+    assert group["c"].node.replica.takes_commands

@@ -1,0 +1,233 @@
+"""A started server sends HELLO to the voters, and takes part in elections once a majority accepts it (replication.md
+§3, D6)."""
+
+import msgspec
+import pytest
+
+from coreto.core.consensus.peer_memory import HELLO_AGAIN
+from coreto.core.consensus.replica import Role
+from coreto.core.settings import DEFAULTS
+from coreto.wire.log import POSITION_ZERO, make_batch
+from coreto.wire.peer import Ack, Append, Call, CallAnswer, Hello, HelloAnswer, Prepare, Promise
+from tests.core.consensus.group import Group
+from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, login, promise, request, stand
+
+VOTERS = ("a", "b", "c")
+
+
+@pytest.fixture
+def b():
+    """The middle one of three servers, before its HELLO is accepted."""
+    return Server("b", VOTERS, rank=2, greeted=False)
+
+
+def hellos(server):
+    return [to for to, _ in server.said(Hello)]
+
+
+def life_of(server):
+    server.wait(DEFAULTS.prepare_again + 0.05)
+    return server.said(Hello)[-1][1].nonce
+
+
+def answer(name, life, *, known=True, promised=0, match=0):
+    return from_peer(name, HelloAnswer(life=life, known=known, promised=epoch(promised), match=match))
+
+
+def append(*batches, counter=1):
+    message = Append(epoch=epoch(counter, "c"), prev=POSITION_ZERO, batches=batches, commit=0, published=0, nonce=1)
+    return from_peer("c", message)
+
+
+# Taking part.
+
+
+def test_started_server_sends_hello_to_every_other_voter(b):
+    b.turn()
+    assert hellos(b) == ["a", "c"]
+
+
+def test_hello_contains_the_state_of_the_disk_at_startup(b):
+    b.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0), counter=4))
+    b.start()
+    b.turn()
+    hello = b.said(Hello)[0][1]
+    assert (hello.promised, hello.last, hello.incarnation) == (epoch(4, "c"), 1, 2)
+
+
+def test_hello_is_repeated_to_voters_that_do_not_answer(b):
+    life = life_of(b)
+    b.hear(answer("a", life))
+    hellos(b)
+    b.wait(HELLO_AGAIN + 0.1)
+    assert set(hellos(b)) == {"c"}
+
+
+def test_coordinator_sends_hello_to_a_voter_that_does_not_answer():
+    """A server whose log is older than our membership does not know our address."""
+    b = Server("b", VOTERS, rank=3)
+    establish(b, "a", "c", rank=3)
+    hellos(b)
+    for _ in range(round((DEFAULTS.quorum_timeout + HELLO_AGAIN) / DEFAULTS.heartbeat) + 2):
+        b.turn(DEFAULTS.heartbeat)
+        b.hear(*(from_peer("a", Ack(epoch=m.epoch, match=0, nonce=m.nonce)) for to, m in b.said(Append) if to == "a"))
+    assert set(hellos(b)) == {"c"}
+
+
+def test_candidate_sends_hello_to_voters_that_have_not_sent_a_promise():
+    patient = msgspec.structs.replace(DEFAULTS, quorum_timeout=2 * HELLO_AGAIN)
+    b = Server("b", ("a", "b", "c", "d"), rank=2, settings=patient)
+    stand(b, "a", "c", rank=2)
+    hellos(b)
+    b.hear(promise(b, "c"))
+    b.wait(HELLO_AGAIN)
+    assert b.plays(Role.CANDIDATE)
+    assert set(hellos(b)) == {"a", "d"}
+
+
+def test_server_does_not_call_an_election_before_a_majority_accepts_its_hello(b):
+    b.wait(3.0)
+    assert b.said(Call) == []
+    b.hear(answer("a", life_of(b)))
+    assert [to for to, _ in b.said(Call)] == ["a", "c"]
+
+
+def test_server_does_not_send_a_promise_before_a_majority_accepts_its_hello(b):
+    prepare = from_peer("a", Prepare(epoch=epoch(3), commit=0))
+    b.hear(prepare)
+    assert (b.said(Promise), b.node.replica.promised.counter) == ([], 0)
+    b.hear(answer("a", life_of(b)), prepare)
+    assert len(b.said(Promise)) == 1
+
+
+def test_server_answers_election_messages_even_before_its_hello_is_accepted(b):
+    call = from_peer("a", Call(round=1, rank=1, counter_seen=0))
+    b.hear(call)
+    life = life_of(b)
+    b.hear(answer("a", life))
+    b.hear(call)
+    assert [(message.eligible, message.rank) for _, message in b.said(CallAnswer)] == [(True, 2), (True, 2)]
+
+
+def test_server_copies_the_log_before_its_hello_is_accepted(b):
+    """An ACK is not a vote: it reports the content of the disk."""
+    b.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0)))
+    assert [message.match for _, message in b.said(Ack)] == [1]
+
+
+def test_server_does_not_call_an_election_if_only_one_of_four_peers_accepts_its_hello():
+    server = Server("b", "abcde", rank=2, greeted=False)
+    life = life_of(server)
+    server.hear(answer("a", life))
+    assert server.said(Call) == []
+    server.hear(answer("d", life))
+    assert server.said(Call) != []
+
+
+def test_more_voters_must_accept_the_hello_after_the_cluster_grows(b):
+    b.hear(answer("a", life_of(b)))
+    b.hear(append(make_batch(1, epoch(1, "c"), [entry(config_of("abcd"))], 0)))
+    b.hear(from_peer("a", Prepare(epoch=epoch(5), commit=0, handover=True)))
+    assert b.said(Promise) == []
+
+
+def test_single_voter_needs_no_answer_to_its_hello():
+    server = Server("a", ("a",), rank=1, greeted=False)
+    server.turn()
+    server.turn()
+    assert server.plays(Role.COORDINATOR)
+
+
+def test_learner_regularly_sends_hello_to_the_voters():
+    """It may have become a voter before it learns of that."""
+    server = Server("x", VOTERS, greeted=False)
+    server.wait(2 * HELLO_AGAIN + 0.1)
+    assert hellos(server) == [*VOTERS] * 3
+
+
+def test_answer_to_the_hello_of_an_earlier_run_is_ignored(b):
+    """The answer neither accepts nor contradicts the current run."""
+    life = life_of(b)
+    b.hear(answer("a", life + 1), answer("c", life + 1, known=False, promised=9, match=9))
+    assert (b.said(Call), b.halted) == ([], "")
+
+
+# Refused servers.
+
+
+def test_server_with_an_outdated_copy_of_its_disk_halts_and_explains_what_to_do(b):
+    b.hear(answer("a", life_of(b), known=False, promised=7, match=12))
+    assert "epoch 7 and stored 12 entries" in b.halted
+    assert "coreto reset" in b.halted
+
+
+def test_server_halts_if_a_peer_remembers_newer_data_than_the_server_has_on_disk(b):
+    life = life_of(b)
+    b.hear(answer("a", life), answer("c", life, known=False, promised=7, match=12))
+    assert b.halted
+
+
+def test_halted_server_sends_nothing(b):
+    b.hear(answer("a", life_of(b), known=False, promised=7, match=12))
+    b.letters.clear()
+    b.hear(append())
+    assert b.letters == []
+
+
+def put_back(group, name, batches, meta, incarnation):
+    """Stop a server, and replace its folder by an older copy."""
+    disk = group[name].disk
+    disk.batches, disk.meta, disk.incarnation = list(batches), dict(meta), incarnation
+    group[name].start()
+
+
+def test_older_copy_of_a_data_folder_is_detected():
+    """Scenario S31: the copy was made in this run, and the server has acknowledged more since."""
+    group = Group(*VOTERS, greeted=False)
+    group.pass_time(0.5)
+    disk = group["a"].disk
+    copy = list(disk.batches), dict(disk.meta), disk.incarnation
+    group["c"].node.on_request((b"x", b""), request("login", user="ana"), group.time.now)
+    group.pass_time(0.5)
+    put_back(group, "a", *copy)
+    group.pass_time(0.5)
+    assert "coreto reset" in group["a"].halted
+
+
+def test_unchanged_folder_is_accepted_after_a_restart():
+    group = Group(*VOTERS, greeted=False)
+    group.pass_time(0.5)
+    group["a"].start()
+    group.pass_time(0.5)
+    assert group["a"].halted == ""
+    assert group["a"].node.coordinator_name() == "c"
+
+
+# Writes.
+
+
+def test_state_of_a_peer_is_remembered_without_an_extra_disk_write():
+    """§3: written with the next batch."""
+    b = Server("b", VOTERS)
+    establish(b, "a")
+    b.slow_disk = True
+    b.hear(from_peer("a", Hello(promised=epoch(0), last=0, nonce=5)))
+    assert b.unsynced == []
+
+
+def test_remembered_state_of_peers_is_stored_with_the_next_disk_write():
+    b = Server("b", VOTERS)
+    establish(b, "a")
+    b.hear(from_peer("a", Hello(promised=epoch(0), last=0, nonce=5)))
+    b.ask(request("login", user="ana"))
+    assert b.disk.meta["peer r-a"][:2] == (1, 5)
+
+
+def test_server_stores_the_promises_and_acknowledgements_of_its_peers():
+    """The values that a later run is compared with."""
+    b = Server("b", VOTERS)
+    b.hear(*(from_peer(name, Hello(promised=epoch(0), last=0, nonce=5)) for name in "ac"))
+    made = establish(b, "a", "c")
+    b.hear(from_peer("a", Ack(epoch=made, match=1, nonce=10**6)))
+    b.ask(request("login", user="ana"))
+    assert b.disk.meta["peer r-a"] == (1, 5, *made, 1)

@@ -1,0 +1,98 @@
+"""A majority elects a coordinator even if one of its servers has missed a change of the voters (replication.md D6)."""
+
+import pytest
+
+from coreto.core.consensus.peer_memory import HELLO_AGAIN
+from coreto.wire.log import POSITION_ZERO, make_batch
+from coreto.wire.peer import Append, Call, Hello, HelloAnswer, Prepare, Promise
+from tests.core.consensus.group import Group
+from tests.support.machines import Server, config_of, entry, epoch, from_peer, position, request
+
+
+def promote(group, name):
+    founders = [voter.name for voter in group["a"].node.log.genesis.voters]
+    group.servers[name] = Server(name, founders, group.time, rank=len(group.servers) + 1, greeted=False)
+    group.pass_time(0.5)
+    (coordinator,) = group.coordinators()
+    group[coordinator].ask(request("promote", name=name))
+
+
+def voters_of(server):
+    return "".join(voter.name for voter in server.node.log.config.voters)
+
+
+def elects(group):
+    group.pass_time(10.0)
+    return len(set(group.coordinators()) - group.cut) == 1
+
+
+@pytest.mark.parametrize("behind", "bc")
+def test_two_of_three_elect_although_the_restarted_one_knows_only_two_voters(behind):
+    group = Group("a", greeted=False)
+    group.pass_time(0.5)
+    promote(group, "b")
+    group.deliver()
+    promote(group, "c")
+    group.cut = {behind}
+    group.pass_time(0.1)
+    assert {name: voters_of(group[name]) for name in "bc"} == {"b": "abc", "c": "abc", behind: "ab"}
+    assert group["a"].node.replica.commit == group["a"].node.log.last.index
+    group.cut = {"a"}
+    group[behind].start()
+    assert elects(group)
+    assert voters_of(group[behind]) == "abc"
+
+
+def test_three_of_five_elect_although_one_of_them_knows_neither_of_the_others():
+    group = Group("a", "b", "c", greeted=False)
+    group.pass_time(0.5)
+    group.cut = {"a"}
+    for name in "de":
+        promote(group, name)
+        group.pass_time(0.1)
+    assert (voters_of(group["a"]), voters_of(group["e"])) == ("abc", "abcde")
+    group.cut = {"b", "c"}
+    group["a"].start()
+    assert elects(group)
+    assert voters_of(group["a"]) == "abcde"
+
+
+def accepted(server, name, **fields):
+    server.wait(HELLO_AGAIN + 0.1)
+    life = server.said(Hello)[-1][1].nonce
+    server.hear(from_peer(name, HelloAnswer(life=life, known=True, promised=epoch(0), match=0, **fields)))
+
+
+def change_voters(server, names):
+    batch = make_batch(1, epoch(1), [entry(config_of(names))], 0)
+    append = Append(epoch=epoch(1), prev=POSITION_ZERO, batches=(batch,), commit=0, published=0, nonce=1)
+    server.hear(from_peer("a", append))
+
+
+def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_majority():
+    c = Server("c", "ab", rank=3, greeted=False)
+    accepted(c, "b")
+    change_voters(c, "abc")
+    c.wait(3.0)
+    assert {to for to, _ in c.said(Call)} == {"a", "b"}
+
+
+@pytest.mark.parametrize(
+    ("last", "voters", "promises"),
+    [(position(1, 2), "abc", 1), (position(1, 2), "abcd", 0), (position(1, 1), "abc", 0)],
+    ids=["majority of a better log", "half of a better log", "majority of an equal log"],
+)
+def test_voters_of_another_server_count_only_if_its_log_is_better(last, voters, promises):
+    b = Server("b", "abc", rank=2, greeted=False)
+    change_voters(b, "ab")
+    accepted(b, "c", last=last, config=config_of(voters))
+    b.wait(1.0)
+    b.hear(from_peer("c", Prepare(epoch=epoch(5, "c"), commit=0)))
+    assert len(b.said(Promise)) == promises
+
+
+def test_voters_of_a_better_log_are_greeted_although_they_never_stand():
+    a = Server("a", "abc", rank=1, greeted=False)
+    accepted(a, "d", last=position(1, 3), config=config_of("abcde"))
+    a.wait(HELLO_AGAIN)
+    assert {to for to, _ in a.said(Hello)} == {"b", "c", "e"}

@@ -1,0 +1,152 @@
+"""A server whose log is in a stream (machines/consensus/stream)."""
+
+import msgspec
+import pytest
+
+from coreto.core.consensus.replica import Role
+from coreto.core.consensus.stream import APPEND_AGAIN, STREAM_PATIENCE
+from coreto.core.effects import AppendStream
+from coreto.core.settings import DEFAULTS
+from coreto.journal.events import RoleChanged
+from coreto.texts import Sentence
+from coreto.wire.envelope import read_reply
+from coreto.wire.log import Noop, make_batch
+from coreto.wire.peer import Call, CallAnswer
+from tests.support.machines import Server, entry, epoch, from_peer, login, promise, request, stand
+
+
+@pytest.fixture
+def a():
+    """The only server of its cluster, which wants to coordinate."""
+    server = Server("a", ("a",), rank=1, is_streamed=True)
+    server.turn()
+    return server
+
+
+def appended(server):
+    """Return the last message that the server has appended."""
+    return next(effect for effect in reversed(server.others) if isinstance(effect, AppendStream))
+
+
+def read(server, place, *batches):
+    server.node.on_stream(place, batches, server.time.now)
+    server.turn()
+
+
+def establish(server):
+    read(server, 1, *appended(server).batches)
+
+
+def test_server_becomes_coordinator_when_it_reads_its_first_entry_back_from_the_stream(a):
+    assert a.plays(Role.ESTABLISHING)
+    establish(a)
+    assert a.plays(Role.COORDINATOR)
+
+
+def test_write_is_answered_when_it_has_been_read_back_from_the_stream(a):
+    establish(a)
+    assert a.ask(request("login", user="ana")) == {}
+    assert appended(a).after == 1
+    read(a, 2, *appended(a).batches)
+    assert read_reply(a.replies.pop().body)[1]["status"] == "sucesso"
+
+
+def test_reading_an_entry_from_the_stream_advances_the_lamport_clock(a):
+    establish(a)
+    read(a, 2, make_batch(2, epoch(9, "b"), [entry(Noop(), 99)], a.node.log.chain_at(1)))
+    assert a.node.lamport.value >= 99
+
+
+def test_entries_missing_from_the_stream_are_appended_again_at_the_same_position(a):
+    a.others.clear()
+    a.wait(APPEND_AGAIN + 0.1)
+    assert appended(a).after == 0
+
+
+def test_first_entry_of_a_coordinator_follows_the_last_entries_of_its_predecessor(a):
+    late = make_batch(1, epoch(0, "b"), [entry(login(1), 7)], 0)
+    read(a, 1, late)
+    assert a.plays(Role.ESTABLISHING)
+    again = appended(a)
+    assert (again.after, again.batches[0].first) == (1, 2)
+    read(a, 2, *again.batches)
+    assert a.plays(Role.COORDINATOR)
+
+
+def test_coordinator_steps_down_if_a_newer_coordinator_has_written_the_next_entry(a):
+    establish(a)
+    a.ask(request("login", user="ana"))
+    read(a, 2, make_batch(2, epoch(9, "b"), [entry(Noop(), 99)], a.node.log.chain_at(1)))
+    assert a.plays(Role.FOLLOWER)
+    assert a.node.log.last.epoch == epoch(9, "b")
+
+
+def test_coordinator_steps_down_if_the_stream_does_not_store_its_entries(a):
+    establish(a)
+    a.ask(request("login", user="ana"))
+    a.wait(STREAM_PATIENCE - 1)
+    assert a.plays(Role.COORDINATOR)
+    a.wait(1.1)
+    assert a.plays(Role.FOLLOWER)
+
+
+def test_coordinator_does_not_treat_the_stream_as_lost_after_its_own_pause(a):
+    establish(a)
+    a.ask(request("login", user="ana"))
+    a.turn(STREAM_PATIENCE + 1)
+    assert a.plays(Role.COORDINATOR)
+
+
+def test_restarted_server_keeps_only_the_entries_that_it_had_read_from_the_stream(a):
+    establish(a)
+    a.ask(request("login", user="ana"))
+    a.wait(DEFAULTS.flush_after)
+    assert a.node.log.last.index > 1
+    a.start()
+    assert (a.node.bookmark.place, a.node.log.last.index) == (1, 1)
+
+
+@pytest.mark.parametrize("first", [1, 3])
+def test_stream_message_that_does_not_continue_the_log_halts_the_server(a, first):
+    establish(a)
+    read(a, 2, make_batch(first, epoch(1), [entry(Noop())], 0))
+    assert "stream" in a.halted
+
+
+def test_new_coordinator_appends_nothing_until_it_has_read_as_far_as_its_voters():
+    server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
+    stand(server, "b", "c", rank=1)
+    server.hear(msgspec.structs.replace(promise(server, "b"), commit=1))
+    server.wait(2 * APPEND_AGAIN)
+    assert server.plays(Role.ESTABLISHING)
+    assert not [effect for effect in server.others if isinstance(effect, AppendStream)]
+    read(server, 1, make_batch(1, epoch(0, "b"), [entry(login(1), 7)], 0))
+    assert appended(server).after == 1
+
+
+def test_stalled_stream_is_not_blamed_on_the_majority(a):
+    establish(a)
+    a.ask(request("login", user="ana"))
+    a.wait(STREAM_PATIENCE + 0.1)
+    assert [event.reason for event in a.events if isinstance(event, RoleChanged) and event.state == "follower"] == [
+        "stream_stalled"
+    ]
+
+
+def test_server_that_cannot_read_the_stream_does_not_run_for_coordinator_until_it_can(a):
+    establish(a)
+    a.node.on_stream_trouble(Sentence("stream_unreachable"), a.time.now)
+    a.ask(request("login", user="ana"))
+    a.wait(2 * STREAM_PATIENCE + 5)
+    assert a.plays(Role.FOLLOWER)
+    a.node.on_stream_trouble(None, a.time.now)
+    a.wait(1)
+    assert a.plays(Role.ESTABLISHING)
+
+
+def test_server_that_cannot_read_the_stream_lets_no_lower_rank_wait_for_it():
+    server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
+    for trouble in (None, Sentence("stream_login")):
+        server.node.on_stream_trouble(trouble, server.time.now)
+        server.hear(from_peer("b", Call(round=1, rank=1, counter_seen=0)))
+    assert [answer.eligible for _to, answer in server.said(CallAnswer)] == [True, False]

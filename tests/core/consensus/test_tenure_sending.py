@@ -1,0 +1,143 @@
+"""A coordinator sends missing entries to its followers (replication.md §6.3, A1 and A3; C2b)."""
+
+import pytest
+
+from coreto.core.settings import DEFAULTS, IN_FLIGHT_MAX
+from coreto.wire.log import BrokerKey
+from coreto.wire.peer import Ack, Append, Mismatch
+from tests.support.machines import (
+    Server,
+    epoch,
+    establish,
+    from_peer,
+    position,
+    promise,
+    request,
+    stand,
+)
+
+VOTERS = ("a", "b", "c")
+
+
+@pytest.fixture
+def b():
+    """The coordinator of three, right after its election."""
+    server = Server("b", VOTERS)
+    establish(server, "a")
+    server.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
+    server.said(Append)
+    return server
+
+
+def write(server, number=2):
+    server.work(number, request("login", user="ana"), BrokerKey(99, number, 1))
+
+
+def sent_to(server, name):
+    return [message for to, message in server.said(Append) if to == name]
+
+
+def ack(name, match, nonce=10**6, made=None):
+    return from_peer(name, Ack(epoch=made or epoch(1, "b"), match=match, nonce=nonce))
+
+
+def test_append_contains_the_position_of_the_preceding_entry(b):
+    """A1."""
+    b.hear(ack("a", 2))
+    b.said(Append)
+    write(b)
+    (message,) = sent_to(b, "a")
+    assert (message.prev, message.epoch) == (position(1, 2, "b"), epoch(1, "b"))
+    assert [batch.first for batch in message.batches] == [3]
+
+
+def test_append_is_sent_before_the_coordinators_own_write_finishes(b):
+    """D2: entries are sent early, but counted only after the write."""
+    b.slow_disk = True
+    b.turn(DEFAULTS.commit_delay)
+    b.said(Append)
+    b.time.now += DEFAULTS.spare_delay
+    write(b)
+    assert [to for to, message in b.said(Append) if message.batches] == ["a", "c"]
+
+
+def test_coordinator_under_load_sends_entries_immediately_only_to_a_majority(b):
+    """A7: the third server gets them a moment later, many together."""
+    b.hear(ack("a", 2))
+    b.said(Append)
+    for number in range(2, 5):
+        write(b, number)
+    assert {to for to, _ in b.said(Append)} == {"a"}
+    b.turn(b.node.deadline() - b.time.now)
+    assert [message.batches[-1].last for message in sent_to(b, "c")] == [5]
+
+
+def test_entries_are_sent_immediately_to_another_follower_if_one_does_not_answer(b):
+    b.turn(DEFAULTS.commit_delay)
+    b.hear(ack("c", 2))
+    write(b, 2)
+    b.said(Append)
+    write(b, 3)
+    assert {to for to, _ in b.said(Append)} == {"c"}
+
+
+def test_new_coordinator_sends_entries_immediately_to_the_follower_that_answers():
+    """The dead coordinator is a follower too, but does not answer."""
+    server = Server("b", VOTERS)
+    made = stand(server, "a")
+    server.hear(promise(server, "a"))
+    server.said(Append)
+    server.hear(from_peer("a", Mismatch(epoch=made, hint=0, nonce=1)))
+    (message,) = sent_to(server, "a")
+    assert message.batches
+
+
+def test_append_is_repeated_from_the_index_given_in_a_mismatch_answer(b):
+    """A3."""
+    b.hear(ack("a", 2), from_peer("c", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)))
+    b.turn(DEFAULTS.spare_delay)
+    (message,) = sent_to(b, "c")
+    assert message.prev.index == 0
+    assert message.batches[-1].last == 2
+
+
+def test_acknowledged_entries_are_never_sent_again_after_a_mismatch(b):
+    b.hear(ack("a", 2))
+    sent_to(b, "a")
+    b.hear(from_peer("a", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)))
+    assert all(message.prev.index == 2 for message in sent_to(b, "a"))
+
+
+def test_queue_of_entries_for_a_slow_follower_is_bounded(b):
+    """§10: at most 4 batches are in flight for each peer, and the commit does not wait for it."""
+    for number in range(2, 12):
+        write(b, number)
+        b.hear(ack("a", number + 1))
+    assert len([message for message in sent_to(b, "c") if message.batches]) <= IN_FLIGHT_MAX
+    assert b.node.replica.commit == 12
+
+
+def test_heartbeats_are_sent_if_there_are_no_new_entries(b):
+    b.turn(DEFAULTS.spare_delay)
+    b.hear(ack("a", 2), ack("c", 2))
+    b.said(Append)
+    b.turn(DEFAULTS.heartbeat)
+    assert [to for to, message in b.said(Append) if not message.batches] == ["a", "c"]
+
+
+def test_commit_index_is_sent_after_a_short_wait_if_there_are_no_new_entries(b):
+    """C2b: reads on followers must not wait for a heartbeat."""
+    b.said(Append)
+    b.hear(ack("a", 2))
+    assert b.node.deadline() <= b.time.now + DEFAULTS.commit_delay
+    b.turn(DEFAULTS.commit_delay)
+    assert [(message.commit, message.batches) for message in sent_to(b, "a")] == [(2, ())]
+
+
+def test_commit_index_is_sent_with_the_next_entries(b):
+    b.said(Append)
+    b.hear(ack("a", 2))
+    write(b)
+    assert [(message.commit, bool(message.batches)) for message in sent_to(b, "a")] == [(2, True)]
+    b.turn(DEFAULTS.commit_delay)
+    assert sent_to(b, "a") == []

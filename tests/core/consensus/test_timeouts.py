@@ -1,0 +1,98 @@
+"""Slow servers get more time, those that are down do not (replication.md §6.1, E7; Chandra and Toueg 1996, §9.1)."""
+
+import pytest
+
+from coreto.core.consensus.replica import Role
+from coreto.core.consensus.timeouts import CALM, DOUBLINGS_MAX, Timeouts
+from coreto.core.settings import DEFAULTS
+from coreto.wire.log import POSITION_ZERO, Position
+from coreto.wire.peer import Ack, Append, Call, CallAnswer, Promise
+from tests.support.machines import Server, epoch, establish, from_peer, stand
+
+VOTERS = ("a", "b", "c")
+TIMEOUT = DEFAULTS.quorum_timeout
+MOMENT = 0.05
+"""Seconds, shorter than all time-outs."""
+
+
+@pytest.fixture
+def b():
+    return Server("b", VOTERS)
+
+
+def test_timeout_grows_with_late_answers_and_shrinks_when_they_stop():
+    timeouts = Timeouts()
+    assert timeouts.factor(0.0) == 1
+    for _ in range(DOUBLINGS_MAX + 2):
+        timeouts.was_too_short(0.0)
+    assert [timeouts.factor(CALM * n) for n in range(4)] == [4, 2, 1, 1]
+
+
+def test_candidate_with_a_late_promise_waits_longer_next_time(b):
+    given_up = stand(b, "a")
+    b.wait(TIMEOUT + MOMENT)
+    assert b.plays(Role.FOLLOWER)
+    b.hear(from_peer("a", Promise(epoch=given_up, last=Position(epoch(0, ""), 0), commit=0, config=None)))
+    b.wait(3 * TIMEOUT)
+    stand_again(b)
+    b.wait(TIMEOUT + MOMENT)
+    assert b.plays(Role.CANDIDATE)
+
+
+def test_candidate_without_promises_does_not_wait_longer_next_time(b):
+    stand(b, "a")
+    b.wait(3 * TIMEOUT)
+    stand_again(b)
+    b.wait(TIMEOUT + MOMENT)
+    assert b.plays(Role.FOLLOWER)
+
+
+def stand_again(server):
+    """Let `a` answer the next call immediately."""
+    server.said(Call)
+    while not (calls := server.said(Call)):
+        server.turn(MOMENT)
+    answer = CallAnswer(round=calls[-1][1].round, rank=0, eligible=True, live_coordinator=False, counter_seen=0)
+    server.hear(from_peer("a", answer))
+    server.turn(DEFAULTS.call_round)
+    assert server.plays(Role.CANDIDATE)
+
+
+def test_coordinator_that_stepped_down_because_of_late_answers_waits_longer_next_time(b):
+    before = establish(b, "a")
+    b.wait(TIMEOUT + MOMENT)
+    assert b.plays(Role.FOLLOWER), "C3"
+    b.hear(from_peer("a", Ack(epoch=before, match=1, nonce=1)))
+    b.wait(3 * TIMEOUT)
+    stand_again(b)
+    b.hear(from_peer("a", Promise(epoch=b.node.replica.promised, last=POSITION_ZERO, commit=0, config=None)))
+    b.wait(TIMEOUT + MOMENT)
+    assert b.plays(Role.ESTABLISHING)
+
+
+def test_late_answer_in_an_election_round_is_accepted_until_the_next_round(b):
+    b.node.on_rank(1, b.time.now)
+    b.turn()
+    number = b.said(Call)[-1][1].round
+    b.turn(2 * DEFAULTS.call_round)
+    answer = CallAnswer(round=number, rank=0, eligible=True, live_coordinator=False, counter_seen=0)
+    b.hear(from_peer("a", answer))
+    assert b.plays(Role.FOLLOWER), "the others may answer too"
+    b.turn(DEFAULTS.call_round)
+    assert b.plays(Role.CANDIDATE)
+
+
+@pytest.mark.parametrize(("returned", "waits"), [("c", True), ("a", False)], ids=["slow", "replaced"])
+def test_voter_waits_longer_for_a_coordinator_that_was_only_slow(b, returned, waits):
+    b.hear(heartbeat("c", 1))
+    b.wait(DEFAULTS.suspect_high + MOMENT)
+    assert b.said(Call), "it suspects the coordinator"
+    b.hear(heartbeat(returned, 2))
+    b.wait(DEFAULTS.suspect_high + MOMENT)
+    assert (b.said(Call) == []) is waits
+
+
+def heartbeat(name, counter):
+    return from_peer(
+        name, Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    )

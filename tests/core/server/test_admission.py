@@ -1,0 +1,140 @@
+"""Learners that join and leave, and versions that apply the log differently (replication.md §9)."""
+
+import itertools
+
+import pytest
+
+from coreto.core.consensus.bootstrap import PATIENCE, REFERENCE_PATIENCE, Newcomer
+from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Epoch
+from coreto.wire.peer import Append, HelloAnswer, Join, JoinRefused, Leave
+from tests.support.machines import Server, establish, from_peer
+
+VOTERS = ("a", "b", "c")
+OTHER = APPLY_VERSION + 1
+
+
+@pytest.fixture
+def c():
+    server = Server("c", VOTERS)
+    establish(server, "a", "b")
+    return server
+
+
+def learners(server):
+    return server.node.status(server.time.now)["learners"]
+
+
+def join(name="d", **fields):
+    return from_peer(name, Join(name=name, address=f"at {name}", **fields))
+
+
+def test_learner_receives_the_log(c):
+    c.hear(join())
+    assert learners(c) == ["d"]
+    c.turn(c.settings.heartbeat)
+    assert "d" in dict(c.said(Append))
+
+
+def test_learner_that_stops_normally_is_removed_immediately(c):
+    c.hear(join())
+    c.hear(from_peer("d", Leave()))
+    assert learners(c) == []
+    c.said(Append)
+    c.turn(c.settings.heartbeat)
+    assert "d" not in dict(c.said(Append))
+
+
+def test_leave_message_from_a_voter_is_ignored(c):
+    c.hear(from_peer("a", Leave()))
+    assert c.node.status(c.time.now)["voters"] == list(VOTERS)
+
+
+def test_stopping_learner_sends_a_leave_message():
+    learner = Server("d", VOTERS)
+    learner.hear(
+        from_peer("c", Append(epoch=Epoch(1, "r-c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1))
+    )
+    learner.node.leave()
+    learner.turn()
+    assert [to for to, _ in learner.said(Leave)] == ["c"]
+
+
+def test_stopping_voter_does_not_send_a_leave_message(c):
+    c.node.leave()
+    c.turn()
+    assert c.said(Leave) == []
+
+
+def test_learner_of_a_different_version_is_refused(c):
+    c.hear(join(apply=OTHER))
+    assert [(to, message.rule) for to, message in c.said(JoinRefused)] == [("d", "other_version")]
+    assert learners(c) == []
+
+
+def test_refused_learner_of_a_different_version_halts_and_reports_the_reason():
+    learner = Server("d", VOTERS)
+    learner.hear(from_peer("c", JoinRefused(rule="other_version")))
+    learner.turn(1.0)
+    assert "coreto --version" in learner.halted
+
+
+def test_voter_halts_if_its_peers_have_a_different_version():
+    server = Server("a", VOTERS, greeted=False)
+    answer = HelloAnswer(life=0, known=True, promised=Epoch(0, ""), match=0, apply=OTHER)
+    server.hear(from_peer("b", answer, incarnation=0))
+    assert "coreto --version" in server.halted
+
+
+def test_voter_that_was_not_upgraded_does_not_halt_the_majority(c):
+    c.hear(from_peer("b", HelloAnswer(life=0, known=True, promised=Epoch(0, ""), match=0, apply=APPLY_VERSION - 1)))
+    assert not c.halted
+
+
+def members(**fields):
+    return {"cluster": "c1", "genesis": [["r-a", "a"]], **fields}
+
+
+def test_newcomer_joins_a_cluster_of_the_same_version():
+    newcomer = Newcomer(0.0)
+    newcomer.on_members(members(apply=APPLY_VERSION))
+    assert newcomer.cluster == "c1"
+    assert not newcomer.is_refused
+
+
+def test_newcomer_does_not_join_a_cluster_of_a_different_version():
+    newcomer = Newcomer(0.0)
+    newcomer.on_members(members(apply=OTHER))
+    assert newcomer.is_refused
+    assert newcomer.genesis is None
+
+
+def test_newcomer_waits_longer_after_each_unanswered_request():
+    """Otherwise it would never join over a slow network or on a busy machine: each request replaces the one before."""
+    newcomer = Newcomer(0.0)
+    newcomer.on_list([{"name": "a", "rank": 1, "addr": "tcp://10.0.0.1:5601"}])
+    asked, now = [], 0.0
+    while not newcomer.is_late(now):
+        assert newcomer.due(now)
+        asked.append(now)
+        now = newcomer.deadline()
+    waited = [later - earlier for earlier, later in itertools.pairwise(asked)]
+    assert waited == sorted(waited)
+    assert waited[-1] > 10 * waited[0]
+
+
+def gives_up_at(*, reaches_broker, reference_from):
+    """Return when a newcomer gives up, if the reference answers from this time on, and lists a server that is down."""
+    newcomer, now = Newcomer(0.0), 0.0
+    while not newcomer.is_late(now):
+        if newcomer.due(now, reaches_broker=reaches_broker) and now >= reference_from:
+            newcomer.on_list([{"name": "a", "rank": 1, "addr": "tcp://10.0.0.1:5601"}])
+        now += 0.1
+    return now
+
+
+@pytest.mark.parametrize(
+    ("reaches_broker", "reference_from", "expected"),
+    [(False, 1e9, PATIENCE), (True, 0.0, PATIENCE), (True, 100.0, 100 + PATIENCE), (True, 1e9, REFERENCE_PATIENCE)],
+)
+def test_newcomer_that_reaches_the_broker_outlasts_a_reference_that_is_down(reaches_broker, reference_from, expected):
+    assert gives_up_at(reaches_broker=reaches_broker, reference_from=reference_from) == pytest.approx(expected, abs=1)

@@ -1,0 +1,132 @@
+"""A busy server and an idle one leave out work, and nobody waits for it longer than promised (hot-path.md)."""
+
+import pytest
+
+from coreto.core.consensus.replica import Role
+from coreto.core.effects import Publish, SendBroker
+from coreto.core.server.timer_pause import PAUSE
+from coreto.core.settings import DEFAULTS
+from coreto.wire.broker_messages import Answers, Open, Ready, WorkItem
+from coreto.wire.envelope import read
+from coreto.wire.log import BrokerKey, Noop, make_batch
+from coreto.wire.peer import Ack, Append
+from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, request
+
+VOTERS = ("a", "b", "c")
+BRIEF = PAUSE / 1000
+
+
+def append(follower, count=1):
+    """Let the coordinator send entries, and say that all earlier ones are committed."""
+    log, made = follower.node.log, epoch(1, "c")
+    batches = (make_batch(log.last.index + 1, made, [entry(Noop())] * count, log.chain),) if count else ()
+    message = Append(epoch=made, prev=log.last, batches=batches, commit=log.last.index, published=0, nonce=1)
+    follower.hear(from_peer("c", message))
+
+
+def readies(server):
+    found = [message for message in server.to_broker if isinstance(message, Ready)]
+    server.to_broker.clear()
+    return found
+
+
+@pytest.fixture
+def busy():
+    """A follower in a run of APPENDs."""
+    server = Server("a", VOTERS, rank=1)
+    for _ in range(2 * DEFAULTS.busy_after):
+        server.time.now += BRIEF
+        append(server)
+    return server
+
+
+def test_busy_follower_stores_and_acknowledges_at_once_and_applies_a_moment_later(busy):
+    node = busy.node
+    assert busy.said(Ack)[-1][1].match == node.log.durable == node.log.last.index
+    assert node.chat.applied < node.replica.commit
+    assert node.deadline() <= busy.time.now + PAUSE
+    busy.time.now = node.deadline()
+    busy.turn()
+    assert node.chat.applied == node.replica.commit
+
+
+def test_busy_follower_applies_at_once_for_a_read(busy):
+    busy.work(-1, request("users"), min_index=busy.node.replica.commit)
+    assert [(answer.code, answer.data["index"]) for answer in busy.answers()] == [("ok", busy.node.replica.commit)]
+
+
+def test_busy_follower_notices_a_broken_connection_at_once(busy):
+    busy.node.on_disconnected("r-c", busy.time.now)
+    busy.turn()
+    assert busy.node.election.calling
+
+
+def test_timers_run_however_long_a_server_is_busy(busy):
+    readies(busy)
+    for _ in range(100):
+        busy.time.now += PAUSE / 2
+        append(busy)
+    assert len(readies(busy)) >= int(50 * PAUSE / (DEFAULTS.heartbeat + PAUSE))
+
+
+def test_follower_under_light_load_applies_at_once():
+    server = Server("a", VOTERS, rank=1)
+    for _ in range(2 * DEFAULTS.busy_after):
+        server.time.now += 2 * PAUSE
+        append(server)
+        assert server.node.chat.applied == server.node.replica.commit
+
+
+def test_answers_to_many_writes_leave_before_their_publications():
+    server = Server("c", VOTERS)
+    establish(server, "a", "b")
+    server.from_broker(Open(nonce="broker"))
+    start, node = server.node.log.last.index, server.node
+    asked = [request("login", user="ana"), request("channel", channel="geral")]
+    asked += [request("publish", user="ana", channel="geral", message=text) for text in "12"]
+    items = [WorkItem(n, BrokerKey(start, n, 1), 4500, 0, read(raw)) for n, raw in enumerate(asked, 1)]
+    server.from_broker(server.frame(*items))
+    node.on_peer(from_peer("a", Ack(epoch=node.replica.epoch, match=node.log.last.index, nonce=1)), server.time.now)
+    node.flush(server.time.now)
+    effects = [e.message if isinstance(e, SendBroker) else e for e in node.take(server.time.now)]
+    assert [type(e) for e in effects if isinstance(e, Answers | Publish)] == [Answers, Publish, Publish]
+
+
+@pytest.fixture
+def idle():
+    """A follower that has heard only heartbeats for a while."""
+    server = Server("a", VOTERS, rank=1)
+    append(server)
+    for _ in range(round(DEFAULTS.idle_after / DEFAULTS.heartbeat) + 10):
+        server.time.now += DEFAULTS.heartbeat
+        append(server, 0)
+    readies(server)
+    return server
+
+
+def test_idle_follower_wakes_only_for_heartbeats_and_still_reports_to_the_broker(idle):
+    for _ in range(30):
+        assert idle.node.deadline() > idle.time.now + DEFAULTS.heartbeat
+        idle.time.now += DEFAULTS.heartbeat
+        append(idle, 0)
+    assert len(readies(idle)) == 10
+
+
+def test_idle_follower_suspects_a_silent_coordinator_in_time(idle):
+    """It must not take its own sleep for a suspension (E6)."""
+    heard, patience = idle.time.now, idle.node.election.patience
+    while not idle.node.election.calling and idle.time.now < heard + 2 * patience:
+        idle.time.now = idle.node.deadline()
+        idle.turn()
+    assert idle.time.now == pytest.approx(heard + patience)
+
+
+def test_coordinator_steps_down_in_time_after_its_quorum_was_remembered():
+    server = Server("c", VOTERS)
+    establish(server, "a", "b")
+    server.wait(DEFAULTS.quorum_timeout / 2)
+    acknowledge(server, "a")
+    server.wait(DEFAULTS.quorum_timeout * 0.9)
+    assert server.plays(Role.COORDINATOR)
+    server.wait(DEFAULTS.quorum_timeout * 0.2)
+    assert server.plays(Role.FOLLOWER)

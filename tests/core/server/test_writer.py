@@ -1,0 +1,129 @@
+"""The writes of a server: one at a time, and derived rows together after a while."""
+
+import pytest
+
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.tables import Tables
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.outbox import Identity, Outbox
+from coreto.core.consensus.peer_memory import PeerMemory
+from coreto.core.effects import Persist
+from coreto.core.lamport import Lamport
+from coreto.core.server.disk_writer import FLUSH_ALONE, Writer
+from coreto.core.settings import DEFAULTS
+from coreto.simulator.disk import Disk
+from coreto.texts import Catalogue
+from coreto.wire.log import Noop
+from coreto.wire.peer import Ack
+from tests.support.machines import config_of, entry, epoch
+
+MANY, LONGEST = DEFAULTS.flush_entries, DEFAULTS.flush_after
+
+
+class Desk:
+    """A writer, with its writes."""
+
+    def __init__(self, *, is_streamed=False):
+        disk = Disk("a", "r-a", "c1", config_of("a"))
+        identity, lamport, clock = Identity("a", "r-a", "c1", 1), Lamport(), ApplicationClock(0.0)
+        self.outbox = Outbox(identity, lamport, clock)
+        self.chat = Chat(Tables(disk, 0, 0))
+        log = MachineLog(disk, config_of("a"))
+        context = Context(identity, DEFAULTS, Catalogue("en"), log, lamport, clock, self.outbox)
+        self.writer = Writer(context, self.chat, PeerMemory(()), is_streamed=is_streamed)
+
+    def apply(self, count=1):
+        """Apply this many entries, each of which changes a row."""
+        for _ in range(count):
+            self.chat.apply(self.chat.applied + 1, entry(Noop()))
+            self.chat.tables.put("messages", ("geral", self.chat.applied), (self.chat.applied,))
+
+    def write(self, now, *, dirty=False):
+        """Return the requested write, if there is one."""
+        if dirty:
+            self.outbox.remember("rank", (1,))
+        self.writer.write(now, self.chat.applied, self.chat.applied)
+        found = [effect for effect in self.outbox.take(now) if isinstance(effect, Persist)]
+        return found[0] if found else None
+
+
+@pytest.fixture
+def desk():
+    return Desk()
+
+
+def test_small_batch_of_derived_rows_is_not_written_immediately(desk):
+    desk.apply()
+    assert desk.write(0.0) is None
+    persist = desk.write(0.5, dirty=True)
+    assert persist.tables == ()
+    assert dict(persist.meta) == {"rank": (1,)}, "commit and published may lag"
+
+
+def test_many_derived_rows_are_written_with_the_next_disk_write(desk):
+    desk.apply(MANY)
+    assert desk.write(0.0) is None
+    persist = desk.write(0.0, dirty=True)
+    assert len(persist.tables) == MANY
+    assert dict(persist.meta) == {
+        "rank": (1,),
+        "checkpoint": (MANY, desk.chat.digest),
+        "commit": (MANY,),
+        "published": (MANY,),
+    }
+
+
+def test_large_number_of_derived_rows_is_written_to_disk_immediately(desk):
+    desk.apply(MANY * FLUSH_ALONE)
+    assert len(desk.write(0.0).tables) == MANY * FLUSH_ALONE
+
+
+def test_derived_rows_are_written_to_disk_after_the_maximum_delay(desk):
+    desk.apply()
+    assert desk.write(5.0) is None
+    assert desk.writer.deadline() == 5.0 + LONGEST
+    desk.apply()
+    assert desk.write(5.0 + LONGEST / 2) is None
+    assert len(desk.write(5.0 + LONGEST).tables) == 2
+
+
+def test_wait_before_writing_derived_rows_restarts_after_each_write(desk):
+    desk.apply()
+    desk.write(0.0)
+    persist = desk.write(LONGEST)
+    desk.apply()
+    assert desk.write(LONGEST) is None
+    assert desk.writer.deadline() == float("inf"), "the disk is busy"
+    desk.writer.persisted(persist.number)
+    assert desk.write(LONGEST * 1.5) is None
+    assert desk.writer.deadline() == LONGEST * 2
+    assert desk.write(LONGEST * 2) is not None
+
+
+def test_entries_from_a_stream_are_written_to_disk_earlier_if_a_message_waits_for_them():
+    desk = Desk(is_streamed=True)
+    assert desk.write(0.0, dirty=True) is None
+    assert desk.writer.deadline() == LONGEST
+    desk.outbox.send_after_persist("r-b", Ack(epoch=epoch(1), match=1, nonce=1))
+    first = desk.write(0.1)
+    assert dict(first.meta)["rank"] == (1,)
+    desk.outbox.close_turn(dirty=False)
+    desk.writer.persisted(first.number)
+    assert desk.write(0.2, dirty=True) is None
+    assert desk.write(0.2 + LONGEST) is not None
+
+
+def test_only_one_disk_write_runs_at_a_time(desk):
+    first = desk.write(0.0, dirty=True)
+    assert desk.write(0.0, dirty=True) is None
+    desk.writer.persisted(first.number)
+    assert desk.write(0.0) is not None
+
+
+def test_disk_write_advances_the_checkpoint_even_if_it_contains_no_derived_rows(desk):
+    desk.chat.apply(1, entry(Noop()))
+    assert desk.write(LONGEST) is None
+    assert dict(desk.write(0.0, dirty=True).meta)["checkpoint"] == (1, 0)
+    assert desk.writer.deadline() == float("inf")

@@ -1,0 +1,45 @@
+"""Which address a room is given while a laptop's networks come and go."""
+
+import pytest
+
+from coreto.net.advertised_address import RoomAddress
+from tests.support.addresses import pretend_addresses
+
+WIFI, LEASE, CABLE, VPN, BRIDGE = "10.0.0.5", "10.0.0.99", "192.168.1.4", "10.8.0.6", "172.17.0.1"
+INTERFACES = {WIFI: "wlan0", LEASE: "wlan0", CABLE: "eth0", VPN: "tun0", BRIDGE: "docker0"}
+
+STORIES = {
+    "new lease beside a VPN": ("", [([VPN, WIFI], WIFI), ([VPN], ""), ([VPN, LEASE], LEASE)]),
+    "sleep beside a container bridge": ("", [([WIFI, BRIDGE], WIFI), ([BRIDGE], ""), ([WIFI, BRIDGE], WIFI)]),
+    "second card stands in": ("", [([WIFI, CABLE], WIFI), ([CABLE], CABLE), ([CABLE], CABLE), ([CABLE, WIFI], WIFI)]),
+    "second card, then a new lease": ("", [([WIFI, CABLE], WIFI), ([CABLE], CABLE), ([CABLE, LEASE], LEASE)]),
+    "network that came later": ("", [([WIFI], WIFI), ([CABLE, WIFI], WIFI), ([CABLE], CABLE), ([CABLE, LEASE], LEASE)]),
+    "new lease is final": ("", [([WIFI], WIFI), ([LEASE], LEASE), ([CABLE, LEASE], LEASE)]),
+    "start before the network": ("", [([BRIDGE], BRIDGE), ([WIFI, BRIDGE], WIFI)]),
+    "chosen VPN": (VPN, [([WIFI, VPN], VPN), ([WIFI], WIFI), ([WIFI, VPN], VPN)]),
+}
+"""The chosen address; then the addresses at each moment, with the one that the room should get."""
+
+
+@pytest.fixture
+def hosts(monkeypatch):
+    present = []
+    pretend_addresses(monkeypatch, lambda: {host: INTERFACES[host] for host in present})
+    return present
+
+
+@pytest.mark.parametrize(("chosen", "moments"), STORIES.values(), ids=STORIES)
+def test_address_returns_to_the_network_of_the_room(hosts, chosen, moments):
+    hosts[:] = moments[0][0]
+    address = RoomAddress(chosen)
+    for hosts[:], expected in moments:
+        assert address.current() == expected, hosts
+
+
+def test_network_that_was_left_out_never_stands_in(hosts):
+    hosts[:] = [WIFI, CABLE]
+    address = RoomAddress(WIFI, has_stand_ins=False)
+    hosts[:] = [CABLE]
+    assert address.current() == ""
+    hosts[:] = [CABLE, LEASE]
+    assert address.current() == LEASE

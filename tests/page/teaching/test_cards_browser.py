@@ -1,0 +1,56 @@
+"""Each lesson from its first card to its sheet, in a real browser, on a real cluster, with a class that never rests."""
+
+from types import SimpleNamespace
+
+import pytest
+from playwright.sync_api import expect
+
+from coreto.teaching.learning_path import steps
+from tests.support.browser import accessibility_problems
+from tests.support.classroom import PROJECTOR, taught_cluster, windows
+from tests.support.lesson_cards import LESSONS, Run, give_lesson, look_at
+from tests.support.lesson_room import lesson_room
+from tests.support.students import noisy_class
+
+pytestmark = pytest.mark.timeout(600)
+
+
+def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_of_the_journal():
+    run = Run(SimpleNamespace(voters=["s1", "s2", "s3"], learners=[], journal=None))
+    cards = {(name, number): card for name, lesson in LESSONS.items() for number, card in enumerate(lesson.cards)}
+    assert {place for place, card in cards.items() if card.lens != "learn"} <= set(run.pictures()) <= set(cards)
+    assert {place for place, card in cards.items() if card.facts} == set(run.truths())
+    assert [card.action for card in cards.values() if card.action and not card.facts] == [("/show lamport on",)]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", LESSONS)
+def test_each_card_keeps_its_picture_while_twenty_students_chat_and_vote(name, browser, tmp_path):
+    with lesson_room(tmp_path) as room, noisy_class(room.phones) as students, windows(browser) as window:
+        give_lesson(name, room, window(room.cluster.address, PROJECTOR), students)
+
+
+def test_page_has_the_path_of_the_terminal_and_a_lesson_ends_while_its_last_request_is_unanswered(browser):
+    with taught_cluster() as (cluster, _address), windows(browser) as window:
+        prof = window(cluster.address, PROJECTOR)
+        page = prof.page
+        page.click("[data-tab=learn]")
+        path = page.locator("[data-lesson], [data-step]")
+        expect(path).to_have_count(len(steps("en")))
+        names = path.evaluate_all("(all) => all.map(({ dataset }) => dataset.lesson ?? dataset.step)")
+        assert names == [step.name for step in steps("en")]
+        expect(page.locator("[data-lesson]").last).to_be_in_viewport(ratio=1)
+        assert accessibility_problems(page) == []
+        look_at(prof, "path")
+        # The card comes through the stream, and the answer to its request is held back, as on a busy machine.
+        page.evaluate("""() => {
+            const { link } = coreto.app;
+            const post = link.post.bind(link);
+            const released = new Promise((release) => (globalThis.release = release));
+            link.post = async (path, data) =>
+                (await Promise.all([post(path, data), path === "present" && released]))[0];
+        }""")
+        page.click("[data-lesson=bully] button.primary")
+        prof.tap("End the lesson")
+        page.evaluate("release()")
+        expect(page.locator("[data-lesson]")).to_have_count(len(LESSONS))

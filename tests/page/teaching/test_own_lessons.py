@@ -1,0 +1,238 @@
+"""A teacher's own lesson as a file: what is understood, and how a mistake is named."""
+
+import json
+import re
+import textwrap
+
+import pytest
+
+from coreto.page.teaching import own_lessons
+from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, cast_card, obstacles, vacant_roles
+from coreto.page.teaching.own_lessons import LessonError, OwnLessons, read_own
+from coreto.teaching.lesson_file import plans, read_plan
+from coreto.teaching.lesson_roles import USUAL_CAST
+from coreto.teaching.manual import documents
+from coreto.texts.user_text import UnreadableError
+from tests.support.program import run
+
+PAGES = documents()
+
+
+def example(language):
+    """Return the lesson that the manual shows."""
+    found = re.search(
+        r"(?m)^    <!-- lesson format.*\n(?:(?:    .*)?\n)+", PAGES[f"{language}/lessons/README.md"].decode()
+    )
+    assert found
+    return textwrap.dedent(found[0])
+
+
+PLAN = example("pt")
+
+
+def read(tmp_path, content):
+    (file := tmp_path / "aula.md").write_bytes(content if isinstance(content, bytes) else content.encode())
+    return read_own(file).lesson
+
+
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_example_of_the_manual_is_a_lesson(tmp_path, language):
+    first, second = read(tmp_path, example(language)).cards
+    assert (first.answer, first.action[0], first.lens, second.action) == (
+        0,
+        "/kill {follower}",
+        "log",
+        ("/restart {down}",),
+    )
+
+
+@pytest.mark.parametrize("path", [path for path in PAGES if re.fullmatch(r"../lessons/(?!README).+\.md", path)])
+def test_each_of_our_plans_is_a_valid_own_lesson(tmp_path, path):
+    assert read(tmp_path, PAGES[path]) == read_plan("aula.md", PAGES[path].decode()).lesson
+
+
+SAVED = {
+    "notepad": ("\ufeff" + PLAN.replace("\n", "\r\n").rstrip()).encode(),
+    "ansi": PLAN.replace("\n", "\r\n").encode("cp1252"),
+    "unicode": PLAN.replace("\n", "\r\n").encode("utf-16"),
+    "spaces at the ends": PLAN.replace("\n", "  \n"),
+    "no empty lines": re.sub(r"\n\n(?!Qualquer)", "\n", PLAN),
+    "indented": textwrap.indent(PLAN, "    "),
+    "tab before a remark": PLAN.replace("}    ", "}\t"),
+    "hard spaces": PLAN.replace("### ", "###\u00a0"),
+    "other signs": PLAN.replace("- A:", "* a)").replace("- B:", "• B.").replace(" · Log.**", " - log**."),
+    "questions with dashes": PLAN.replace("1. **", "- **"),
+    "questions without bold": PLAN.replace("1. **", "1) ").replace("?**", "?"),
+    "questions with neither": PLAN.replace("1. **", "• ").replace("?**", "?"),
+    "questions as paragraphs": PLAN.replace("1. **", "**"),
+    "check in other letters": PLAN.replace("A: stored", "a) Stored"),
+}
+
+
+@pytest.mark.parametrize("how", SAVED)
+def test_file_as_people_save_it_reads_like_a_clean_one(tmp_path, how):
+    assert read(tmp_path, SAVED[how]) == read_plan("aula.md", PLAN).lesson
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "line", "cause"),
+    [
+        ("format 2", "format 3", 1, "use a newer Coreto"),
+        ("# Um seguidor", "Um seguidor", 2, "begins with its title"),
+        ("/kill {follower}", "/kill {seguidor}", 12, "there is no role seguidor"),
+        ("Dois.", "{#minority}", 35, "only on a card"),
+        ("A: stored", "A: kept", 17, "a line of a check is"),
+        ("A: stored", "A: disks {majority}", 17, "a line of a check is"),
+        ("A: stored", "B: stored", 17, "no line of the check begins with it"),
+        ("B: refused", "C: refused", 18, "no choice C"),
+        ("- B:", "- C:", 9, "in this order"),
+        ("- B: Não", "", 8, "at least two choices"),
+        ("/kill {follower}", "/kil s1", 12, "/kill"),
+        ("/kill {follower}", "/quit", 12, "cannot use /quit"),
+        ("> ainda", "ainda", 13, "begins with `> `"),
+        ("> ainda tem", "> " + "a" * 200, 13, "200 characters"),
+        ("Resposta A", "Resposta C", 21, "no choice C"),
+        ("Resposta A · ", "", 21, "name the right one"),
+        ("A · Log", "A · Lgo", 21, "the lenses are"),
+        ("**Log.** Ele", "Ele", 25, "ends with its lens"),
+        ("### Ele volta.", "Ele volta.", 31, "no line with `### `"),
+        ("### O {follower} morre", "## O {follower} morre", 21, "no line with `### `"),
+        ("/restart {down}\n```", "/restart {down}", 27, "never closed"),
+        ("```\n> /restart {down}\n```", "> /restart {down}", 27, "between two lines"),
+        ("```\n> /restart {down}", "```sandbox\nheal", 28, "have a sandbox"),
+        (
+            "```\n> /restart {down}\n```\n\n**Log",
+            "```sandbox\ndeliver ana bia\n```\n\n**Lamport",
+            28,
+            "no such message",
+        ),
+        ("```\n> /restart {down}\n```\n\n**Log", "```sandbox\nsend ana ana\n```\n\n**Lamport", 28, "the moves are"),
+        ("```\n> /restart {down}\n```\n\n**Log", "```sandbox\nkill s4\n```\n\n**Bully", 28, "the moves are"),
+        ("```\n> /restart {down}", "```script\nfigure-9 1", 28, "there is no script figure-9"),
+        ("```\n> /restart {down}", "```script\nfigure-8 7", 28, "has 6 chapters"),
+    ],
+)
+def test_mistake_is_named_with_its_file_and_line(tmp_path, old, new, line, cause):
+    assert old in PLAN
+    with pytest.raises(LessonError, match=rf"^aula\.md, line {line}: .*{re.escape(cause)}"):
+        read(tmp_path, PLAN.replace(old, new))
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (b"", "title"),
+        (b"PK\x03\x04", "is a document"),
+        (b"#" * 100_001, "more than"),
+        ("# é\n".encode() + b"\xff", "UTF-8"),
+    ],
+    ids=["empty", "word", "large", "damaged"],
+)
+def test_file_that_is_no_lesson_is_refused_with_its_cause(tmp_path, content, cause):
+    with pytest.raises(LessonError, match=cause):
+        read(tmp_path, content)
+
+
+def test_folder_lists_good_lessons_beside_the_mistakes_and_a_bad_upload_replaces_nothing(tmp_path, monkeypatch):
+    own = OwnLessons(tmp_path / "lessons")
+    assert own.read() == ([], [])
+    names = [own.add(name, PLAN.encode()) for name in ("aula10.md.txt", "../../aula2.md", "aula2.MD")]
+    assert names == ["aula10.md", "aula2.md", "aula2.md"]
+    with pytest.raises(LessonError, match=r"aula2\.md, line 1"):
+        own.add("aula2.md", b"nothing")
+    for name in ("broken.txt", "~$aula2.md", "notes.pdf"):
+        (own.folder / name).write_text("nothing")
+    found, problems = own.read()
+    assert [plan.lesson.name for plan in found] == ["aula2.md", "aula10.md"]
+    assert [problem.partition(":")[0] for problem in problems] == ["broken.txt, line 1"]
+    monkeypatch.setattr(own_lessons, "FILES_MAX", 3)
+    with pytest.raises(LessonError, match="lists 3 lessons"):
+        own.add("more.md", PLAN.encode())
+
+
+def test_learn_prints_the_cards_of_a_file_or_its_mistake(tmp_path):
+    (file := tmp_path / "aula.md").write_text(PLAN.replace("Sim", "Sim\x1b[2J"), "utf-8")
+    shown = run("learn", file, "--lang", "en").stdout
+    assert "✓ A: Sim" in shown
+    assert "\x1b" not in shown
+    assert json.loads(run("learn", file, "--json").stdout)["cards"][1]["action"] == ["/restart {down}"]
+    file.write_text(PLAN.replace("Resposta A", "Resposta E"), "utf-8")
+    finished = run("learn", file, "--lang", "pt")
+    assert (finished.returncode, finished.stderr.strip()) == (2, "aula.md, linha 21: o cartão não tem a alternativa E")
+
+
+@pytest.mark.parametrize("start", ["", "- ", "1. ", "- **a?** ", "a) ", "#### ", "| ", "> ", "<!-- "])
+def test_line_added_anywhere_is_shown_to_the_class_or_listed_as_a_note_or_refused(start):
+    lines, accepted = PLAN.split("\n"), 0
+    for place in range(1, len(lines) + 1):
+        try:
+            plan = read_plan("aula.md", "\n".join([*lines[:place], f"{start}xyzzy", *lines[place:]]))
+        except UnreadableError:
+            continue
+        accepted += 1
+        assert "xyzzy" in repr((plan.lesson, plan.notes)), place
+    assert accepted
+
+
+def with_line(line):
+    return read_plan("aula.md", PLAN.replace("/kill {follower}", line))
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("/kill s4", "has no s4"),
+        ("/skew {coordinator},s4 +1s", "has no s4"),
+        ("/partition {coordinator} | s4", "has no s4"),
+        ("/heal s1 s4", "has no s4"),
+        ("/promote s4", "has no s4"),
+        ("/skew {follower} soon", "soon"),
+        ("/partition {coordinator} | {voters}", "in both groups"),
+    ],
+)
+def test_line_that_the_cluster_would_refuse_is_named_before_the_start(line, cause):
+    (found,) = obstacles(with_line(line), USUAL_PROGRAMS, 3)
+    assert re.match(f"line 12: .*{cause}", found)
+
+
+@pytest.mark.parametrize("line", ["/kill lab-02", "/kill coordinator", "/restart all", "/drop clients broker 5%"])
+def test_line_that_the_cluster_accepts_is_no_obstacle(line):
+    assert obstacles(with_line(line), (*USUAL_PROGRAMS, "lab-02"), 3) == []
+
+
+def test_roles_in_a_file_without_a_format_get_the_missing_line_as_advice():
+    plan = read_plan("aula.md", PLAN.partition("\n")[2])
+    assert "lesson format 2" in obstacles(plan, USUAL_PROGRAMS, 3)[0]
+
+
+def test_our_lessons_fit_any_three_voters_and_those_without_faults_fit_one():
+    ours = plans(PAGES, "en")
+    assert [obstacles(plan, ("a", "b", "c"), 3) for plan in ours] == [[]] * 8
+    alone = [plan.lesson.name for plan in ours if not obstacles(plan, ("a",), 1)]
+    assert alone == ["two-coordinators", "vector-clocks", "own-client"]
+
+
+@pytest.mark.parametrize(
+    ("line", "typed"),
+    [
+        ("/kill {majority}", ["/kill s2", "/kill s3"]),
+        ("/adiantar { Followers } +5s", ["/adiantar s1,s2 +5s"]),
+        ("/partition {voters}", ["/partition s1 | s2 | s3"]),
+        ("/drop {coordinator} {voters} 9%", ["/drop s3 s1 9%", "/drop s3 s2 9%"]),
+        ("/restart {down}", []),
+        ("{#voters}: {voters}, `{code}`", ["3: s1, s2 and s3, `{code}`"]),
+    ],
+)
+def test_roles_in_an_action_become_names(line, typed):
+    card = with_line(line).lesson.cards[0]
+    assert list(cast_card(card, USUAL_CAST).action[:-1]) == typed
+    assert vacant_roles(card, USUAL_CAST) == []
+
+
+def test_learn_refuses_a_server_that_the_cluster_lacks_and_lists_the_notes(tmp_path, call):
+    (file := tmp_path / "aula.md").write_text(PLAN, "utf-8")
+    assert "line 23: Qualquer outro" in call("learn", file, "--data", tmp_path, "--lang", "en").stdout
+    file.write_text(PLAN.replace("/kill {follower}", "/kill s4"), "utf-8")
+    finished = call("learn", file, "--data", tmp_path, "--lang", "en")
+    assert finished.returncode == 2
+    assert "aula.md, line 12: the cluster has no s4" in finished.stderr

@@ -1,0 +1,99 @@
+"""Lessons on the page: the browser sends all moves so far with each request."""
+
+import json
+
+import pytest
+
+from coreto.page.teaching import protocol_scripts
+from coreto.page.teaching.protocol_scripts import END, MOVES_MAX, NEXT, Asked, ProtocolScripts, answer
+from coreto.simulator.script_player import read_lessons
+
+KNOWN = {lesson.name: lesson for lesson in read_lessons() if lesson.is_lesson}
+NAME = "late-short-append"
+
+
+def ask(*moves, **more):
+    return answer(KNOWN, json.dumps({"lang": "en", "lesson": NAME, "moves": moves, **more}).encode())
+
+
+def test_every_lesson_is_listed_in_the_language_of_the_browser():
+    listed = answer(KNOWN, b'{"lang": "pt"}')["lessons"]
+    assert [entry["name"] for entry in listed] == list(KNOWN)
+    assert listed[0]["title"] == KNOWN[listed[0]["name"]].title.pt
+
+
+def test_browser_receives_only_the_steps_that_it_does_not_have_yet():
+    three = ask(NEXT, NEXT, NEXT)
+    assert (len(three["steps"]), three["place"]) == (3, 3)
+    assert ask(NEXT, NEXT, NEXT, known=2)["steps"] == three["steps"][2:]
+
+
+def test_lesson_continues_after_the_player_chooses_the_message_to_deliver():
+    *_, before = ask(NEXT, NEXT, NEXT)["steps"]
+    chosen = before["messages"][-1]
+    move = f"deliver {chosen['source']} {chosen['target']} {chosen['kind']} 1"
+    after = ask(NEXT, NEXT, NEXT, move)["steps"][-1]
+    assert after["command"] == move
+    assert len(after["messages"]) != len(before["messages"]) or after["shown"]
+
+
+def test_lesson_ends_with_a_violation_if_its_protocol_rule_is_removed():
+    assert ask(END)["steps"][-1]["broken"] == ""
+    assert ask(END, lacks_rule=True)["steps"][-1]["broken"]
+
+
+@pytest.mark.parametrize(
+    "raw",
+    [
+        b"{",
+        b'{"lang": "xx"}',
+        b'{"lang": "en", "lesson": "none"}',
+        json.dumps({"lang": "en", "lesson": NAME, "moves": ["jump"]}).encode(),
+        json.dumps({"lang": "en", "lesson": NAME, "moves": [NEXT] * (MOVES_MAX + 1)}).encode(),
+    ],
+)
+def test_invalid_request_gets_an_error(raw):
+    assert answer(KNOWN, raw)["error"]
+
+
+def test_step_that_takes_too_long_is_stopped_and_the_next_one_succeeds(monkeypatch):
+    asked = Asked("en", NAME, (NEXT,))
+    playing = ProtocolScripts()
+    try:
+        with monkeypatch.context() as patched:
+            patched.setattr(protocol_scripts, "ANSWER_SECONDS", 0.001)
+            endless = Asked("en", NAME, (NEXT, *["run 60"] * 900))
+            assert "too long" in json.loads(playing.ask(endless))["error"]
+        assert len(json.loads(playing.ask(asked))["steps"]) == 1
+    finally:
+        playing.close()
+
+
+def figure_8(*moves, **more):
+    return answer(KNOWN, json.dumps({"lang": "en", "lesson": "figure-8", "moves": moves, **more}).encode())
+
+
+@pytest.mark.parametrize(("lacks_rule", "commit", "says"), [(False, 1, "does not commit"), (True, 3, "and commits it")])
+def test_text_of_figure_8_agrees_with_the_commit_index(lacks_rule, commit, says):
+    (chapter,) = [chapter for chapter in figure_8(NEXT)["chapters"] if "4 of 5" in chapter["title"]]
+    played = figure_8(*[NEXT] * chapter["end"], lacks_rule=lacks_rule)
+    assert played["steps"][-1]["servers"][0]["commit"] == commit
+    assert says in played["story"]
+
+
+def test_figure_8_ends_with_what_was_lost_and_why():
+    assert "That is legal" in figure_8(END)["story"]
+    without = figure_8(END, lacks_rule=True)["story"]
+    assert "s1 had committed x" in without
+    assert "legal" not in without
+
+
+def test_text_of_a_lesson_is_left_out_after_a_move_of_the_player():
+    assert ask(NEXT, NEXT)["story"]
+    assert ask(NEXT, NEXT, "crash s1")["story"] == ""
+    assert not any(step["story"] for step in ask(NEXT, NEXT, "tick 0.01", NEXT, NEXT, NEXT)["steps"][2:])
+
+
+def test_text_for_the_run_with_the_rule_is_left_out_where_the_run_without_it_differs():
+    assert ask(NEXT, lacks_rule=True)["story"] == ask(NEXT)["story"] != ""
+    assert ask(END, lacks_rule=True)["story"] == ""

@@ -1,0 +1,33 @@
+"""Scenarios that run for the page, each in its own process."""
+
+import math
+
+import pytest
+
+from coreto.journal.event import Event
+from coreto.journal.events import Explained
+from coreto.page.teaching.scenarios import ScenarioProcess, guide
+from tests.support.waiting import wait_until
+
+
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_every_question_of_the_guide_has_an_answer(language):
+    tour, *scenarios = guide(language)
+    assert tour["name"] == "tour"
+    assert [entry["name"] for entry in scenarios if len(entry["answers"]) != len(entry["questions"])] == []
+
+
+def test_scenario_on_the_page_shows_its_cluster_and_then_the_verdict(tmp_path):
+    scenario = ScenarioProcess("first-election", "en", tmp_path)
+    try:
+        found: list[Event] = []
+
+        def is_judged():
+            scenario.feed.collect()
+            found[:] = scenario.feed.events(0.0, math.inf)
+            return any(isinstance(event, Explained) and event.verdict for event in found)
+
+        wait_until(is_judged, "a verdict", 120)
+        assert {"role_changed", "explained"} <= {event.__struct_config__.tag for event in found}
+    finally:
+        scenario.stop()

@@ -1,0 +1,116 @@
+"""What browsers get of a running cluster, at their own speed, and what is kept of the past."""
+
+import itertools
+import json
+import tracemalloc
+
+from msgspec.structs import replace
+
+from coreto.journal.election_events import RoleChanged
+from coreto.page.timeline.feed import BEHIND_MAX, PAGE_FRAMES, RECENT, Feed
+from coreto.page.timeline.frames import Frame, Sample, Way, tell
+from coreto.page.timeline.message_archive import MessageArchive
+from tests.support.journals import BEGUN, sent
+
+
+def frame(number, *told):
+    return Frame(number, BEGUN + number / 10, [Way("s1", "s2", "append", 1)], {}, {}, list(told))
+
+
+def decided(epoch):
+    return tell(RoleChanged(role="server", lane="s1", name="s1", state="coordinator", epoch=epoch, reason=""))
+
+
+def numbers(lines):
+    """Return the numbers of all frames up to the newest."""
+    return [json.loads(line)["number"] for part in iter(lines.__next__, b"") for line in part.splitlines()]
+
+
+def test_slow_browser_misses_only_old_frames_without_events():
+    feed = Feed()
+    feed.add(frame(1))
+    lines = feed.read()
+    assert numbers(lines) == [1]
+    for number in range(2, 102):
+        feed.add(frame(number, *([decided(1)] if number == 50 else [])))
+    assert numbers(lines) == [50, *range(102 - BEHIND_MAX, 102)]
+
+
+def test_old_frames_without_events_are_sent_only_to_the_teacher():
+    feed, last = Feed(), RECENT + 5 * PAGE_FRAMES
+    for number in range(1, last + 1):
+        feed.add(frame(number, *([decided(1)] if number == 50 else [])))
+    assert numbers(feed.read(has_all=True)) == [*range(1, last + 1)]
+    assert numbers(feed.read()) == [50, *range(last - RECENT + 1, last + 1)]
+
+
+def test_older_frames_are_compressed():
+    feed, ways = Feed(), [Way(f"s{one}", f"s{two}", "append", 100) for one in range(1, 5) for two in range(1, 5)]
+    numbers = itertools.count(1)
+
+    def add(count):
+        for number in itertools.islice(numbers, count):
+            samples = [Sample(BEGUN + number / 10, number, number, number + 9)]
+            feed.add(Frame(number, BEGUN + number / 10, [replace(way, samples=samples) for way in ways], {}, {}, []))
+        return tracemalloc.get_traced_memory()[0]
+
+    tracemalloc.start()
+    try:
+        recent = add(RECENT)
+        assert add(10 * PAGE_FRAMES) < 1.5 * recent
+    finally:
+        tracemalloc.stop()
+
+
+def test_new_browser_gets_the_latest_event_about_each_role_from_before_its_first_frame(monkeypatch):
+    """Later events would make the past on the page false."""
+    monkeypatch.setattr("coreto.page.timeline.feed.PAGES_MAX", 2)
+    feed, decisions = Feed(), {1: 1, 2: 2, 150: 3}
+    for number in range(1, RECENT + 2 * PAGE_FRAMES + 1):
+        feed.add(frame(number, *([decided(decisions[number])] if number in decisions else [])))
+    assert feed.standing() == []
+    for number in range(PAGE_FRAMES):
+        feed.add(frame(RECENT + 2 * PAGE_FRAMES + 1 + number))
+    assert [told.event["epoch"] for told in feed.standing()] == [2]
+    assert min(numbers(feed.read())) == 150
+
+
+# Messages on disk.
+
+
+def messages(first, last):
+    return [sent("s1", "s2", "append", f"m{number}", number) for number in range(first, last)]
+
+
+def test_messages_from_a_given_period_are_read_from_disk(tmp_path):
+    past = MessageArchive(tmp_path)
+    past.add(messages(0, 10))
+    past.add(messages(10, 20))
+    assert list(past.read(BEGUN + 8, BEGUN + 11)) == messages(8, 12)
+    assert list(past.read(BEGUN + 50, BEGUN + 60)) == []
+    past.close()
+
+
+def test_small_frames_are_stored_together_in_one_block(tmp_path):
+    past = MessageArchive(tmp_path)
+    for second in range(1000):
+        past.add(messages(second, second + 1))
+    assert len(past._blocks) < 10
+    assert list(past.read(BEGUN + 500, BEGUN + 502)) == messages(500, 503)
+    past.close()
+
+
+def test_oldest_messages_are_dropped_when_the_files_are_full(tmp_path):
+    past = MessageArchive(tmp_path, most=1000)
+    for second in range(100):
+        past.add(messages(second, second + 1))
+    kept = list(past.read(0, BEGUN + 100))
+    assert 5 <= len(kept) <= 30
+    assert kept == messages(100 - len(kept), 100)
+    past.close()
+
+
+def test_old_messages_are_not_kept_if_their_folder_is_missing(tmp_path):
+    past = MessageArchive(tmp_path / "none")
+    past.add(messages(0, 10))
+    assert list(past.read(0, BEGUN + 100)) == []

@@ -1,0 +1,56 @@
+"""The files of the page: small, and complete without a network."""
+
+import re
+
+import pytest
+
+from coreto.page.web.bundle import JOINED, joined
+from coreto.page.web.static_files import FILES, loaded_by, read_file, text_of
+from scripts.measuring.interface.page import PAGE, PAGE_KB, PHONE, PHONE_KB, packed
+
+
+def test_page_is_small_enough_for_a_slow_network():
+    assert packed(PAGE) <= PAGE_KB
+    assert packed(PHONE) <= PHONE_KB
+
+
+def test_every_file_is_loaded_by_a_page_and_is_served():
+    names = {file.relative_to(FILES).as_posix() for file in FILES.rglob("*.*")}
+    only_types = {name for name in names if name.endswith(("ts", "types.js"))}
+    assert names - only_types - {"licences.txt"} == {*PAGE, *PHONE, "grading.js"}
+    assert all(read_file(name) for name in {*PAGE, *PHONE})
+
+
+def test_modules_that_compute_import_nothing_that_draws():
+    for file in FILES.glob("model/*.js"):
+        assert {name.partition("/")[0] for name in loaded_by(f"model/{file.name}")} == {"model"}
+
+
+def test_phone_loads_nothing_of_the_frame_and_its_lenses():
+    assert {name.rpartition("/")[0] for name in PHONE} == {"", "base", "cards", "chat", "texts"}
+    assert {name for name in PHONE if name.startswith("texts/")} == {
+        f"texts/{one}.js" for one in ("ballot", "catalogue", "chat", "names")
+    }
+
+
+def test_each_page_asks_for_one_script_and_one_style_sheet_that_need_no_other_file():
+    pages = text_of("index.html") + text_of("phone.html")
+    assert sorted(re.findall(r'files/(\S+\.(?:js|css))"', pages)) == sorted(JOINED)
+    for name in JOINED:
+        assert not re.search(r"^@?import\b|</script|<!--", joined(name), re.MULTILINE)  # the last two end an export
+
+
+@pytest.mark.parametrize(
+    ("other", "problem"),
+    [
+        ("export let count = 0;", "other.js cannot be joined with the other modules: export let"),
+        ('import * as all from "./more.js";', "other.js cannot be joined"),
+        ('import "./main.js";', "main.js → other.js → main.js"),
+    ],
+)
+def test_module_that_would_behave_differently_when_joined_is_refused(monkeypatch, tmp_path, other, problem):
+    (tmp_path / "main.js").write_text('import { count } from "./other.js";')
+    (tmp_path / "other.js").write_text(other)
+    monkeypatch.setattr("coreto.page.web.static_files.FILES", tmp_path)
+    with pytest.raises(ValueError, match=problem):
+        joined("main.js")

@@ -1,0 +1,49 @@
+"""What each key of the page allows."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from coreto.launcher.control_client import ControlClient
+from coreto.page.web.access_keys import COMMANDS, RIGHTS, Keys, Right, allows
+from coreto.page.web.prompt_route import TabPrompts
+from coreto.prompt.commands import COMMANDS as TABLE
+from tests.prompt.conftest import FakeChat
+
+
+def test_only_the_three_keys_of_the_page_grant_access():
+    keys = Keys()
+    assert [keys.right_of(keys.key(right)) for right in RIGHTS] == list(RIGHTS)
+    assert keys.right_of("") is keys.right_of("é") is None
+
+
+@pytest.mark.parametrize(
+    ("right", "allowed", "refused"),
+    [("chat", "publish", "servers"), ("watch", "why", "kill"), ("teach", "kill", "quit")],
+)
+def test_access_level_includes_only_itself_and_lower_levels(right, allowed, refused):
+    assert allows(right, allowed)
+    assert allows(right, "login")
+    assert not allows(right, refused)
+
+
+def test_no_access_level_includes_a_command_that_reads_or_writes_files():
+    known = {command.name: command for command in TABLE}
+    for name in frozenset[str]().union(*COMMANDS.values()):
+        assert not any(argument.kind == "file" for argument in known[name].arguments)
+
+
+def test_command_above_the_access_level_of_a_browser_is_refused():
+    people = TabPrompts(lambda _machine: FakeChat(), ControlClient(Path("none")))
+    try:
+        asked: list[tuple[Right, str]] = [
+            ("chat", "/kill s3"),
+            ("watch", "/kill s3"),
+            ("chat", "/servers"),
+            ("teach", "/quit"),
+        ]
+        for right, line in asked:
+            assert "You cannot use" in asyncio.run(people.run("0123456789abcdef", right, line, "en", line))["error"]
+    finally:
+        people.close()

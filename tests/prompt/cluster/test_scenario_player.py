@@ -1,0 +1,61 @@
+"""A scenario in a chat."""
+
+import pytest
+
+from coreto.output.render import render
+from coreto.output.tables import table_lines
+from coreto.prompt.errors import ChatError
+from coreto.prompt.interpreter.execute import execute
+from coreto.texts import speaking
+from tests.support.journals import real
+
+
+@pytest.fixture
+def go_on(session, control, tmp_path, monkeypatch):
+    """Goes on with the lesson; returns what is shown and the commands that are typed for the person."""
+    monkeypatch.chdir(tmp_path)
+    control.happened = real("kill-3.jsonl")
+    session.refresh()
+
+    def go_on(line="/learn"):
+        shown = "\n".join(render(execute(session, line)))
+        typed = list(session.typed)
+        session.typed.clear()
+        return shown, typed
+
+    return go_on
+
+
+def test_lesson_runs_its_steps_and_then_saves_a_page_about_them(go_on, tmp_path):
+    assert "coordinator-killed" in go_on()[0]
+    assert "Watch:" in go_on("/learn coordinator-killed")[0]
+    assert go_on()[1] == ["/kill s3"]
+    assert go_on()[1] == ["/restart s3"]
+    assert "Why may the new coordinator" in go_on()[0]
+    assert "Elections prefer the log" in go_on()[0]
+    assert "lab-coordinator-killed.html" in go_on()[0]
+    page = (tmp_path / "lab-coordinator-killed.html").read_text("utf-8")
+    for text in ("<svg", "/kill s3", "PNG", "Why may the new coordinator", "Elections prefer the log"):
+        assert text in page
+    assert "coordinator-killed" in go_on()[0], "the list again"
+
+
+def test_lesson_can_be_chosen_by_its_number(go_on):
+    assert go_on("/learn 1") == go_on("/learn coordinator-killed")
+
+
+def test_lesson_at_the_prompt_leads_to_the_page(go_on):
+    assert "Type /page and open Learn" in " ".join(go_on("/learn bully")[0].split())
+
+
+def test_unknown_lesson_is_refused(go_on):
+    with pytest.raises(ChatError, match="type /learn to see all steps"):
+        go_on("/learn nothing")
+
+
+@pytest.mark.parametrize("language", ["en", "pt"])
+def test_path_keeps_its_columns_in_a_terminal_of_80(session, language):
+    with speaking(language):
+        heading, *lines = table_lines(execute(session, "/learn"), 80)
+    titles = heading.rindex(" ") + 1
+    assert all(len(line) <= 80 and line[titles - 2 : titles] == "  " and line[titles] != " " for line in lines)

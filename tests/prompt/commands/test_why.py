@@ -1,0 +1,118 @@
+"""What is asked of the journal at the prompt, and how it is shown."""
+
+import pytest
+
+from coreto.journal.events import Announced, CallEnded, RoleChanged, RoleEnded, Sent
+from coreto.launcher.requests import Events
+from coreto.output.json_data import data_of
+from coreto.output.results import Rows
+from coreto.prompt.commands.cluster import CAUSES_TOLD, OUTCOMES_TOLD, TRACE_DEFAULT
+from coreto.prompt.errors import ChatError, UsageError
+from coreto.prompt.interpreter.execute import execute
+
+ANNOUNCED = Announced(role="server", lane="s3", name="s3", rank=3, epoch=2, time=1_700_000_000.25, clock=9)
+
+
+def test_trace_command_shows_the_last_events(session, control):
+    control.happened = [ANNOUNCED, Sent(role="server", lane="s1", peer="s2", kind="append", first=3, last=5, count=2)]
+    result = execute(session, "/trace")
+    assert isinstance(result, Rows)
+    rows = data_of(result)["rows"]
+    assert [row["what"] for row in rows] == [
+        "s3 announces itself as coordinator of epoch 2, rank 3",
+        "s1 sends to s2: append 3..5 (x2)",
+    ]
+    assert rows[0]["lamport"] == 9
+    assert rows[0]["when"].endswith(".250")
+    assert control.asked == [Events(TRACE_DEFAULT)]
+
+
+def test_long_time_without_a_coordinator_is_explained_on_one_screen(session, control):
+    vain = [
+        CallEnded(role="server", name="s3", round=1, outcome="unreached", time=10.0 + number) for number in range(500)
+    ]
+    control.happened = [
+        RoleChanged(role="server", name="s1", state="coordinator", reason="majority", epoch=1, time=1.0),
+        RoleEnded(role="cluster", name="s1", reason="killed", time=9.0),
+        *vain,
+        RoleChanged(role="server", name="s3", state="coordinator", reason="majority", epoch=2, time=600.0),
+    ]
+    result = execute(session, "/why coordinator")
+    assert isinstance(result, Rows)
+    told = [row["what"] for row in data_of(result)["rows"]]
+    assert len(told) == CAUSES_TOLD + 1 + OUTCOMES_TOLD
+    assert "s1 is down" in told[0]
+    assert told[CAUSES_TOLD] == f"… {502 - CAUSES_TOLD - OUTCOMES_TOLD} more steps are not shown"
+    assert "s3 is the coordinator in epoch 2" in told[-1]
+
+
+@pytest.mark.parametrize(
+    ("line", "asked"),
+    [
+        ("/trace 5", Events(5)),
+        ("/trace 5 messages", Events(5, traffic=True)),
+        ("/why order 7", Events(100, index=7)),
+        ("/why coordinator", Events(100)),
+        ("/why down s1", Events(100)),
+        ("/porque coordenador", Events(100)),
+        ("/porque ordem 7", Events(100, index=7)),
+    ],
+)
+def test_why_command_requests_only_the_events_it_needs(session, control, line, asked):
+    execute(session, line)
+    assert control.asked == [asked]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "/why me",
+        "/why down",
+        "/why order",
+        "/why order 0",
+        "/why order x",
+        "/why order -1",
+        "/why coordinator s1",
+    ],
+)
+def test_wrong_arguments_of_the_why_command_are_a_usage_error(session, control, line):
+    with pytest.raises(UsageError):
+        execute(session, line)
+
+
+def test_command_why_last_explains_the_latest_message_of_the_user(session, control, chat):
+    execute(session, "/login ana")
+    with pytest.raises(ChatError, match="not sent anything"):
+        execute(session, "/why last")
+    execute(session, "/publish geral oi")
+    execute(session, "/message bia oi")
+    chat.publish("bia", "geral", "oi")
+    execute(session, "/why last")
+    assert control.asked == [Events(100, index=3)]
+
+
+def test_why_command_finds_a_displayed_message_by_its_text(session, control, chat):
+    execute(session, "/login ana")
+    execute(session, "/join geral")
+    chat.publish("bia", "geral", "Reunião às 10")
+    session.take_received()
+    execute(session, '/why "reuniao"')
+    assert control.asked == [Events(100, index=2)]
+
+
+def test_error_for_an_unknown_role_lists_the_existing_ones(session, control):
+    with pytest.raises(ChatError, match="s1, s2, s3"):
+        execute(session, "/why down s9")
+
+
+def test_why_command_suggests_the_journal_flag_if_an_entry_has_no_recorded_messages(session, control):
+    result = execute(session, "/why order 7")
+    assert isinstance(result, Rows)
+    assert "--journal" in result.title
+
+
+def test_why_command_gives_a_clear_error_if_the_journal_cannot_be_read(session):
+    session.control = None
+    for line in ("/why coordinator", "/trace"):
+        with pytest.raises(ChatError, match="cannot read the journal"):
+            execute(session, line)

@@ -1,0 +1,127 @@
+"""Protected names in terminals, on a real cluster."""
+
+import secrets
+from contextlib import ExitStack, closing
+from functools import partial
+
+import pytest
+from msgspec.structs import replace
+from prompt_toolkit.input import create_pipe_input
+
+from coreto.client import RefusedError
+from coreto.client.chat import NetworkChat
+from coreto.launcher.control_client import ControlClient
+from coreto.net.security import OwnerSecret
+from coreto.output.render import render
+from coreto.prompt.chat.saved_users import FileMemory
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.session import ChatSession
+from coreto.wire.name_codes import code_in
+from tests.prompt.fake_screen import Person, Screen
+from tests.support.running import plan, running
+
+OWNER = OwnerSecret(secrets.token_bytes(32))
+QUESTION = "so that only you can use it?"
+
+
+@pytest.fixture
+def cluster():
+    with running(replace(plan(servers=1), owner=OWNER)) as made:
+        yield made
+
+
+def connect(cluster, machine):
+    """An empty `machine` is the teacher's."""
+    info = ControlClient(cluster.folder.control).info()
+    addresses = {role: info[role] for role in ("broker", "proxy", "reference")}
+    return closing(NetworkChat(**addresses, name=partial(OWNER.new_routing_id, machine)))
+
+
+@pytest.fixture
+def terminal(cluster, tmp_path):
+    def leave(person):
+        person.types("\x03/quit\r")
+        person.leaves()
+
+    def start(user, machine=""):
+        session = ChatSession(stack.enter_context(connect(cluster, machine)), interactive=True)
+        home = tmp_path / f"home{machine}"
+        session.memory, session.home = stack.enter_context(closing(FileMemory(home))), ""
+        session.names.is_with_person = True
+        if not machine:
+            session.attach(ControlClient(cluster.folder.control))
+        keys = stack.enter_context(create_pipe_input())
+        person = Person(keys, Screen(200), session, f"/login {user}", history_file=home / "history")
+        stack.callback(leave, person)
+        return person
+
+    with ExitStack() as stack:
+        yield start
+
+
+def answer(person, line, expected):
+    person.types(f"{line}\r")
+    person.sees(expected)
+
+
+@pytest.fixture
+def prof(terminal):
+    person = terminal("prof")
+    person.sees("You are in geral")
+    assert not person.session.names.banner, "the demo on one laptop asks nothing"
+    answer(person, "/invite", QUESTION)
+    answer(person, "", "The name prof is protected.")
+    return person
+
+
+def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal, tmp_path):
+    ana = terminal("ana", "10.0.0.1")
+    ana.sees(QUESTION)
+    answer(ana, "", "The name ana is protected.")
+    answer(ana, "/protect", "Enter hides it")
+    code = code_in(ana.screen.text())
+    answer(ana, f"meu código é {code}", "so it was not sent")
+    terminal("ana", "10.0.0.1").sees("Your name is protected")
+
+    shared = terminal("ana", "10.0.0.2")
+    shared.sees("Type the code of ana")
+    answer(shared, code[:-1], "This is not the code of a name")
+    answer(shared, code.upper(), "Your name is protected")
+    answer(prof, "/join @ana", "Messages to ana are private.")
+    prof.types("nota 9\r")
+    shared.sees("[the teacher] [private] prof → ana nota 9")
+    answer(shared, "/logout", "Note down your code")
+    answer(shared, "", "The code is no longer shown.")
+    files = [file.read_text("utf-8") for file in (tmp_path / "home10.0.0.2").iterdir()]
+    traces = [shared.screen.text(), ana.screen.text(), (tmp_path / "home10.0.0.1/history").read_text("utf-8"), *files]
+    assert not [trace for trace in traces if code[:9] in trace.lower()]
+
+
+def test_teacher_mutes_an_author_gives_a_code_and_frees_a_name(prof, terminal):
+    bia = terminal("bia", "10.0.0.1")
+    bia.sees(QUESTION)
+    answer(bia, "n", "Your name is not protected")
+    answer(prof, "/message bia oi", "Messages to bia are not private")
+    bia.types("ofensa\r")
+    prof.sees("ofensa")
+    answer(prof, '/class mute-author "ofensa"', "Nobody at 10.0.0.1 can write now.")
+    answer(prof, "/class", "10.0.0.1 (wrote as bia)")
+    answer(prof, "/class code bia", "Turn off the projector")
+    assert not code_in(prof.screen.text())
+    answer(prof, "yes", "Enter hides it")
+    answer(bia, f"/login bia {code_in(prof.screen.text())}", "You are logged in as bia.")
+    answer(prof, "/class free bia", "Anybody can take the name bia")
+    bia.sees("The name 'bia' is no longer protected")
+    assert not code_in(prof.screen.text() + bia.screen.text())
+
+
+def test_script_protects_only_on_request_and_logs_in_with_the_code(cluster):
+    with connect(cluster, "10.0.0.1") as one, connect(cluster, "10.0.0.2") as other:
+        first, second = ChatSession(one), ChatSession(other)
+        execute(first, "/login ana")
+        assert one.protected_names() == []
+        code = code_in(render(execute(first, "/protect"))[0])
+        with pytest.raises(RefusedError, match="is protected"):
+            execute(second, "/login ana")
+        execute(second, f"/login ana {code}")
+        assert other.message("ana", "ana", "oi")["private"]

@@ -1,0 +1,97 @@
+"""Whole lines and sentences, for a screen reader."""
+
+import io
+import threading
+
+import pytest
+
+from coreto.client.errors import UnreachableError
+from coreto.output.results import Facts, Leave, Rows
+from coreto.output.tables import spoken_lines
+from coreto.prompt import GO_ON
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.run import run_prompt
+from coreto.prompt.screen import screen_reader
+from coreto.prompt.screen.screen_reader import prefers_plain
+
+
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ("/servers", "s1: state alive, rank 1, role voter, epoch 4, log 9, behind 0, address tcp://127.0.0.1:5601."),
+        (
+            "/help kill",
+            "ROLE: a server, `coordinator`, `reference`, `broker` or `proxy`; several with commas, or `all`.",
+        ),
+    ],
+)
+def test_tables_are_written_as_sentences_for_screen_readers(session, line, said):
+    session.refresh()
+    result = execute(session, line)
+    assert isinstance(result, Rows | Facts)
+    assert spoken_lines(result)[1] == said
+
+
+@pytest.mark.parametrize(("answer", "is_plain"), [("y\n", True), ("sim\n", True), ("n\n", False), ("", False)])
+def test_user_of_a_screen_reader_is_asked_about_plain_mode_at_the_first_start(tmp_path, monkeypatch, answer, is_plain):
+    monkeypatch.setattr(screen_reader, "is_screen_reader_on", lambda: True)
+    file, question = tmp_path / "new" / "plain", io.StringIO()
+    assert prefers_plain(file, None, io.StringIO(answer), question) is is_plain
+    assert file.exists() is is_plain
+    assert "A screen reader is on." in question.getvalue()
+
+
+def test_user_without_a_screen_reader_is_not_asked_about_plain_mode(tmp_path, monkeypatch):
+    monkeypatch.setattr(screen_reader, "is_screen_reader_on", lambda: False)
+    question = io.StringIO()
+    assert not prefers_plain(tmp_path / "plain", None, io.StringIO("y\n"), question)
+    assert question.getvalue() == ""
+
+
+def test_plain_mode_is_remembered_until_it_is_turned_off(session, tmp_path):
+    session.plain_file, session.interactive = tmp_path / "plain", True
+    result = execute(session, "/plain")
+    assert isinstance(result, Leave)
+    assert result.follow == "plain"
+    assert session.plain_file.exists()
+    execute(session, "/plain off")
+    assert not session.plain_file.exists()
+
+
+def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, monkeypatch):
+    monkeypatch.setattr(control, "is_running", lambda: False)
+    chat.failure = control.failure = UnreachableError("Nobody answers.")
+    stdout = io.StringIO()
+    status = run_prompt(
+        chat,
+        stdin=io.StringIO("/servers\n/up\n"),
+        stdout=stdout,
+        stderr=io.StringIO(),
+        user=None,
+        welcome=[],
+        if_empty="",
+        history_file=None,
+        no_color=False,
+        control=control,
+    )
+    assert status == GO_ON
+    assert "with the same data" in stdout.getvalue()
+
+
+def test_two_threads_never_check_the_cluster_at_the_same_time(session, chat, monkeypatch):
+    looks, look = [], chat.look
+
+    def counted():
+        looks.append(1)
+        assert len(looks) == 1
+        found = look()
+        looks.pop()
+        return found
+
+    monkeypatch.setattr(chat, "look", counted)
+    threads = [threading.Thread(target=session.refresh) for _number in range(8)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert session.cluster.coordinator == "s3"

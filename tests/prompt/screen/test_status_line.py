@@ -1,0 +1,290 @@
+"""The line at the bottom, in words."""
+
+from itertools import pairwise
+
+import msgspec
+import pytest
+
+from coreto.client.cluster_state import Look
+from coreto.client.errors import UnreachableError
+from coreto.faults.active import FaultsInForce, RoleState
+from coreto.journal.events import AddressChanged, DiskRoom
+from coreto.output.control_characters import width
+from coreto.output.render import render
+from coreto.prompt.cluster.notices import Notices
+from coreto.prompt.cluster.state import ClusterView, view_of
+from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.screen.status_line import status_line
+
+VOTERS = ["s1", "s2", "s3"]
+
+
+def looked(listed=("s1", "s2", "s3"), hearing=None, **told):
+    """What the prompt makes of a status, a list, and what each server said."""
+    status = {"voters": VOTERS, "coordinator": "s3", "epoch": 4, "quorum": True} | told
+    servers = None if listed is None else [{"name": name} for name in listed]
+    return view_of(Look(status, servers, 0.0001, hearing or {}))
+
+
+def test_status_line_contains_the_channel_and_the_state_of_the_cluster(session):
+    assert status_line(session) == "not logged in · no channel"
+    session.user, session.place = "ana", "geral"
+    session.refresh()
+    assert status_line(session) == ("geral · coordinator s3 · 3/3 alive · epoch 4 · clock +3 ms")
+    execute(session, "/publish geral oi")
+    session.last_sent = msgspec.structs.replace(session.last_sent, clock=12)
+    assert "epoch 4 · Lamport 12 · clock" in status_line(session)
+
+
+@pytest.mark.parametrize(
+    ("offset", "words"),
+    [
+        (-0.0001, "clock +0 ms"),
+        (-0.25, "clock -250 ms"),
+        (-4.0, "clock -4 s"),
+        (3600.0, "clock 1 h ahead"),
+        (-14121.6, "clock 3 h 55 min behind"),
+    ],
+)
+def test_status_line_describes_a_clock_difference(session, offset, words):
+    session.cluster = ClusterView("s3", 4, offset=offset)
+    assert status_line(session).endswith(words)
+
+
+@pytest.mark.parametrize(
+    ("view", "words"),
+    [
+        (looked(["s1"], quorum=False), "no quorum: 1 of 3 servers reachable, new messages are refused"),
+        (
+            looked(no_quorum=True),
+            "no quorum: the servers that can reach each other are not a majority; new messages are refused",
+        ),
+        (looked(quorum=False), "no coordinator: the servers are electing one, and new messages wait for it"),
+        (looked(None, quorum=False), "no coordinator: the servers are electing one, and new messages wait for it"),
+        (looked(coordinator=""), "no coordinator: the servers are electing one, and new messages wait for it"),
+        (looked(None), "the reference does not answer: the chat works, but no server can join"),
+        (
+            looked(conflict="'s9' foi anunciado", announced="s9"),
+            "'s9' was announced, but a majority elected 's3': the announcement changes nothing here.",
+        ),
+        (looked(), ""),
+        (looked(["s2", "s3"]), ""),
+    ],
+)
+def test_status_line_describes_a_problem(view, words):
+    assert view.trouble == words
+
+
+def test_status_line_counts_only_the_servers_on_this_side_of_a_partition():
+    view = looked(hearing={"s1": False, "s2": True, "s3": True}, quorum=False, no_quorum=True)
+    assert view.trouble == "no quorum: 1 of 3 servers reachable, new messages are refused"
+
+
+@pytest.mark.parametrize(
+    ("hearing", "words"),
+    [
+        ({}, "the servers that can reach each other are not a majority; new messages are refused"),
+        ({"s2": True}, "1 of 3 servers reachable, new messages are refused"),
+    ],
+)
+def test_status_line_names_the_dead_server_during_a_partition(session, chat, control, hearing, words):
+    control.telling = FaultsInForce(
+        tuple(RoleState(name, "killed" if name == "s3" else "running") for name in VOTERS), ()
+    )
+    chat.quorum, chat.no_quorum, chat.hearing = False, True, hearing
+    session.refresh()
+    assert status_line(session, 60).endswith(f"no quorum: {words} · 2/3 alive (s3 killed)")
+
+
+def test_server_is_shown_as_cut_off_after_two_failed_checks(session, chat):
+    chat.hearing = {"s1": False, "s2": True, "s3": True}
+    session.refresh()
+    assert "3/3 alive" in status_line(session)
+    session.refresh()
+    assert "coordinator s3 · 3/3 alive (s1 cut off) · epoch 4" in status_line(session)
+    chat.hearing = {}
+    session.refresh()
+    notices = [notice.text for notice in session.notices.latest(9)]
+    assert notices == ["s1 is cut off: it has no contact with the coordinator.", "s1 is no longer cut off."]
+
+
+def test_status_of_an_external_server_is_not_shown_as_a_problem():
+    assert view_of(Look({}, [], 0.0)) == ClusterView(voters={}, offset=0.0)
+
+
+def test_server_killed_by_this_user_is_immediately_shown_as_killed(session, control):
+    """The reference would go on listing it for some seconds."""
+    session.refresh()
+    roles = tuple(RoleState(name, "killed" if name == "s1" else "running") for name in ("broker", *VOTERS))
+    control.telling = FaultsInForce(roles, ())
+    execute(session, "/kill s1")
+    assert "coordinator s3 · 2/3 alive (s1 killed) · epoch 4" in status_line(session)
+    assert session.notices.take_news() == []
+    assert [notice.text for notice in session.notices.latest(9)] == ["s1 was killed: 2 of 3 servers are alive now."]
+
+
+def test_killed_coordinator_is_no_longer_shown_as_coordinator(session, control):
+    session.refresh()
+    control.telling = FaultsInForce(
+        tuple(RoleState(name, "killed" if name == "s3" else "running") for name in VOTERS), ()
+    )
+    execute(session, "/kill s3")
+    assert "no coordinator: the servers are electing one" in status_line(session)
+    assert "2/3 alive (s3 killed)" in status_line(session)
+
+
+def test_killed_broker_is_given_as_the_reason_for_missing_answers(session, chat, control):
+    session.refresh()
+    control.telling = FaultsInForce((RoleState("broker", "killed"),), ())
+    chat.failure = UnreachableError("Nobody answers.")
+    session.refresh()
+    assert status_line(session).endswith("To restart it, type /restart broker.")
+
+
+def test_status_line_shows_problems_of_the_machine(session, control):
+    room = DiskRoom(role="cluster", folder="data", free=80 * 1024**2, state="full")
+    control.telling = FaultsInForce((), (), (room,))
+    session.refresh()
+    assert "The disk that holds data is almost full (80 MB free)" in status_line(session)
+
+
+def test_stopped_server_is_counted_and_reported_by_name(session, chat):
+    session.control = None
+    session.refresh()
+    chat.alive = ("s2", "s3")
+    session.refresh()
+    assert "2/3 alive" in status_line(session)
+    chat.alive = ("s1", "s2", "s3")
+    session.refresh()
+    assert session.notices.take_news() == [
+        "s1 is down: 2 of 3 servers are alive now.",
+        "s1 is back: 3 of 3 servers are alive now.",
+    ]
+
+
+def test_new_cluster_at_the_same_address_is_reported_and_its_messages_are_shown(session, chat):
+    chat.rooms["geral"] = []
+    session.enter("geral", 10)
+    for text in ("one", "two"):
+        chat.publish("bia", "geral", text)
+    session.take_received()
+    session.refresh()
+    chat.cluster, chat.rooms["geral"] = "two", []
+    session.refresh()
+    chat.publish("bia", "geral", "three")
+    assert [spoken.message for spoken in session.take_received()] == ["three"]
+    assert "You are now connected to a different cluster" in session.notices.take_news()[0]
+
+
+def test_removed_server_is_not_reported_as_running_again(session, monkeypatch, chat):
+    session.control = None
+    chat.alive = ("s2", "s3")
+    session.refresh()
+    monkeypatch.setattr(chat, "_told", lambda: {"coordinator": "s3", "epoch": 4, "voters": ["s2", "s3"]})
+    session.refresh()
+    assert session.notices.take_news() == []
+
+
+def test_number_of_servers_is_reported_after_a_server_was_added(session, monkeypatch, chat):
+    session.refresh()
+    chat.alive = ("s1", "s2", "s3", "s4")
+    monkeypatch.setattr(chat, "_told", lambda: {"coordinator": "s3", "epoch": 4, "voters": [*VOTERS, "s4"]})
+    session.refresh()
+    assert session.notices.take_news() == ["4 of 4 servers are alive now."]
+
+
+def test_problem_and_its_end_are_reported_once(session, chat):
+    session.refresh()
+    chat.failure = UnreachableError("Nobody answers.")
+    session.refresh()
+    session.refresh()
+    assert status_line(session).endswith("Nobody answers.")
+    chat.failure = None
+    session.refresh()
+    assert session.notices.take_news() == ["Problem: Nobody answers.", "The problem has been resolved."]
+    assert session.notices.take_news() == []
+
+
+def test_end_of_a_problem_is_logged_but_not_shown_if_a_command_caused_the_problem():
+    fine, cut = ClusterView(), ClusterView(trouble="no coordinator")
+    notices = Notices()
+    notices.compare(fine, cut, known=True)
+    notices.compare(cut, cut)
+    notices.compare(cut, fine)
+    assert notices.take_news() == []
+    assert [notice.text for notice in notices.latest(9)] == [
+        "Problem: no coordinator",
+        "The problem has been resolved.",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("found", "reported"),
+    [
+        (["split", ""], []),
+        (["split", "split", "1 of 3", ""], ["Problem: split", "The problem has been resolved."]),
+        (["electing", "split", "electing", "split"], ["Problem: split"]),
+        (["split", "split", "1 of 3", "1 of 3"], ["Problem: split", "Problem: 1 of 3"]),
+    ],
+)
+def test_problem_is_reported_only_if_a_second_check_finds_it(found, reported):
+    notices = Notices()
+    for before, now in pairwise(["", *found]):
+        notices.compare(ClusterView(trouble=before), ClusterView(trouble=now))
+    assert notices.take_news() == reported
+
+
+def test_new_coordinator_is_reported(session, monkeypatch, chat):
+    session.refresh()
+    monkeypatch.setattr(chat, "_told", lambda: {"coordinator": "s2", "epoch": 5, "voters": VOTERS})
+    session.refresh()
+    assert session.notices.take_news() == ["s2 is the coordinator now, in epoch 5."]
+
+
+def test_narrow_status_line_keeps_the_most_important_fields(session, chat):
+    session.user, session.place = "ana", "geral"
+    session.refresh()
+    session.places.arrived("lab", 5, counts=True, mention=True)
+    line = status_line(session, 60)
+    assert line == "geral · coordinator s3 · 3/3 alive · unread: lab 1!"
+    assert width(line) <= 60
+    session.control, chat.quorum, chat.alive = None, False, ("s1",)
+    session.refresh()
+    assert "no quorum: 1 of 3 servers reachable, new messages are refused" in status_line(session, 60)
+
+
+def test_status_line_names_three_unread_conversations_and_counts_the_others(session):
+    for number in range(5):
+        session.places.arrived(f"c{number}", 1, counts=True, mention=False)
+    assert status_line(session).endswith("unread: c0 1, c1 1, c2 1, +2")
+
+
+def test_status_line_shows_waiting_commands_and_progress(session):
+    assert "waiting for the servers (2)" in status_line(session, waiting=2)
+    told: list[str] = []
+    session.on_progress = told.append
+    session.progress = "searching: 500 messages"
+    assert told == ["searching: 500 messages"]
+    assert "searching" in status_line(session, waiting=2)
+
+
+def test_server_killed_during_a_problem_is_reported_when_the_problem_ends():
+    fine = ClusterView("s3", 1, {"s1": "alive", "s2": "alive", "s3": "alive"})
+    choosing = ClusterView("", 1, {"s1": "alive", "s2": "alive", "s3": "killed"}, trouble="no coordinator")
+    after = ClusterView("s2", 2, {"s1": "alive", "s2": "alive", "s3": "killed"})
+    notices = Notices()
+    notices.compare(fine, choosing)
+    notices.compare(choosing, choosing)
+    notices.compare(choosing, after)
+    assert notices.take_news()[1:] == [
+        "The problem has been resolved.",
+        "s2 is the coordinator now, in epoch 2.",
+        "s3 was killed: 2 of 3 servers are alive now.",
+    ]
+
+
+def test_servers_command_shows_that_the_machine_lost_its_address(session, control):
+    lost = AddressChanged(role="cluster", former="10.0.0.5", host="", followed=True)
+    control.telling = FaultsInForce((), (), (lost,))
+    session.refresh()
+    assert "lost its address 10.0.0.5" in " ".join(render(execute(session, "/servers")))

@@ -1,0 +1,20 @@
+"""`/findings` of a tapped project shows the evidence for good news."""
+
+from contextlib import nullcontext
+from types import SimpleNamespace
+
+from coreto.prompt.tap.project_commands import Project
+from tests.support.captures import System, Wire, tapped
+
+
+def findings_of(wire):
+    return Project(SimpleNamespace(lock=nullcontext()), tapped(wire).summary).execute("/findings").text
+
+
+def test_no_finding_comes_with_what_was_examined():
+    answer = findings_of(System().chat().wire)
+    assert answer.startswith("Nothing stands out in what was examined. Examined: connections 12, replies 30,")
+
+
+def test_project_without_a_message_gets_no_good_news():
+    assert findings_of(Wire()) == "No ZeroMQ message was found. Packets read: 0."

@@ -1,0 +1,234 @@
+"""Scenarios on real clusters: the expected verdict, and `invalid` after one change.
+
+The change removes a rule of the protocol, or replaces a line of the scenario.
+"""
+
+import threading
+
+import msgspec
+import pytest
+
+from coreto.client.inbox import InboxWorker
+from coreto.core.chat.chat import Chat
+from coreto.core.clocks.clock_follower import ClockFollower
+from coreto.core.consensus.tenure import Tenure
+from coreto.core.lamport import Lamport
+from coreto.journal.events import FirstAcknowledged
+from coreto.launcher.base import StartError
+from coreto.teaching.scenarios import execution, stage
+from coreto.teaching.scenarios.reading import names
+from coreto.teaching.scenarios.run import Crashes
+from coreto.teaching.scenarios.stage import Deadline, Stage
+from tests.support.running import holdings
+from tests.support.waiting import wait_until
+from tests.teaching.scenarios.conftest import altered, broken, built_in, run
+
+pytestmark = pytest.mark.long
+
+
+def assert_valid(report):
+    assert report.verdict == "valid", [(row.rule, row.findings) for row in report.rules if not row.passed] or report
+
+
+def assert_not_as_wanted(report, rule):
+    """Check that the verdict is invalid, with this rule among the reasons."""
+    assert report.verdict == "invalid", report
+    assert rule in broken(report), broken(report)
+
+
+def assert_broken(report, rule):
+    """Check that the verdict is invalid because of this rule, and that a message is named."""
+    assert_not_as_wanted(report, rule)
+    finding = broken(report)[rule].findings[0]
+    assert finding.message
+    assert finding.what
+    return finding
+
+
+@pytest.fixture
+def soon(monkeypatch):
+    """Wait only briefly for conditions that cannot come true, on any machine."""
+    monkeypatch.setattr(execution, "END_SECONDS", 4.0)
+    monkeypatch.setattr(stage, "EXTENSION_FACTOR", 1.0)
+    monkeypatch.setattr(stage, "MOVED_MAX", 100.0)
+
+
+def test_scenario_run_passes_its_checks_and_leaves_no_files():
+    before = holdings()
+    told: list[str] = []
+    report = run(built_in("coordinator-killed"), told.append)
+    assert_valid(report)
+    assert report.figures.acknowledged >= 40
+    assert report.figures.elections >= 2
+    assert any("/kill" in line for line in told)
+    wait_until(lambda: holdings() <= before, "everything is given back")
+
+
+def test_crashed_thread_is_reported_with_its_name_and_error():
+    def crash():
+        raise OSError("no event loop")
+
+    before, crashes = threading.excepthook, Crashes()
+    thread = threading.Thread(target=crash, name="keeper")
+    thread.start()
+    thread.join()
+    crashes.close()
+    assert crashes.take() == "The thread keeper stopped with the error OSError('no event loop')."
+    assert threading.excepthook is before
+
+
+def test_messages_lost_by_commits_without_a_majority_are_reported(monkeypatch, soon):
+    """C1: an entry is committed when a majority has it; here one disk is enough."""
+
+    def count(self):
+        self.commit = max(self.commit, self._log.durable)
+
+    monkeypatch.setattr(Tenure, "count", count)
+    finding = assert_broken(run(split_and_killed()), "stored")
+    assert finding.message not in ("", "-")
+
+
+def split_and_killed():
+    """A split brain: the isolated coordinator is killed, and its acknowledged writes are lost."""
+    return altered(
+        "split-brain",
+        'event = { event = "first_acknowledged" }\n',
+        'acknowledged = 10\ndo = ["/kill {first}"]\n\n[[steps]]\nevent = { event = "first_acknowledged" }\n',
+    )
+
+
+@pytest.mark.parametrize("name", names())
+def test_every_scenario_gives_its_expected_verdict(name):
+    assert_valid(run(built_in(name)))
+
+
+def test_scenario_run_with_separate_processes_passes_its_checks():
+    scenario = built_in("coordinator-killed")
+    assert_valid(
+        run(msgspec.structs.replace(scenario, cluster=msgspec.structs.replace(scenario.cluster, processes=True)))
+    )
+
+
+class TestWithoutARule:
+    """Scenarios that run without one rule of the protocol."""
+
+    def test_repeated_request_that_takes_effect_twice_makes_a_run_invalid(self, monkeypatch, soon):
+        def once(self, index, entry, command):
+            return self._execute(index, entry, command)
+
+        monkeypatch.setattr(Chat, "_execute_once", once)
+        finding = assert_broken(run(built_in("duplicate-requests")), "once")
+        assert "is stored more than once" in finding.what
+
+    def test_ignored_lamport_values_make_a_run_invalid(self, monkeypatch, soon):
+        monkeypatch.setattr(Lamport, "receive", lambda self, value: None)
+        assert_broken(run(built_in("first-election")), "monitored")
+
+    def test_clocks_that_ignore_their_correction_make_a_run_invalid(self, monkeypatch, soon):
+        monkeypatch.setattr(ClockFollower, "on_adjust", lambda self, message, now: None)
+        scenario = altered(
+            "clocks-and-a-liar", 'event = { event = "clock_corrected", name = "{second}", how = "step" }', "seconds = 1"
+        )
+        finding = assert_broken(run(scenario), "clocks")
+        assert finding.message in ("s1", "s2", "s3")
+
+    def test_missing_message_that_is_not_fetched_from_history_makes_a_run_invalid(self, monkeypatch, soon):
+        monkeypatch.setattr(InboxWorker, "_ask", lambda self, fetch, readers: None)
+        finding = assert_broken(run(built_in("slow-joiner")), "heard")
+        assert "never received" in finding.what
+
+
+class TestWithOneLineChanged:
+    """Scenarios with one changed line."""
+
+    def test_partition_that_is_never_healed_makes_a_run_invalid(self, soon):
+        scenario = altered("split-brain", 'do = ["/heal"]', "seconds = 0.1")
+        finding = assert_broken(run(shorter(scenario)), "caught_up")
+        assert "lacks the message" in finding.what
+
+    def test_lost_majority_makes_a_run_invalid(self, soon):
+        scenario = altered("no-majority", 'do = ["/restart {third}"]', "")
+        finding = assert_broken(run(shorter(scenario)), "progress")
+        assert finding.message
+
+    def test_missing_expected_event_makes_a_run_invalid(self, soon):
+        scenario = altered("first-election", 'event = "announced"\nname = "{first}"', 'event = "halted"')
+        assert_broken(run(scenario), "happened")
+
+    def test_forbidden_event_makes_a_run_invalid(self, soon):
+        scenario = altered(
+            "first-election", '[[expect.happen]]\nevent = "announced"', '[[expect.never]]\nevent = "announced"'
+        )
+        assert ":" in assert_broken(run(scenario), "never").message
+
+    def test_rule_that_holds_although_it_should_be_violated_makes_a_run_invalid(self, soon):
+        scenario = altered("lamport-and-wall-clock", '"/skew {first} -3s"', '"/skew {first} +3s"')
+        assert_not_as_wanted(run(scenario), "wall_clock")
+
+    @pytest.mark.parametrize(
+        ("name", "old", "new", "rule"),
+        [
+            ("highest-returns", "stable = 1.5", "preempt = false", "steps"),
+            ("prefix-topics", '"rua", "ruazinha"', '"rua", "praia"', "bare_exact"),
+            ("reference-lost", '"/kill {first}"', '"/kill {second}"', "steps"),
+            ("paused-coordinator", 'do = ["/resume {first}"]', "", "caught_up"),
+            ("lossy-network", 'do = ["/heal"]', 'do = ["/partition s1 | s2,s3"]', "caught_up"),
+            ("blank-disk", " --blank-disk", "", "steps"),
+        ],
+    )
+    def test_run_is_invalid_if_a_changed_scenario_line_prevents_the_expected_outcome(self, name, old, new, rule, soon):
+        assert_not_as_wanted(run(shorter(altered(name, old, new))), rule)
+
+    def test_run_is_invalid_if_the_condition_of_a_step_is_never_met(self, soon):
+        scenario = altered("coordinator-killed", 'do = ["/kill {first}"]', "")
+        assert_broken(run(shorter(scenario)), "steps")
+
+
+def shorter(scenario):
+    """Return the scenario with a shorter time limit."""
+    steps = tuple(msgspec.structs.replace(step, deadline=4.0) for step in scenario.steps)
+    return msgspec.structs.replace(scenario, steps=steps)
+
+
+# Unknown.
+
+
+def test_cluster_that_does_not_start_makes_the_verdict_unknown(monkeypatch):
+    def fail(self):
+        raise StartError("the disk is full")
+
+    monkeypatch.setattr(Stage, "_start", fail)
+    report = run(built_in("first-election"))
+    assert report.verdict == "unknown"
+    assert "the disk is full" in report.why_unknown[0]
+
+
+def test_stalled_machine_makes_the_verdict_unknown(monkeypatch):
+    monkeypatch.setattr(Deadline, "state", property(lambda self: "too_slow"))
+    report = run(built_in("coordinator-killed"))
+    assert report.verdict == "unknown"
+    assert report.why_unknown
+
+
+def test_subscriber_gets_every_message_from_history_if_the_proxy_is_killed():
+    scenario = altered("slow-joiner", "acknowledged = 60", 'acknowledged = 10\ndo = ["/kill proxy"]')
+    assert_valid(run(scenario))
+
+
+def test_event_matches_a_pattern_only_if_all_given_fields_are_equal():
+    from coreto.teaching.scenarios.patterns import fits
+
+    event = FirstAcknowledged(role="server", name="s1", epoch=2, index=7)
+    assert fits({"event": "first_acknowledged", "name": "s1", "epoch": 2}, event)
+    assert not fits({"event": "first_acknowledged", "name": "s2"}, event)
+    assert not fits({"event": "announced", "name": "s1"}, event)
+
+
+def test_crash_of_a_reading_client_makes_the_verdict_unknown(monkeypatch, soon):
+    def crash(_reader):
+        raise KeyError("messages")
+
+    monkeypatch.setattr("coreto.teaching.scenarios.workload.Reader._act", crash)
+    report = run(built_in("first-election", readers=1))
+    assert report.verdict == "unknown"
+    assert "KeyError('messages')" in report.why_unknown[0]

@@ -1,0 +1,71 @@
+"""Our readers of CBOR and BSON agree with cbor2 and PyMongo, which users need not install."""
+
+import sys
+
+import bson
+import cbor2
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from coreto.tools.capture.formats.payloads import FORMATS
+from coreto.wire.codec import UndecodableError
+
+LIBRARIES = {
+    "cbor": (lambda value: cbor2.dumps(value, canonical=True), cbor2.loads),
+    "bson": (bson.encode, bson.decode),
+}
+VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers(-(2**63), 2**63 - 1) | st.floats(allow_nan=False) | st.text() | st.binary(),
+    lambda inner: st.lists(inner) | st.dictionaries(st.text("aé1 "), inner),
+    max_leaves=8,
+)
+
+
+@pytest.mark.parametrize("name", LIBRARIES)
+@given(value=VALUES)
+def test_any_value_is_read_and_written_as_the_library_does(name, value):
+    encode, decode = LIBRARIES[name]
+    message = {"a": value, "b": [1, None], "c": value}
+    assert FORMATS[name].decode(encode(message)) == message
+    assert decode(FORMATS[name].replace(encode(message), ("b", 1), value)) == message | {"b": [1, value]}
+
+
+@pytest.mark.parametrize(
+    ("value", "shown"),
+    [
+        *((bson.Decimal128(text), text) for text in ("-12.50", "1E+400", "NaN", "-Infinity")),
+        (bson.Timestamp(1790000000, 3), 1790000000.0),
+        (bson.Regex("a+", "i"), "/a+/i"),
+        (bson.Code("f()"), "f()"),
+        (bson.Code("f(x)", {"x": 1}), "f(x)"),
+        (bson.Binary(b"ab", 2), b"ab"),
+        (bson.MinKey(), "MinKey()"),
+    ],
+    ids=repr,
+)
+def test_type_of_mongodb_becomes_a_plain_value(value, shown):
+    assert FORMATS["bson"].decode(bson.encode({"a": value, "b": 1})) == {"a": shown, "b": 1}
+
+
+def test_cbor_string_in_chunks_is_joined():
+    assert FORMATS["cbor"].decode(b"\x81\x7f\x61o\x61i\xff") == ["oi"]
+
+
+@pytest.mark.parametrize("name", LIBRARIES)
+def test_body_that_is_cut_or_too_long_or_too_deep_is_refused(name):
+    encode, deep = LIBRARIES[name][0], {}
+    for _level in range(120):
+        deep = {"a": deep}
+    body = encode({"a": ["olá", 1.1, 70_000]})
+    for wrong in (*(body[:end] for end in range(len(body))), body + b"\0", encode(deep)):
+        with pytest.raises(UndecodableError):
+            FORMATS[name].decode(wrong)
+
+
+@pytest.mark.parametrize("name", LIBRARIES)
+def test_format_is_read_without_its_library(monkeypatch, name):
+    body = LIBRARIES[name][0]({"a": 1})
+    for library in ("cbor2", "bson"):
+        monkeypatch.setitem(sys.modules, library, None)
+    assert FORMATS[name].decode(body) == {"a": 1}

@@ -1,0 +1,83 @@
+"""What the journal of a tapped system says about its messages."""
+
+import json
+
+import pytest
+
+from coreto.journal.events import RoleEnded, Sent
+from coreto.page.timeline.chapters import CHAPTERS_MAX, describe
+from coreto.tools.capture.tap import Tap
+from tests.support.captures import pcap
+from tests.support.own_system import AHEAD_SECONDS, OwnSystem, journal_of, story
+
+
+def readings(events):
+    return [event for event in events if isinstance(event, Sent) and event.reading]
+
+
+def missing(system, server):
+    """Return the places of the posts that did not reach a server."""
+    events = readings(journal_of(system))
+    got = {post for event in events if event.peer == server for post in event.reading.posts}
+    posts = [event.message for event in events if event.reading.text]
+    assert posts
+    return [place for place, post in enumerate(posts) if post not in got]
+
+
+def test_answer_has_the_time_that_it_tells_and_not_its_timestamp():
+    asked, told = [event for event in readings(journal_of(story())) if event.act == "time"][:2]
+    assert (asked.lane, told.lane, told.request) == ("alfa", "beta", asked.message)
+    assert told.reading.time - asked.reading.time == pytest.approx(AHEAD_SECONDS, abs=0.005)
+
+
+def test_refusal_tells_no_time_although_it_has_a_timestamp():
+    system = story()
+    system.ask_peer("beta", {"op": "clock"}, {"status": "error"})
+    last = readings(journal_of(system))[-1]
+    assert (last.act, last.reading.refused, last.reading.time) == ("time", True, None)
+
+
+@pytest.mark.parametrize("lost", [0, 3, 5])
+def test_lost_copy_is_found_among_equal_texts(lost):
+    system = OwnSystem()
+    for number in range(6):
+        system.post("ana", "alfa", "oi", is_copied=number != lost)
+    assert (missing(system, "alfa"), missing(system, "beta")) == ([], [lost])
+
+
+@pytest.mark.parametrize("pack", [list, json.dumps])
+def test_history_carries_the_posts_that_are_in_it(pack):
+    system, texts = OwnSystem(), ["oi", "um", "oi", "dois"]
+    for text in texts:
+        system.post("ana", "alfa", text, is_copied=False)
+    history = pack([{"room": "geral", "text": text} for text in texts[:3]])
+    system.ask_peer("beta", {"op": "snapshot"}, {"state": history})
+    assert missing(system, "beta") == [3]
+
+
+def test_line_of_a_log_does_not_delay_the_packets_that_come_after_it():
+    events, system = [], OwnSystem()
+    tap = Tap(events.append, names={"10.0.0.11": "alfa"})
+    tap.logged("alfa", "printed later", system.wire.now + 60)
+    tap.feed(pcap(system.wire.packets))
+    times = [event.time for event in events if isinstance(event, Sent)]
+    assert times == sorted(times)
+    assert times[-1] <= system.wire.now
+
+
+def test_chapters_are_at_elections_findings_and_kills_and_open_their_lenses():
+    events = journal_of(story())
+    end = events[-1].time
+    events.append(RoleEnded(role="cluster", lane="cluster", name="alfa", reason="killed", time=end + 1))
+    about = describe(events, "", 1)
+    starts = [(chapter.words["en"].split()[:2], chapter.tab) for chapter in about.chapters]
+    assert starts == [
+        (["beta", "announces"], "election"),
+        (["alfa", "got"], "overview"),
+        (["alfa", "announces"], "election"),
+        (["alfa", "is"], "election"),
+        (["the", "end"], "overview"),
+    ]
+    assert about.opening == 3
+    events += [RoleEnded(role="cluster", name="ana", reason="killed", time=end + 2 + late) for late in range(99)]
+    assert len(describe(events, "", 1).chapters) == CHAPTERS_MAX

@@ -1,0 +1,380 @@
+"""A beginner's mistake is the first finding, with both ends and a cure; what only looks like one is none."""
+
+import json
+
+import msgpack
+import pytest
+
+from coreto.tools.capture.tap import Tap
+from tests.support.captures import (
+    ACK,
+    BEGAN,
+    BROKER,
+    CLIENTS,
+    PROXY,
+    REFERENCE,
+    RST,
+    SERVERS,
+    SYN,
+    System,
+    Wire,
+    command,
+    greeting,
+    handshake,
+    pcap,
+    protobuf,
+    tapped,
+)
+from tests.tools.capture.test_findings import NAMES
+
+ALFA, BETA = SERVERS.values()
+ANA, BIA = CLIENTS.values()
+NEW = "10.0.0.30"
+
+
+def findings(wire):
+    return tapped(wire, names=NAMES | {NEW: "novo"}).summary().findings
+
+
+def codes(wire):
+    return [found.code for found in findings(wire)]
+
+
+def break_off(wire, socket, target, its_socket, port):
+    """An end without a type closes before it names one, as libzmq does when it dislikes the other's."""
+    ends = wire.tcp(NEW, target, port)
+    for end, name in zip(ends, (socket, its_socket), strict=True):
+        end.write(handshake(name) if name else greeting())
+    ends[bool(socket)].close()
+
+
+def refuse(wire, source, target, port, seconds):
+    for _attempt in range(int(seconds * 5)):
+        near, far = wire.ends(source, target, port)
+        near.write(flags=SYN)
+        far.write(flags=RST | ACK)
+        wire.wait(0.2)
+
+
+@pytest.mark.parametrize(
+    ("socket", "other", "port", "words", "cure"),
+    [
+        ("PUB", "XPUB", 5558, "its PUB socket to port 5558 of proxy, where the socket is XPUB", "port 5557 of proxy"),
+        ("REQ", "", 5557, "its REQ socket to port 5557 of proxy, where the socket is XSUB", "port 5555 of broker"),
+        ("", "XSUB", 5557, "port 5557 of proxy that does not fit the XSUB socket", "takes only PUB, XPUB"),
+        ("PUSH", "XSUB", 5557, "its PUSH socket to port 5557 of proxy", "A PUSH socket needs PULL"),
+        ("SUB", "", 7000, "its SUB socket to port 7000 of proxy, whose socket does not fit", "port 5558 of proxy"),
+    ],
+)
+def test_sockets_that_do_not_fit_are_named_with_the_port_that_would(socket, other, port, words, cure):
+    system = System()
+    break_off(system.wire, socket, PROXY, other, port)
+    (found,) = findings(system.chat().wire)
+    assert (found.names, words in found.text, cure in found.cure) == (("novo", "proxy"), True, True)
+
+
+def test_handshake_that_a_dying_program_breaks_off_is_no_finding():
+    system = System()
+    break_off(system.wire, "REQ", BROKER, "", 5555)
+    assert codes(system.chat().wire) == []
+
+
+def test_port_of_a_web_server_is_no_zeromq():
+    wire = Wire()
+    near, far = wire.tcp(NEW, BROKER, 8080)
+    near.write(greeting()[:10])
+    far.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+    far.close()
+    assert [found.text for found in findings(wire)] == [
+        "novo connects to port 8080 of broker, but the program there does not speak ZeroMQ."
+    ]
+
+
+def test_wrong_port_of_a_program_with_no_other_socket_lists_the_right_ones():
+    wire = System().wire
+    refuse(wire, NEW, BROKER, 5550, 11)
+    (found,) = findings(wire)
+    assert found.cure.endswith("broker listens on 5555 (ROUTER), 5556 (DEALER).")
+
+
+def test_two_ends_that_both_connect():
+    wire = Wire()
+    for _round in range(3):
+        refuse(wire, ALFA, BROKER, 5556, 3)
+        refuse(wire, BROKER, ALFA, 5556, 3)
+    assert findings(wire)[0].text == "alfa and broker both try to connect to port 5556 of the other; neither listens."
+
+
+def test_port_that_refuses_for_a_short_time_is_an_open_question():
+    wire = System().wire
+    refuse(wire, ALFA, REFERENCE, 6000, 3)
+    summary = tapped(wire, names=NAMES).summary()
+    assert summary.findings == []
+    assert summary.unexamined[0].startswith("Port 6000 of reference refuses connections at the end.")
+
+
+def test_address_that_never_answers():
+    system = System()
+    system.wire.ends(ALFA, NEW, 5559)[0].write(flags=SYN)
+    assert codes(system.chat(20).wire) == []
+    assert codes(system.chat(35).wire) == ["unreachable"]
+
+
+def test_crash_comes_before_the_refusals_that_it_causes():
+    wire, tap = System().wire, Tap(names=NAMES | {NEW: "novo"})
+    refuse(wire, ALFA, NEW, 7000, 11)
+    tap.feed(pcap(wire.packets))
+    tap.exited("novo", 1, wire.now)
+    tap.finish()
+    assert [found.code for found in tap.summary().findings] == ["exited", "refused"]
+
+
+def test_broker_without_a_server():
+    wire = Wire()
+    wire.connect(ANA, "REQ", BROKER, "ROUTER")[0].send(b"", b"login ana")
+    wire.wait(4)
+    wire.connect(BIA, "REQ", BROKER, "ROUTER")
+    (found,) = findings(wire)
+    assert (found.code, found.names, "connect (not bind)" in found.cure) == ("no_server", ("ana", "broker"), True)
+
+
+def test_broker_without_a_client_and_the_containers_that_never_connected():
+    wire, tap = Wire(), Tap(names=NAMES)
+    for name in ("broker", "alfa", "ana"):
+        tap.started(name, BEGAN)
+    wire.connect(ALFA, "REP", BROKER, "DEALER", 5556)
+    tap.feed(pcap(wire.packets))
+    tap.tick(BEGAN + 5)
+    assert tap.summary().findings == []
+    tap.tick(BEGAN + 11)
+    summary = tap.summary()
+    assert [(found.code, "localhost" in found.cure) for found in summary.findings] == [("no_client", True)]
+    assert "never connected to it: beta, ana" in summary.findings[0].text
+    assert any("containers was seen" in sentence and "ana" in sentence for sentence in summary.unexamined)
+
+
+def test_asker_that_closes_without_waiting_blames_no_working_server():
+    system = System()
+    near, _far = system.wire.connect(ALFA, "REQ", REFERENCE, "REP", 5559)
+    near.send(b"", b"bye")
+    near.close()
+    assert codes(system.chat(20).wire) == []
+
+
+@pytest.mark.parametrize(("names", "expected"), [(("um", "um"), ["same_name"]), (("um", "dois"), [])])
+def test_one_name_is_found_without_the_names_of_the_fields(names, expected):
+    wire = Wire()
+    for address, name in zip((ALFA, BETA), names, strict=True):
+        wire.connect(address, "REP", BROKER, "DEALER", 5556)
+        near, far = wire.connect(address, "REQ", REFERENCE, "REP", 5559)
+        near.send(b"", protobuf({1: "rank", 2: name}))
+        far.send(b"", protobuf({1: 1}))
+    assert codes(wire) == expected
+
+
+def bot_with_topics(topics, *, has_publisher=True, published="", accepted=True):
+    """A bot publishes twenty times in the channel `sala`."""
+    wire = Wire()
+    near, far = wire.connect(ANA, "REQ", ALFA, "REP")
+    reader, outlet = wire.connect(ANA, "SUB", PROXY, "XPUB", 5558)
+    inlet = wire.connect(ALFA, "PUB", PROXY, "XSUB", 5557)[0] if has_publisher else None
+    near.send(b"", msgpack.packb({"op": "hello", "name": "ana"}))
+    far.send(b"", msgpack.packb({"rooms": ["sala", "sala2"]}))
+    for topic in topics:
+        reader.write(command(b"SUBSCRIBE", topic.encode()))
+        if inlet:
+            inlet.peer.send(b"\1" + topic.encode())
+    for number in range(20):
+        wire.wait(0.5)
+        near.send(b"", msgpack.packb({"op": "say", "name": "ana", "room": "sala", "text": f"frase {number}"}))
+        for end in (inlet, outlet) if published else ():
+            end.send(published.encode(), b"frase %d" % number)
+        far.send(b"", msgpack.packb({"ok": accepted}))
+    return wire
+
+
+@pytest.mark.parametrize(
+    ("topics", "options", "words"),
+    [
+        ([], {}, "but never subscribes"),
+        (["Sala"], {}, "the requests say “sala”"),
+        (["ana", "canal:sala"], {}, "the requests say “sala”"),
+        (["sala"], {}, "although many requests name it"),
+        (["noticias"], {}, "No message has that topic"),
+        (["sala"], {"has_publisher": False}, "no publisher is connected to proxy"),
+    ],
+)
+def test_subscriber_that_gets_nothing(topics, options, words):
+    wire = bot_with_topics(topics, **options)
+    wire.connect(ALFA, "REQ", REFERENCE, "REP", 5559)
+    (found,) = findings(wire)
+    assert (found.names, words in found.text) == (("ana", "proxy"), True)
+
+
+@pytest.mark.parametrize(
+    ("topics", "published"),
+    [
+        (["sala", "sala2"], "sala"),
+        (["sala2"], ""),
+        (["ana"], ""),
+        (["servers"], ""),
+        (["c:sala"], "c:sala"),
+        ([""], "x"),
+    ],
+)
+def test_quiet_topic_is_no_mistake(topics, published):
+    assert codes(bot_with_topics(topics, published=published)) == []
+
+
+def without(system, client, rounds):
+    (other,) = CLIENTS.keys() - {client}
+    for number in range(rounds):
+        system.wire.wait(0.5)
+        system.request(other, list(SERVERS)[number % 2], "list")
+    return system.wire
+
+
+def test_bot_that_stops_sending_until_it_goes_on():
+    system = System().chat(12)
+    assert codes(without(system, "bia", 10)) == []
+    assert [(found.code, found.names) for found in findings(without(system, "bia", 12))] == [("silent", ("bia",))]
+    assert codes(system.chat(1).wire) == []
+
+
+def test_killed_bot_whose_connections_look_open_is_not_silent():
+    tap = tapped(without(System().chat(12), "bia", 22), names=NAMES)
+    assert [found.code for found in tap.summary().findings] == ["silent"]
+    tap = Tap()
+    for address, name in NAMES.items():
+        tap.name(address, name)
+    tap.exited("bia", 137, 0.0, killed=True)
+    tap.feed(pcap(without(System().chat(12), "bia", 22).packets))
+    tap.finish()
+    assert tap.summary().findings == []
+
+
+def test_earlier_coordinator_that_misses_the_second_announcement_is_a_rival():
+    system = System()
+    system.announce("alfa")
+    system.chat(2).announce("beta")
+    del system.chat(20).listening["alfa"]
+    system.announce("beta")
+    assert codes(system.chat(20).wire) == ["two_coordinators"]
+
+
+def test_bot_that_waits_for_a_reply_is_not_silent():
+    system = System().chat(12)
+    system.request("bia", "beta", "list", answered=False)
+    del system.work["beta"]
+    for _round in range(24):
+        system.wire.wait(0.5)
+        system.request("ana", "alfa", "list")
+    assert codes(system.wire) == ["unanswered"]
+
+
+@pytest.mark.parametrize(("are_all_stopped", "expected"), [(False, ["unanswered"]), (True, [])])
+def test_capture_that_ends_as_a_server_goes_down_with_a_request(are_all_stopped, expected):
+    system = System()
+    system.request("ana", "beta", "list", answered=False)
+    system.kill("beta")
+    for ends in (system.asking, system.listening) if are_all_stopped else ():
+        ends["ana"][0].close()
+    assert codes(system.wire) == expected
+
+
+def test_bot_that_ends_while_the_others_go_on():
+    system = System().chat(12)
+    for ends in (system.asking, system.listening):
+        ends["bia"][0].close()
+    assert codes(without(system, "bia", 4)) == []
+    assert [(found.code, found.names) for found in findings(without(system, "bia", 12))] == [("gone", ("bia",))]
+
+
+@pytest.mark.parametrize(("is_restart", "expected"), [(False, ["same_name"]), (True, [])])
+def test_servers_with_one_name_but_not_one_that_came_back(is_restart, expected):
+    system = System().chat(3)
+    if is_restart:
+        system.kill("beta")
+    system.wire.connect(NEW, "REP", BROKER, "DEALER", 5556)
+    near, far = system.wire.connect(NEW, "REQ", REFERENCE, "REP", 5559)
+    near.send(b"", msgpack.packb({"op": "rank", "name": "beta"}))
+    far.send(b"", msgpack.packb({"ok": True}))
+    assert codes(system.chat(3).wire) == expected
+
+
+@pytest.mark.parametrize("outcome", ["crash", "hang", "error reply"])
+def test_request_in_another_format_comes_before_its_effects(outcome):
+    wire = Wire()
+    good, to_good = wire.connect(BIA, "REQ", ALFA, "REP")
+    good.send(b"", msgpack.packb({"op": "list"}))
+    to_good.send(b"", msgpack.packb({"ok": True}))
+    near, far = wire.connect(ANA, "REQ", ALFA, "REP")
+    near.send(b"", json.dumps({"op": "list"}).encode())
+    if outcome == "crash":
+        far.close()
+        to_good.close()
+    elif outcome == "hang":
+        wire.wait(4)
+        good.close()
+    else:
+        far.send(b"", msgpack.packb({"ok": False}))
+    assert findings(wire)[0].text == "ana writes to alfa in JSON, but alfa uses MessagePack."
+
+
+def test_server_that_answers_each_client_in_its_format_is_no_finding():
+    wire = Wire()
+    for address, encode in ((ANA, msgpack.packb), (BIA, lambda value: json.dumps(value).encode())):
+        for end in wire.connect(address, "REQ", ALFA, "REP"):
+            end.send(b"", encode({"op": "list"}))
+    assert codes(wire) == []
+
+
+@pytest.mark.parametrize(("hears", "expected"), [(True, []), (False, ["two_coordinators"])])
+def test_earlier_coordinator_is_a_rival_only_if_it_did_not_hear_the_later_one(hears, expected):
+    system = System()
+    system.announce("alfa")
+    if not hears:
+        del system.listening["alfa"]
+    system.chat(2).announce("beta")
+    summary = tapped(system.chat(20).wire, names=NAMES).summary()
+    assert [found.code for found in summary.findings] == expected
+    assert any("whether alfa gave way" in problem for problem in summary.problems) == hears
+
+
+@pytest.mark.parametrize("kept", [{ALFA}, {ANA}, {ALFA, BETA}, {PROXY}, {5557}, {5555, 5559}, {5555, 5558}])
+def test_filtered_capture_of_a_correct_system_accuses_nobody(kept):
+    wire = System().chat(60).wire
+    wire.packets = [one for one in wire.packets if kept & {*one.source, *one.target}]
+    assert codes(wire) == []
+
+
+@pytest.mark.parametrize("address", [ALFA, ANA, BROKER, PROXY])
+@pytest.mark.parametrize("end", ["source", "target"])
+def test_one_sided_capture_accuses_nobody_and_says_what_it_lacks(address, end):
+    wire = System().chat(60).wire
+    wire.packets = [one for one in wire.packets if getattr(one, end)[0] == address]
+    summary = tapped(wire).summary()
+    assert summary.findings == []
+    assert any("one direction only" in sentence for sentence in summary.unexamined)
+
+
+def test_summary_counts_what_it_examined_and_names_what_it_never_saw():
+    wire = Wire()
+    for address in (ANA, BIA):
+        near, far = wire.connect(address, "REQ", ALFA, "REP")
+        near.send(b"", b"list")
+    far.send(b"", b"none")
+    summary = tapped(wire, names=NAMES).summary()
+    assert {code: count for code, count in summary.examined.items() if count} == {"connections": 2, "replies": 1}
+    assert [sentence.partition(".")[0] for sentence in summary.unexamined] == [
+        "The capture ends while ana waits for alfa to answer “list”",
+        "The traffic lasts less than 10 s, and several mistakes take that long to show",
+        "None of these was recognised: subscriptions, publications, Lamport values, heartbeats, announcements",
+    ]
+
+
+def test_project_without_packets_begins_with_its_first_container():
+    tap = Tap()
+    tap.started("bot", BEGAN)
+    tap.exited("bot", 1, BEGAN + 2)
+    assert tap.summary().began == BEGAN

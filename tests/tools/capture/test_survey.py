@@ -1,0 +1,199 @@
+"""Programs that share an address, and captures that begin late."""
+
+import os
+import struct
+import threading
+
+import msgpack
+import pytest
+
+from coreto.tools.capture.corrections import Corrections
+from coreto.tools.capture.files import read_capture
+from tests.support.captures import BEGAN, CLIENTS, ROLES, SERVERS, System, Wire, command, pcap
+from tests.tools.capture.test_losses import plain_proxy
+
+EXPECTED = dict.fromkeys(SERVERS, "server") | dict.fromkeys(CLIENTS, "client")
+EXPECTED |= {role: role for role in ("broker", "proxy", "reference")}
+WAYS = [("127.0.0.1", "127.0.0.1"), ("127.0.0.1", "127.0.1.1"), ("192.168.1.9", "192.168.1.9"), ("::1", "::1")]
+HERE = "127.0.0.1"
+
+
+@pytest.fixture
+def read(tmp_path):
+    def summary(packets, **options):
+        (tmp_path / "run.pcap").write_bytes(pcap(packets))
+        return read_capture(tmp_path / "run.pcap", **options).summary()
+
+    return summary
+
+
+def moved(packets, connects, listens, only=ROLES):
+    def place(end):
+        return (listens if end[1] < 30_000 else connects, end[1]) if end[0] in only else end
+
+    return [one._replace(source=place(one.source), target=place(one.target)) for one in packets]
+
+
+def roles(summary):
+    return {host.name: host.role for host in summary.hosts}
+
+
+def traffic(summary):
+    return {host.name: (host.role, host.sockets, host.sent, host.received) for host in summary.hosts}
+
+
+@pytest.mark.parametrize("form", ["msgpack", "protobuf"])
+@pytest.mark.parametrize("way", WAYS, ids=" to ".join)
+def test_programs_on_one_address_are_those_on_many(read, way, form):
+    system = System(form).chat(12)
+    system.announce("beta")
+    apart, together = read(system.wire.packets), read(moved(system.wire.packets, *way))
+    assert roles(apart) == EXPECTED
+    assert traffic(together) == traffic(apart)
+    assert (together.findings, together.coordinator, together.lamport) == ([], "beta", apart.lamport)
+
+
+def test_findings_on_one_address_name_the_programs(read):
+    system = System().chat(20, beating=["alfa"])
+    system.request("bia", "alfa", "history", answered=False)
+    system.wire.wait(4)
+    system.request("ana", "beta", "list")
+    texts = [
+        [found.text for found in read(packets).findings]
+        for packets in (system.wire.packets, moved(system.wire.packets, HERE, HERE))
+    ]
+    assert (
+        texts
+        == [["bia got no reply from alfa to its request “history”.", "beta never sent a heartbeat to reference."]] * 2
+    )
+
+
+@pytest.mark.parametrize("publications", [0, 3])
+def test_proxy_with_a_plain_sub_and_pub_is_one_program(read, publications):
+    wire = Wire()
+    ends = plain_proxy(wire, [b""], HERE, HERE, HERE)
+    for number in range(publications):
+        for end in ends:
+            end.send(b"rain", b"%d mm" % number)
+    assert [host.sockets for host in read(wire.packets).hosts if host.role == "proxy"] == [("PUB :7001", "SUB :7000")]
+
+
+def test_second_machine_with_two_bots_has_two_programs(read):
+    assert roles(read(moved(System().chat(12).wire.packets, "10.0.9.9", "", CLIENTS.values()))) == EXPECTED
+
+
+def test_container_that_asks_itself_or_has_two_threads_stays_one_host(read):
+    system, alfa = System().chat(), SERVERS["alfa"]
+    for target, port in ((alfa, 6000), ("10.0.0.4", 5559)):
+        for end in system.wire.connect(alfa, "REQ", target, "REP", port):
+            end.send(b"", msgpack.packb({"op": "hello", "name": "alfa"}))
+    assert {host.address: host.role for host in read(system.wire.packets).hosts} == ROLES
+
+
+def test_programs_without_names_or_clocks_are_joined_by_their_start(read):
+    wire = Wire()
+    for _bot in range(2):
+        wire.wait(2)
+        near, far = wire.connect(HERE, "REQ", HERE, "REP")
+        wire.connect(HERE, "SUB", HERE, "PUB", 5556)[0].write(command(b"SUBSCRIBE"))
+        near.send(b"", b"hello")
+        far.send(b"", b"world")
+    assert [host.sockets for host in read(wire.packets).hosts if host.role == "client"] == [("REQ", "SUB")] * 2
+
+
+def test_socket_that_nothing_places_is_unknown_with_its_reason(read):
+    system = System().chat(12)
+    system.wire.wait(1)
+    for _twin in range(3):
+        system.wire.connect(SERVERS["alfa"], "PUB", "10.0.0.3", "XSUB", 5557)
+    summary = read(moved(system.wire.packets, HERE, HERE))
+    assert [(host.role, host.reason) for host in summary.hosts if host.name not in EXPECTED] == [
+        ("unknown", "unjoined")
+    ] * 3
+    assert any("to which program these sockets belong: PUB:" in sentence for sentence in summary.unexamined)
+
+
+def test_socket_for_one_question_is_placed_by_a_name_in_a_numbered_field(read):
+    system = System("protobuf").chat(12)
+    system.wire.wait(1)
+    system.clocks["beta"] += 50  # as if it had read messages that the capture lacks
+    system.asking["beta"] = system.wire.connect(SERVERS["beta"], "REQ", "10.0.0.4", "REP", 5559)
+    system.ask_reference("beta", "heartbeat")
+    assert roles(read(moved(system.wire.packets, HERE, HERE))) == EXPECTED
+
+
+def test_correction_names_a_program_by_any_of_its_ports(read):
+    told = Corrections(names={"127.0.0.1:5556": "meio"}, roles={"127.0.0.1:5558": "unknown"})
+    found = roles(read(moved(System().chat().wire.packets, HERE, HERE), corrections=told))
+    assert (found["meio"], "proxy" in found.values()) == ("broker", False)
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+@pytest.mark.parametrize("form", ["json", "protobuf"])
+def test_late_capture_has_every_message_and_role_and_marks_its_sockets(read, form, is_shared):
+    system = System(form).chat(5)
+    system.wire.packets.clear()
+    packets = system.chat(20).wire.packets
+    summary = read(moved(packets, HERE, HERE) if is_shared else packets)
+    assert (summary.messages, summary.findings, summary.unread) == (len(packets), [], {})
+    assert sorted(roles(summary).values()) == sorted(EXPECTED.values())
+    assert {host.role: host.sockets for host in summary.hosts} == {
+        "client": ("≈REQ", "≈SUB"), "server": ("≈PUB", "≈REP", "≈REQ"), "reference": ("≈REP :5559",),
+        "broker": ("≈DEALER :5556", "≈ROUTER :5555"), "proxy": ("≈XPUB :5558", "≈XSUB :5557"),
+    }  # fmt: skip
+
+
+def test_late_capture_that_begins_inside_a_message_goes_on_with_the_next(read):
+    wire = Wire()
+    near, far = wire.connect("10.0.0.1", "REQ", "10.0.0.2", "REP")
+    wire.packets.clear()
+    far.write(b"the rest of a reply")
+    near.send(b"", b"list")
+    far.send(b"", b"none")
+    near.send(b"", b"history")
+    wire.wait(5)
+    near.close()
+    summary = read(wire.packets)
+    assert (summary.messages, [found.code for found in summary.findings]) == (3, ["unanswered"])
+
+
+@pytest.mark.parametrize(
+    "segment",
+    [b"\x17\x03\x03\x00\x04abcd", struct.pack("!H", 4) + b"\x12\x34\1\0", struct.pack("!I", 3) + b"\0\3\1"],
+    ids=["tls", "length of two bytes", "length of four bytes"],
+)
+def test_old_connection_of_another_protocol_is_not_taken_for_zeromq(read, segment):
+    wire = Wire()
+    for end in wire.ends("10.0.0.1", "10.0.0.2", 443) * 5:
+        end.write(segment)
+    summary = read(wire.packets)
+    assert (summary.hosts, summary.unread, summary.began) == ([], {"midstream": 1}, pytest.approx(BEGAN, abs=0.01))
+
+
+@pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="needs named pipes")
+def test_pipe_is_surveyed_like_a_file(read, tmp_path):
+    packets = moved(System().chat(60).wire.packets[100:], HERE, HERE)
+    os.mkfifo(tmp_path / "pipe")
+    writer = threading.Thread(target=(tmp_path / "pipe").write_bytes, args=[pcap(packets)], name="writer")
+    writer.start()
+    piped = read_capture(tmp_path / "pipe").summary()
+    writer.join()
+    assert piped == read(packets)
+
+
+def test_server_whose_other_sockets_are_listed_apart_is_no_client(read):
+    wire = Wire()
+    lines = []
+    for name in ("alfa", "beta"):
+        wire.wait(1)
+        lines.append(wire.connect(HERE, "DEALER", HERE, "ROUTER", 5556))
+        near, far = wire.connect(HERE, "DEALER", HERE, "ROUTER", 5559)
+        near.send(b"", msgpack.packb({"op": "rank", "name": name}))
+        far.send(b"", msgpack.packb({"rank": len(lines)}))
+    wire.wait(1)
+    client, front = wire.connect(HERE, "REQ", HERE, "ROUTER")
+    client.send(b"", b"list")
+    lines[0][1].send(b"ana", b"", b"list")
+    lines[0][0].send(b"ana", b"", b"none")
+    front.send(b"", b"none")
+    assert roles(read(wire.packets))["beta"] == "server"

@@ -1,0 +1,220 @@
+"""The judge against planted faults. `python -m tests.tools.check.system.measure` runs many more seeds."""
+
+import msgspec
+import pytest
+
+from coreto.tools.check.rules.system.catalogue import RULES
+from coreto.tools.check.system.report import judge
+from coreto.tools.check.system.steps import SHORT_OUTAGE_SECONDS
+from tests.support.repetitions import repetitions
+from tests.tools.check.system.measure import variation
+from tests.tools.check.system.measure.seeds import OPEN, case_of, named, outcomes, planted, recording_of, report_of
+
+
+def results_of(case):
+    report = report_of(recording_of(case))
+    print(case, *(f"{one.rule} {one.result}: {one.cause}" for one in report.verdicts if one.result != "ok"), sep="\n")
+    assert [one.rule for one in report.verdicts if one.result in OPEN and not one.messages + one.lines] == []
+    return report.results()
+
+
+@pytest.mark.parametrize("seed", range(repetitions(4)))
+def test_crossed_seed_gets_no_false_verdict(seed):
+    case = case_of(seed)
+    assert [one for one in outcomes(case, results_of(case)) if one[1] in ("false wrong", "false ok", "missed")] == []
+
+
+def test_each_rule_names_a_removal_that_breaks_it():
+    removals = {one.name: one.breaks for one in variation.REMOVALS}
+    assert [rule.number for rule in RULES if rule.number not in removals.get(rule.habit, ())] == ["P1", "P2"]
+
+
+def test_system_without_a_coordinator_neither_asks_nor_elects_nor_announces():
+    results = results_of(named("NoCoordinator", "Nonsense"))
+    assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
+
+
+def test_copies_on_the_topic_of_elections_announce_nobody():
+    assert results_of(named("NoSecondElection", "OneTopic", part=5))["P29"] == "wrong"
+
+
+def test_missing_announcement_is_not_blamed_while_the_reference_lists_the_dead_coordinator():
+    results = results_of(case_of(153))
+    assert (results["P25"], results["P29"]) == ("wrong", "not reached")
+
+
+@pytest.mark.parametrize("seed", [196, 264])
+def test_number_of_a_request_is_not_taken_for_its_clock(seed):
+    results = results_of(case_of(seed))
+    assert {results[rule] for rule in ("P21", "P22", "P23")} == {"ok"}
+
+
+def test_values_of_an_uncertain_clock_field_accuse_nobody():
+    results = results_of(named("Array", "HeartbeatCountsRequests", "PlainReference", part=3))
+    assert (results["P21"], results["P23"]) == ("no verdict", "no verdict")
+
+
+@pytest.mark.parametrize(
+    ("names", "how", "rule", "result"),
+    [
+        ("GoesOnAfterRefusal", {}, "P5", "wrong"),
+        ("GoesOnAfterRefusal Nonsense KnownUsers", {}, "P5", "no verdict"),
+        ("FirstNameIsReserved Nonsense", {"part": 1}, "P5", "ok"),
+        ("NotListed OneString Portuguese", {}, "P6", "wrong"),
+        ("OpensForWriting", {"way": "one", "seed": 5}, "P11", "wrong"),  # not the server that is killed
+        ("ListenerHasNoClock", {"way": "one"}, "P23", "wrong"),
+        ("RemembersBeingCoordinator CoordinatorAverages", {}, "P30", "no verdict"),
+        ("RemembersBeingCoordinator CoordinatorAverages", {"servers": 3}, "P30", "no verdict"),
+        ("ServerPrintsOnlyArrivals", {"way": "one", "part": 2}, "P34", "wrong"),
+        ("PrintsInBoxes", {"part": 2}, "P34", "ok"),
+    ],
+)
+def test_ok_needs_the_demanded_thing_itself(names, how, rule, result):
+    assert results_of(named(*names.split(), **how))[rule] == result
+
+
+def test_bot_that_neither_prints_a_publication_nor_follows_its_clock_may_not_have_read_it():
+    class NeverReads:
+        class Bot:
+            def hear(self, topic, message):
+                pass
+
+    assert results_of(planted(NeverReads, 3))["P23"] == "no verdict"
+
+
+def test_few_messages_in_another_channel_are_enough():
+    assert results_of(case_of(70, "second"))["P14"] == "wrong"
+
+
+def test_number_of_a_request_is_not_taken_for_its_kind():
+    assert set(results_of(case_of(344)).values()) == {"ok"}
+
+
+def test_login_without_a_timestamp_hides_no_kind():
+    assert [rule for rule, result in results_of(case_of(1334)).items() if result == "wrong"] == ["P10"]
+
+
+def test_protobuf_that_happens_to_be_a_map_of_messagepack_keeps_its_timestamp():
+    assert results_of(case_of(1457))["P10"] == "ok"
+
+
+def test_long_interval_is_not_excused_because_few_of_its_requests_published():
+    assert results_of(case_of(1038))["P27"] == "no verdict"
+
+
+def test_early_heartbeats_do_not_make_up_for_a_long_silence():
+    assert results_of(case_of(1122))["P26"] == "wrong"
+
+
+def test_signs_of_life_announce_nobody_while_one_server_is_down():
+    assert results_of(case_of(254))["P29"] == "wrong"
+
+
+def test_server_that_dies_of_the_checks_request_is_not_blamed_for_its_buffer():
+    class DiesOfAList:
+        class Server:
+            def on_channels(self, request):
+                if any("qz" in user for user in self.named("login")) and request["timestamp"] < self.world.now() - 1:
+                    raise ValueError
+                return super().on_channels(request)
+
+            def save(self, record):
+                save = super().save
+                self.world.later(self.name, 2, lambda: save(record))
+
+    assert results_of(planted(DiesOfAList, 1))["P11"] == "no verdict"
+
+
+def test_servers_that_miss_their_first_election_are_restarted_before_a_second_long_outage():
+    class WakesLate:
+        class Server:
+            def elect(self):
+                if any((act.what, act.name) == ("restart", "server-1") for act in self.world.recording.record.acts):
+                    super().elect()
+
+            def on_coordinator_lost(self):
+                pass
+
+    recording = recording_of(planted(WakesLate, 4))
+    times = [act.time for act in recording.record.acts if act.name == "server-1"]
+    assert times[1] - times[0] < SHORT_OUTAGE_SECONDS / 2
+    assert report_of(recording).results()["P29"] == "wrong"
+
+
+def test_survivor_that_had_already_made_itself_the_coordinator_owes_no_announcement():
+    class SplitsBeforeTheKill:
+        class World:
+            def files(self, name):
+                if name == "server-1" and len(self.recording.record.acts) < 2:
+                    for server in (self.running[one] for one in self.servers):
+                        server.coordinator = server.name
+                        server.announce()
+                    self.publications.clear()
+                return super().files(name)
+
+    assert results_of(planted(SplitsBeforeTheKill, 4))["P29"] == "ok"
+
+
+def test_bot_is_not_blamed_for_a_request_that_died_with_its_server():
+    class DiesWithARequest:
+        class World:
+            def do(self, what, name, others=()):
+                if what == "kill" and not self.recording.record.acts[1:]:
+                    bot = self.running["bot-1"]
+                    self.running[name].serve = lambda _request: None
+                    self.turns.rotate(1 - self.turns.index(name) - 2)
+                    assert bot.send_message("geral") is None
+                    self.timers[:] = [timer for timer in self.timers if timer[2] is not bot]  # it waits for ever
+                    self.timers.sort()
+                return super().do(what, name, others)
+
+    results = results_of(planted(DiesWithARequest, 5))
+    assert (results["P33"], results["P19"], results["P4"]) == ("ok", "ok", "ok")
+
+
+def test_file_that_the_kill_tears_is_fragile_and_not_wrong():
+    class Torn:
+        class World:
+            def on_kill(self, name):
+                super().on_kill(name)
+                self.disk(name)["/data/records.jsonl"] = b'{"logins": ["'
+
+        class Server:
+            def load(self):
+                self.world.disk(self.name).clear()
+                return []
+
+    assert results_of(planted(Torn, 1))["P11"] == "fragile"
+
+
+def test_neighbours_file_without_a_name_in_one_folder_is_no_copy():
+    class Numbered:
+        class World:
+            def volume(self, server):
+                return "all"
+
+        class Server:
+            def path(self, record=""):
+                return f"/data/part{self.name[-1]}.data"
+
+            def replicate(self, record):
+                pass
+
+    assert results_of(planted(Numbered, 5))["P31"] == "wrong"
+
+
+def test_record_gives_the_same_verdicts_when_it_is_read_again():
+    recording = recording_of(named("NoLogin", "Portuguese", "UnnamedOneof"))
+    assert judge(recording.record) == report_of(recording)
+
+
+def test_size_of_the_group_is_judged_only_if_it_is_given():
+    record = recording_of(named(part=1)).record
+    unknown = msgspec.structs.replace(
+        record.edition, numbers=msgspec.structs.replace(record.edition.numbers, members=None)
+    )
+    assert [judge(record, unknown.with_members(size)).results().get("P35") for size in (None, 1, 2)] == [
+        None,
+        "ok",
+        "wrong",
+    ]

@@ -1,0 +1,136 @@
+"""Guesses decide nothing, and a person can correct them."""
+
+import json
+
+import msgspec
+import pytest
+
+from coreto.cli import main
+from coreto.tools.capture.corrections import Corrections
+from coreto.tools.check.classes.class_check import read_class
+from coreto.tools.check.classes.decisions import DecisionsError, RowCorrection, add_decisions, read_row_corrections
+from coreto.tools.check.classes.group import Group
+from coreto.tools.check.reports import pages, tables
+from coreto.tools.check.reports.formats import read_weights
+from coreto.tools.check.reports.gradebook import Gradebook, Outputs
+from coreto.tools.check.system.record import FILE, encode_record
+from coreto.tools.check.system.report import judge
+from tests.support.repetitions import repetitions
+from tests.tools.check.classes import HOSTILE
+from tests.tools.check.system.false_guesses import false_guesses
+from tests.tools.check.system.measure.seeds import planted, recording_of, report_of
+from tests.tools.check.system.misread import misread_class, misread_record
+
+
+def guesses(report):
+    return [row for row in report.reading if row.basis == "guessed"]
+
+
+@pytest.mark.parametrize("seed", [35, 44, 138, *range(repetitions(1))])
+def test_false_guess_decides_no_rule_and_its_correction_restores_the_verdicts(seed):
+    trials = list(false_guesses(seed))
+    assert trials
+    assert [trial for trial in trials if trial.decided or trial.unrestored] == []
+
+
+@pytest.fixture
+def check(tmp_path, capsys):
+    (tmp_path / FILE).write_bytes(encode_record(misread_record()))
+
+    def run(lines, *flags):
+        (tmp_path / "check.toml").write_text(lines, "utf-8")
+        status = main(["check", "system", str(tmp_path), "--lang", "en", *flags])
+        return status, "".join(capsys.readouterr())
+
+    return run
+
+
+def test_student_corrects_a_row_with_the_offered_line_and_the_record_stays_as_it_was(check, tmp_path):
+    status, text = check("")
+    offered = text[text.index("      [tap]\n") :].partition("\n\n")[0]
+    assert (status, '= "copy"  # announcement' in offered) == (3, True)
+    status, text = check(offered.replace('= "copy"', '= "announcement"'), "--json")
+    assert status == 0
+    assert [row["meaning"] for row in json.loads(text)["reading"] if row["basis"] == "group"] == ["announcement"]
+    assert check("")[0] == 3
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        '[tap]\nkinds."peer/clock" = "tiem"',
+        '[tap]\nkinds."peer/clokc" = "time"',
+        '\nkinds."peer/clock" = "time"',
+        '[tap]\nlamport = "clcok"',
+        '[Tap]\nkinds."peer/clock" = "time"',
+        '[client]\nkinds."peer/clock" = "time"\nlamport = "9"',
+    ],
+)
+def test_bad_correction_gets_one_sentence_with_its_line(check, lines):
+    status, text = check(lines)
+    assert (status, "check.toml:2: " in text, len(text.splitlines())) == (2, True, 1)
+
+
+def test_question_about_an_outage_shows_what_the_survivor_sent_and_printed():
+    for verdict in (one for one in judge(misread_record()).verdicts if one.rule in ("P28", "P29")):
+        assert verdict.cause.startswith("server-2 ")
+        assert {one.sender for one in verdict.messages} == {line.split()[0] for line in verdict.lines} == {"server-1"}
+
+
+def test_correction_of_the_group_is_marked_for_the_teacher():
+    record = msgspec.structs.replace(misread_record(), corrections=Corrections(election_topic="chefe"))
+    group = Group("g1", system=judge(record))
+    assert 'The group corrected the reading itself: election_topic = "chefe"' in tables.remarks(group)
+
+
+def test_correction_that_the_experiments_would_have_needed_asks_for_a_new_run():
+    record = msgspec.structs.replace(misread_record(), acts=misread_record().acts[:1])
+    rows = {row.key: "announcement" if "topic" in row.key else row.meaning for row in guesses(judge(record))}
+    causes = {one.rule: one.cause for one in judge(record, teacher=Corrections.of_rows(rows)).verdicts}
+    assert "only a new run can tell" in causes["P29"]
+
+
+def test_correction_of_the_teacher_outlasts_the_command_and_keeps_older_decisions(tmp_path):
+    outputs = Outputs(folder=misread_class(tmp_path), weights=read_weights(None))
+    older = '# mine\nformat = 1\n[[decision]]\ngroup = "g1"\nrule = "P2"\nresult = "wrong"\n'
+    (tmp_path / "decisions.toml").write_text(older, "utf-8")
+    book = Gradebook(read_class(tmp_path), outputs)
+    book.correct("g1", guesses(book.groups[0].system)[-1].key, "announcement")
+    results = Gradebook(read_class(tmp_path), outputs).groups[0].results()
+    assert (results["P2"], results["P29"]) == ("wrong", "ok")
+    assert book.path.read_text("utf-8").startswith(older.replace("= 1", "= 2"))
+    (tmp_path / "g1" / FILE).unlink()
+    assert "were not applied" in Gradebook(read_class(tmp_path), outputs).groups[0].notes[-1]
+
+
+@pytest.mark.parametrize(
+    ("group", "row", "words"), [("g1", "kinds/peer/clokc", "no such row"), ("gone", "kinds/peer/clock", "no group")]
+)
+def test_correction_of_the_teacher_that_fits_nothing_names_its_line_until_it_is_taken_back(tmp_path, group, row, words):
+    book = Gradebook(read_class(misread_class(tmp_path)), Outputs(folder=tmp_path, weights=read_weights(None)))
+    add_decisions(book.path, [RowCorrection("g1", "kinds/peer/clock", "time"), RowCorrection(group, row, "time")])
+    book.read()
+    (sentence,) = book.unused()
+    assert ("decisions.toml:9: " in sentence, words in sentence) == (True, True)
+    add_decisions(book.path, [RowCorrection(group, row)])
+    book.read()
+    assert list(book.unused()) == []
+
+
+def test_row_with_any_name_comes_back_from_the_file_and_a_bad_meaning_names_its_line(tmp_path):
+    path, name = tmp_path / "decisions.toml", 'peer/“a”  "\n\x7f\xa0é😀'
+    add_decisions(path, [RowCorrection("g1", f"kinds/{name}", "")])
+    assert read_row_corrections(path)["g1"].kinds == {name: ""}
+    path.write_text(path.read_text("utf-8").replace('meaning = ""', 'meaning = "tiem"'), "utf-8")
+    with pytest.raises(DecisionsError, match=r"decisions\.toml:7: "):
+        read_row_corrections(path)
+
+
+def test_words_of_a_group_stay_text_in_the_reading():
+    class Markup:
+        class Codec:
+            def words(self):
+                return {"op": "type"}, {"login": HOSTILE, "ok": HOSTILE}
+
+    page = pages.group_page(Group("g1", system=report_of(recording_of(planted(Markup, 1)))))
+    assert ("&lt;img" in page, "<img" in page) == (True, False)

@@ -1,0 +1,54 @@
+"""`coreto check system` on a real engine."""
+
+import json
+import shutil
+import subprocess
+import sys
+
+import msgpack
+import pytest
+import zmq
+
+from coreto.tools.check.editions import read_edition
+from coreto.tools.check.system.record import Record, Recording
+from coreto.tools.check.system.time_shift import SHIFT_SECONDS, overwrites
+from coreto.tools.compose.run import Run
+from tests.tools.check.system.simulation import PROJECT
+
+
+@pytest.mark.timeout(900)
+def test_project_that_speaks_json_breaks_only_that_demand_and_is_judged_again_from_its_record(engine, tmp_path):
+    shutil.copytree(PROJECT, tmp_path / "group/src")
+    (tmp_path / "group/src/.env").write_text("HABITS=json\n")
+
+    def check(*words):
+        command = [sys.executable, "-m", "coreto", "check", "system", *words, "--json", "--lang", "en"]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert done.returncode == 1, done.stdout + done.stderr
+        return json.loads(done.stdout)["rules"]
+
+    rules = check("group", "--part", "1")
+    assert [rule["rule"] for rule in rules if rule["result"] == "wrong"] == ["P9"]
+    assert check("group-check") == rules
+    assert (tmp_path / "group-check/replay.jsonl").stat().st_size
+    assert not (tmp_path / "group/src/data").exists()
+
+
+@pytest.mark.timeout(600)
+def test_time_in_a_reply_is_shifted_on_a_connection_that_is_already_open(engine):
+    recording = Recording(Record(edition=read_edition("2026")))
+    with Run(engine, PROJECT, recording) as run, zmq.Context() as context, context.socket(zmq.REQ) as socket:
+        socket.linger = 0
+        run.build()
+        run.start(hold=set(run.containers) - {"reference"})
+        socket.connect(run.forward("reference", 5559))
+
+        def told():
+            socket.send(msgpack.packb({"op": "clock"}))
+            return msgpack.unpackb(socket.recv())["time"]
+
+        now = told()
+        while not recording.traffic.replies:
+            assert not run.ended.wait(0.1)
+        run.overwrite("reference", overwrites(*recording.traffic.replies.values(), now))
+        assert told() == pytest.approx(now + SHIFT_SECONDS, abs=SHIFT_SECONDS / 4)

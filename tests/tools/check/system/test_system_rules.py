@@ -1,0 +1,213 @@
+"""Two collections of small systems: correct ones that differ in every way that the assignment allows, and ones that
+break one demand."""
+
+import re
+
+import msgspec
+import pytest
+
+from coreto.tools.check.classes.group import Group
+from coreto.tools.check.editions import read_edition
+from coreto.tools.check.reports.pages import group_page
+from coreto.tools.check.system.report import judge
+from coreto.tools.check.system.step_actions import SECONDS_MAX
+from tests.tools.check.system.simulation import not_ok, recorded, small_edition
+
+OLD = {"edition": "2025", "servers": 3}
+
+
+@pytest.mark.parametrize(
+    ("habits", "how"),
+    [
+        ("", {}),
+        ("portuguese iso-times rank-0 lowest-wins gzip slow-start", {}),
+        ("protobuf ticks-on-receipt base64", {}),
+        ("ids one-text one-volume", {}),
+        ("polls", {"servers": 3, "part": 4}),
+        ("envelope", OLD),
+        ("envelope json no-clock no-reference", OLD | {"part": 2}),
+        ("no-proxy no-reference no-clock", {"part": 1}),
+        ("first-login-lost", {"part": 1}),
+        ("no-reference no-clock no-replication", {"part": 2}),
+        ("no-sync no-replication", {"part": 3}),
+        ("copies-last whole-times offsets", {"part": 4}),
+    ],
+)
+def test_correct_system_follows_every_rule(habits, how):
+    assert not_ok(recorded(habits, **how)) == {}
+
+
+@pytest.mark.parametrize(
+    ("habits", "how", "rule"),
+    [
+        ("no-login", {"part": 1}, "P5"),
+        ("lists-no-channel", {"part": 1}, "P6"),
+        ("envelope lists-no-user", OLD | {"part": 1}, "P7"),
+        ("envelope server-flat", OLD | {"part": 1}, "P8"),
+        ("json", {"part": 1}, "P9"),
+        ("envelope json", OLD | {"part": 3}, "P9"),
+        ("server-no-timestamp", {"part": 1}, "P10"),
+        ("protobuf bot-no-timestamp", {"part": 1}, "P10"),
+        ("server-echoes-time", {"part": 2}, "P10"),
+        ("keeps-no-login", {"part": 1}, "P11"),
+        ("forgets no-catch-up", {"part": 1}, "P11"),
+        ("one-volume one-file", {"part": 2}, "P12"),
+        ("swapped-ports", {"part": 2}, "P13"),
+        ("drops-publish", {"part": 2}, "P14"),
+        ("topic-prefix", {"part": 2}, "P14"),
+        ("envelope drops-message", OLD | {"part": 2}, "P15"),
+        ("envelope refuses-message", OLD | {"part": 2}, "P15"),
+        ("no-subscription", {"part": 2}, "P16"),
+        ("prints-nothing", {"part": 2}, "P17"),
+        ("creates-nothing", {"part": 2}, "P18"),
+        ("hops", {"part": 2}, "P19"),
+        ("hurries", {"part": 2}, "P19"),
+        ("ends", {"part": 2}, "P19"),
+        ("keeps-no-publish", {"part": 2}, "P20"),
+        ("bot-no-clock", {"part": 3}, "P21"),
+        ("bot-no-clock whole-times", {"part": 3}, "P21"),
+        ("shares-a-tick", {"part": 3}, "P22"),
+        ("shares-a-tick copies-last", {"part": 3}, "P22"),
+        ("server-deaf-to-peers no-replication", {"part": 4}, "P23"),
+        ("bot-deaf-clock", {"part": 3}, "P23"),
+        ("server-deaf-clock", {"part": 3}, "P23"),
+        ("one-rank", {"part": 3}, "P24"),
+        ("long-expiry", {"part": 3}, "P25"),
+        ("no-heartbeat", {"part": 3}, "P26"),
+        ("rare-heartbeat", {"part": 3}, "P26"),
+        ("late-heartbeat", {"part": 3}, "P26"),
+        ("rare-sync", {"part": 4}, "P27"),
+        ("announces-once", {"part": 4, "servers": 3}, "P29"),
+        ("announces-once", {"part": 4}, "P29"),
+        ("no-election", {"part": 4, "servers": 3}, "P28"),
+        ("no-replication", {}, "P31"),
+        ("gives-up broker-keeps-the-dead", {}, "P33"),
+        ("mute-server", {"part": 1}, "P4"),
+        ("", {"part": 1, "servers": 1}, "P3"),
+    ],
+)
+def test_system_with_one_defect_breaks_that_rule_and_no_other(habits, how, rule):
+    results = not_ok(recorded(habits, **how))
+    assert [number for number, result in results.items() if result == "wrong"] == [rule]
+
+
+def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_nor_announce():
+    results = not_ok(recorded("reference-elects", part=4, servers=3))
+    assert {rule for rule, result in results.items() if result == "wrong"} == {"P27", "P28", "P29"}
+
+
+@pytest.mark.parametrize(
+    ("habits", "how", "expected"),
+    [
+        ("no-catch-up", {}, {"P32": "fragile"}),
+        ("no-catch-up one-volume", {}, {"P32": "fragile"}),
+        ("no-volume", {"part": 1}, {"P11": "fragile"}),
+        ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
+        ("prints-no-mark", {"part": 2}, {"P17": "no verdict"}),
+    ],
+)
+def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, how, expected):
+    assert not_ok(recorded(habits, **how)) == expected
+
+
+def test_requests_for_the_time_that_begin_after_the_kill_get_a_verdict_only_from_a_second_try():
+    record = recorded("late-sync", part=4)
+    assert judge(record).results()["P27"] == "ok"
+    first_try = msgspec.structs.replace(record, acts=record.acts[:2])
+    verdict = next(one for one in judge(first_try).verdicts if one.rule == "P27")
+    assert (verdict.result, "only after" in verdict.cause) == ("no verdict", True)
+
+
+def test_reference_that_sends_back_the_clock_neither_adds_one_nor_takes_the_maximum():
+    assert not_ok(recorded("envelope reference-echoes-clock", **OLD, part=4)) == {"P22": "wrong", "P23": "wrong"}
+
+
+@pytest.mark.parametrize("habits", ["split-start", "split-start unheard"])
+def test_servers_that_miss_their_first_announcements_get_the_verdicts_of_a_lucky_start(habits):
+    record = recorded(habits, part=4)
+    assert not_ok(record) == {}
+    assert "No coordinator was at work after the start" in " ".join(judge(record).remarks)
+
+
+def test_return_that_goes_unheard_counts_although_a_later_one_is_lucky():
+    assert not_ok(recorded("split-start first-return-lost", part=4)) == {"P30": "fragile"}
+
+
+def test_server_that_loses_all_early_messages_but_stores_later_ones_is_fragile():
+    assert not_ok(recorded("loses-early-marks", part=2)) == {"P20": "fragile"}
+
+
+def test_election_is_withheld_if_no_server_can_announce_its_result():
+    results = not_ok(recorded("no-publisher", part=4))
+    assert (results["P14"], {results[rule] for rule in ("P28", "P29", "P30")}) == ("wrong", {"not reached"})
+
+
+def test_server_that_announces_itself_at_every_start_gets_no_credit_for_the_restarts_of_the_check():
+    record = recorded("usurps no-catch-up", part=4)
+    assert sum(act.what == "kill" for act in record.acts) == 2
+    results = not_ok(record)
+    assert [results[rule] for rule in ("P27", "P28", "P29", "P30")] == ["wrong", *["not reached"] * 3]
+
+
+def test_servers_that_never_ask_for_the_time_are_told_who_announced_itself():
+    record = recorded("usurps no-catch-up", part=4, servers=3)
+    verdict = next(one for one in judge(record).verdicts if one.rule == "P27")
+    assert verdict.result == "wrong"
+    assert "announced itself as the coordinator: s2, s3" in verdict.cause
+
+
+def test_slow_engine_changes_no_verdict():
+    record = recorded("no-catch-up busy-engine")
+    assert record.looks[-1].time - record.acts[0].time > SECONDS_MAX
+    assert not_ok(record) == not_ok(recorded("no-catch-up"))
+
+
+def test_first_cause_is_named_even_if_its_rule_comes_later():
+    verdicts = judge(recorded("envelope server-flat refuses-channel creates-nothing", **OLD, part=1)).verdicts
+    assert [(one.result, one.needs) for one in verdicts if one.rule == "P6"] == [("not reached", ("P8",))]
+
+
+def test_report_says_what_a_cut_cost():
+    _death, cut = judge(recorded("")).beyond
+    accepted, lacking = map(int, re.findall(r"\b\d+\b", cut))
+    assert cut.startswith("Cut off from the other servers, s1 still accepted")
+    assert lacking == accepted > 0
+
+
+def test_page_of_a_group_names_its_language_and_what_a_cut_cost():
+    page = group_page(Group("g1", system=judge(recorded(""))))
+    assert '<html lang="en">' in page
+    assert "<h2>Beyond the assignment, and in no grade</h2>" in page
+    assert "Cut off from the other servers" in page
+
+
+def test_missing_reference_leaves_no_question_about_its_list_and_heartbeats():
+    results = not_ok(recorded("no-reference", part=3))
+    assert results == {"P24": "wrong", "P25": "wrong", "P26": "wrong"}
+
+
+def test_wrong_verdict_has_its_demand_its_messages_and_their_moment():
+    verdict = next(one for one in judge(recorded("bot-deaf-clock", part=3)).verdicts if one.result == "wrong")
+    assert verdict.demand.startswith("Assignment 2026, part 3: A program that receives a message")
+    assert verdict.cause.endswith(("So did b1.", "So did b2."))
+    reply, request, _other_reply, other_request = verdict.messages
+    assert {request.sender, other_request.sender} == {"b1", "b2"}
+    assert (reply.receiver, request.receiver) == (request.sender, "broker")
+    assert 0 < reply.time <= request.time <= other_request.time == verdict.time
+
+
+def test_record_is_judged_again_for_an_earlier_part_but_not_for_a_later_one():
+    record = recorded("bot-deaf-clock", part=3)
+    assert set(judge(record, small_edition(part=2)).results().values()) == {"ok"}
+    later = judge(record, small_edition()).results()
+    assert {later[rule] for rule in ("P27", "P28", "P31", "P33")} == {"no verdict"}
+
+
+def test_missing_messages_prove_nothing_if_the_capture_is_incomplete():
+    record = msgspec.structs.replace(recorded("no-heartbeat", part=3), is_cut_short=True)
+    assert judge(record).results()["P26"] == "no verdict"
+
+
+def test_system_of_the_other_edition_gets_a_hint():
+    record = recorded("envelope", **OLD)
+    assert "--edition 2025" in " ".join(judge(record, read_edition("2026", 1)).remarks)

@@ -1,0 +1,85 @@
+"""The check puts the coordinator's time forward, and watches the followers."""
+
+import pytest
+
+from coreto.tools.check.system.report import judge
+from tests.tools.check.system.measure.seeds import planted, recording_of, report_of
+from tests.tools.check.system.simulation import recorded
+
+
+def p27(report):
+    return next(one for one in report.verdicts if one.rule == "P27")
+
+
+@pytest.mark.parametrize(
+    ("habits", "result", "words"),
+    [
+        ("iso-times", "ok", "timestamps of s1 followed"),
+        ("whole-times", "ok", "timestamps of s1 followed"),
+        ("protobuf", "ok", "timestamps of s1 followed"),
+        ("ignores-time", "no verdict", "timestamps of s1 did not follow"),
+        ("ignores-time no-nftables", "ok", "was not tested"),
+    ],
+)
+def test_shifted_reply_shows_whether_a_follower_corrects_its_clock_and_changes_no_other_rule(habits, result, words):
+    report = judge(recorded(habits, part=4))
+    assert (p27(report).result, words in p27(report).cause) == (result, True)
+    assert {one.result for one in report.verdicts if one.rule != "P27"} == {"ok"}
+
+
+@pytest.mark.parametrize("disguises", [(), ("Protobuf",), ("Pickle",), ("OneString",)])
+def test_whole_seconds_in_another_time_zone_are_shifted_in_each_format(disguises):
+    class LocalSeconds:
+        class Program:
+            def timestamp(self):
+                return int(super().timestamp()) - 3 * 3600
+
+    assert "server-1 followed" in p27(report_of(recording_of(planted(LocalSeconds, 4, *disguises)))).cause
+
+
+def test_follower_whose_clock_was_always_ahead_has_not_followed():
+    class Ahead:
+        class Server:
+            def timestamp(self):
+                return self.world.now() + 30 * (self.name == "server-1")
+
+    assert "server-1 did not follow" in p27(report_of(recording_of(planted(Ahead, 4)))).cause
+
+
+def test_reply_with_a_time_that_cannot_be_shifted_tests_nothing():
+    class TellsTheTimeOfDay:
+        class Server:
+            def on_clock(self, request):
+                return {"note": "08:00:00"}
+
+    assert "was not tested" in p27(report_of(recording_of(planted(TellsTheTimeOfDay, 4)))).cause
+
+
+def test_check_lets_restarted_servers_report_to_the_broker_before_it_sends_a_request():
+    class BrokerDropsWhoHasNotReported:
+        class World:
+            server_socket = "DEALER"
+
+            def next_server(self):
+                name = super().next_server()
+                if name and not self.running[name].has_reported:
+                    self.turns.clear()
+                return name if self.turns else ""
+
+        class Server:
+            has_reported = False
+
+            def start(self):
+                super().start()
+                self.world.later(self.name, 0.4, self.report)
+
+            def report(self):
+                self.has_reported = True
+                self.world.links[self.name, "broker", 5556][0].send(*self.world.pack(self.name, self.stamped("other")))
+
+        class Bot:
+            def request(self, op, **fields):
+                is_whole = all(name in self.world.running for name in self.world.servers)
+                return super().request(op, **fields) if is_whole else self.world.exit(self.name, 1)
+
+    assert "server-1 followed" in p27(report_of(recording_of(planted(BrokerDropsWhoHasNotReported, 4)))).cause

@@ -1,0 +1,218 @@
+"""Each rule for clients finds just its own fault, in the record of a good client with that fault put in."""
+
+import msgspec
+import pytest
+
+from coreto.tools.check.program_record import Act, Ended, Exchange, Message, Printed, Subscribed, number_at, topic_of
+from coreto.tools.check.program_record import body_of as body
+from coreto.tools.check.programs.program import last_error
+from coreto.tools.check.programs.relays import LEAD
+from tests.tools.check.recordings import act, asked, each, edited, failures, good, judged, mapped
+
+GOOD = good("client")
+
+
+def count_anew(exchange, followed):
+    """Count the clock of the client again, which follows only what comes from the hops in `followed`."""
+    clock = 0
+
+    def change(happening):
+        nonlocal clock
+        if not isinstance(happening, Message):
+            return happening
+        if not happening.sent:
+            if happening.hop in followed:
+                clock = max(clock, number_at(body(happening)) or 0)
+            return happening
+        clock += 1
+        return edited(happening, lambda fields: fields["data"].update(clock=clock))
+
+    return mapped(exchange, change)
+
+
+def without_lead():
+    """The client ignores the clock of the publication that was far ahead, so the replies stay behind too."""
+
+    def behind(fields):
+        fields["data"]["clock"] %= LEAD
+
+    return count_anew(each(GOOD, behind, sent=False), {"broker"})
+
+
+def printed_as(exchange, change, since=0.0):
+    """Change what the client printed."""
+
+    def look(happening):
+        if not isinstance(happening, Printed) or happening.time < since:
+            return happening
+        return msgspec.structs.replace(happening, text=change(happening.text))
+
+    return mapped(exchange, look)
+
+
+def with_second_frame():
+    def look(happening):
+        is_request = isinstance(happening, Message) and happening.hop == "broker" and happening.sent
+        return msgspec.structs.replace(happening, frames=(*happening.frames, b"")) if is_request else happening
+
+    return mapped(GOOD, look)
+
+
+def with_old_clock_again():
+    """The request that was sent again after the missing reply has a new time, but the clock of the first attempt."""
+    lost = next(message for message in GOOD.messages("broker", sent=True) if message.withheld)
+    clock = number_at(body(lost))
+    return each(GOOD, lambda fields: fields["data"].update(clock=clock), since=lost.time)
+
+
+def without_own_name():
+    user = body(GOOD.messages("broker", sent=True)[0]).data["user"]
+    return mapped(GOOD, lambda one: None if isinstance(one, Subscribed) and one.topic == user else one)
+
+
+def with_message_of_others():
+    aside = act(GOOD, "said aside")
+    shown = Printed(time=aside.time + 0.001, text=f"bia: {aside.words['token']}\n")
+    return mapped(GOOD, lambda one: [one, shown] if one is aside else one)
+
+
+def without_complaint():
+    begin, end = act(GOOD, "refused").evidence[0].time, act(GOOD, "refused").time
+    return mapped(GOOD, lambda one: None if isinstance(one, Printed) and begin <= one.time <= end else one)
+
+
+def without_end_of_silence():
+    lost = next(message for message in GOOD.messages("broker", sent=True) if message.withheld)
+    return mapped(GOOD, lambda one: None if isinstance(one, Message) and one.time > lost.time else one)
+
+
+def with_double():
+    token = act(GOOD, "repeated").words["token"]
+    return printed_as(GOOD, lambda text: text * 2 if token in text else text)
+
+
+def without_what_followed_garbage():
+    tokens = [one.words["token"] for one in GOOD.acts("after garbage")]
+    return printed_as(GOOD, lambda text: "" if any(token in text for token in tokens) else text)
+
+
+def without_accents(text):
+    return text.encode("ascii", "replace").decode()
+
+
+BROKEN = {
+    "C1": with_second_frame,
+    "C2": lambda: each(GOOD, lambda f: f["data"].update(username=f["data"].pop("user")), service="login"),
+    "C3": lambda: each(GOOD, lambda f: f["data"].pop("timestamp")),
+    "C4": lambda: each(GOOD, lambda f: f["data"].update(clock=str(f["data"]["clock"]))),
+    "C5": with_old_clock_again,
+    "C6": lambda: count_anew(GOOD, {"proxy"}),
+    "C7": without_lead,
+    "C8": lambda: each(GOOD, lambda f: f["data"].update(user="zeca"), service="publish"),
+    "C9": without_own_name,
+    "C10": lambda: printed_as(GOOD, lambda text: text.replace(act(GOOD, "said").words["user"], "")),
+    "C12": without_complaint,
+}
+FRAGILE = {
+    "C10": lambda: printed_as(GOOD, without_accents),
+    "C11": with_message_of_others,
+    "C13": without_end_of_silence,
+    "C14": with_double,
+    "C15": without_what_followed_garbage,
+}
+
+
+def test_good_client_breaks_no_rule():
+    assert failures("client", GOOD) == {}
+
+
+@pytest.mark.parametrize("rule", BROKEN)
+def test_client_that_breaks_one_rule_fails_only_that_rule(rule):
+    assert failures("client", BROKEN[rule]()) == {rule: "wrong"}
+
+
+@pytest.mark.parametrize("rule", FRAGILE)
+def test_client_without_error_handling_is_reported_as_fragile(rule):
+    assert failures("client", FRAGILE[rule]()) == {rule: "fragile"}
+
+
+def test_client_that_retries_without_a_request_id_is_reported_as_fragile():
+    exchange = each(GOOD, lambda fields: fields["data"].pop("id", None))
+    assert failures("client", exchange) == {"C14": "fragile"}
+
+
+@pytest.mark.parametrize(("length", "expected"), [(10, {}), (7, {"C16": "wrong"})])
+def test_bot_breaks_a_rule_if_it_sends_fewer_than_ten_messages_to_a_channel(length, expected):
+    happenings = [
+        Act(time=0.0, name="bot", words={"channels": "geral,praia", "burst": "10"}),
+        asked(0.1, "login", user="ana"),
+    ]
+    for number in range(24):
+        channel = ("geral", "praia")[number // length % 2]
+        happenings.append(asked(0.2 + number / 50, "publish", user="ana", channel=channel, message="oi"))
+    happenings.append(Act(time=9.0, name="bot watched", words={"since": "0", "ended": ""}))
+    found = failures("client", Exchange(tuple(happenings)))
+    assert {rule: result for rule, result in found.items() if rule == "C16"} == expected
+
+
+def test_program_that_exits_immediately_is_reported_with_its_last_line_of_output():
+    exchange = Exchange((Ended(time=1.0, reason="status 1, TypeError: x"),))
+    verdicts = judged("client", exchange)
+    assert verdicts[0].result == "no verdict"
+    assert "TypeError: x" in verdicts[0].cause
+
+
+def test_client_that_has_exited_gets_no_verdict_on_the_refusal_that_it_never_received():
+    happenings = [one for one in GOOD.happenings if one.time <= act(GOOD, "lead shown").time]
+    happenings += [Ended(time=happenings[-1].time, reason="status 1")]
+    verdicts = {verdict.rule: verdict.result for verdict in judged("client", Exchange(tuple(happenings)))}
+    assert verdicts["C12"] == "no verdict"
+
+
+@pytest.mark.parametrize(
+    ("screen", "error"),
+    [
+        ("Traceback\n  File x\nKeyError: 'channel'\n", "KeyError: 'channel'"),
+        ("x.js:1\nError: Cannot find module 'x'\n  at y {\n}\n\nNode.js v20.20.2\n", "Error: Cannot find module 'x'"),
+        ("Exception in thread main java.io.IOException: no\n\tat X.main(X.java:3)\n", None),
+        (
+            "panic: runtime error: index out of range\n\ngoroutine 1 [running]:\n",
+            "panic: runtime error: index out of range",
+        ),
+        ("bye\n", "bye"),
+        ("", ""),
+    ],
+    ids=["Python", "Node.js", "Java", "Go", "no error", "no output"],
+)
+def test_error_of_a_program_is_found_in_what_it_printed(screen, error):
+    assert last_error(screen) == (screen.splitlines()[0] if error is None else error)
+
+
+def test_reply_of_a_restarted_program_does_not_belong_to_an_earlier_request():
+    sent, answered = GOOD.messages("broker", sent=True)[0], GOOD.messages("broker", sent=False)[0]
+    restarted = msgspec.structs.replace(answered, connection="2")
+    (call,) = Exchange((sent, restarted)).calls("broker")
+    assert call.answer is None
+
+
+def test_topic_of_a_publication_is_its_first_frame():
+    assert topic_of(GOOD.messages("proxy", sent=False)[0]) in GOOD.topics()
+
+
+def test_wrong_verdict_quotes_the_demand_and_the_part_of_its_edition():
+    demands = [
+        next(v.demand for v in judged("client", BROKEN["C6"](), year) if v.rule == "C6") for year in ("2025", "2026")
+    ]
+    assert [demand.partition(":")[0] for demand in demands] == ["Assignment 2025, part 4", "Assignment 2026, part 3"]
+
+
+def test_rules_of_later_parts_are_not_judged():
+    without_clock = each(GOOD, lambda fields: fields["data"].pop("clock"))
+    assert failures("client", without_clock)["C3"] == "wrong"
+    verdicts = judged("client", without_clock, part=3)
+    assert {verdict.result for verdict in verdicts} == {"ok"}
+    assert not {"C4", "C5", "C6", "C7"} & {verdict.rule for verdict in verdicts}
+
+
+def test_names_of_fields_are_free_in_an_edition_that_does_not_give_them():
+    assert not [verdict for verdict in judged("client", BROKEN["C2"](), "2026") if verdict.result == "wrong"]

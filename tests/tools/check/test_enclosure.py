@@ -1,0 +1,130 @@
+"""A stranger's build and program change nothing outside their copy, and run as they were written."""
+
+import struct
+import sys
+from pathlib import Path
+
+import pytest
+
+from coreto.launcher.unpacked import system_environment
+from coreto.tools.check.programs import sandbox
+from coreto.tools.check.programs.copies import copy_folder
+from coreto.tools.check.programs.network import answer_name
+from coreto.tools.check.programs.report import Job, Recipe
+from coreto.tools.check.programs.runner import run_enclosed
+from coreto.tools.check.programs.shell import CommandError, runnable, words_of
+from coreto.tools.check.programs.submission import SubmissionError, read_submission
+from tests.tools.check.students import require_enclosure
+
+
+def test_build_and_program_write_only_to_their_own_files(tmp_path):
+    require_enclosure()
+    thesis, group = tmp_path / "thesis", tmp_path / "group"
+    thesis.write_text("the teacher's")
+    group.mkdir()
+    harm = f"test -f {thesis} && ! rm {thesis} && ! touch {group}/changed"
+    build = words_of(f"{harm} && echo made > built")
+    run = words_of(f"{harm} && touch /data/a /app/data/b $TMPDIR/c && mkdir /logs && echo $(cat built; hostname; pwd)")
+    report = run_enclosed(Job("client", Recipe(run, str(group), build=build)))
+    assert report.exchange.printed().splitlines()[-1] == "made client /app", report.trouble
+    assert (thesis.read_text(), list(group.iterdir())) == ("the teacher's", [])
+
+
+def test_build_that_fails_gives_its_error_and_no_verdict(tmp_path):
+    build = (sys.executable, "-c", "print('Main.java:3: error: ; expected'); print('1 error'); raise SystemExit(1)")
+    report = run_enclosed(Job("client", Recipe(("true",), str(tmp_path), build=build)))
+    assert (report.trouble, report.verdicts) == ("The program did not build: Main.java:3: error: ; expected", ())
+
+
+def test_server_that_lacks_a_library_gets_no_verdict(tmp_path):
+    report = run_enclosed(Job("server", Recipe((sys.executable, "-c", "import pymongo_of_the_group"), str(tmp_path))))
+    assert {verdict.result for verdict in report.verdicts} == {"no verdict", "not reached"}
+    assert "pymongo_of_the_group" in report.verdicts[0].cause
+
+
+def test_enclosure_changes_nothing_outside_its_own_namespaces(tmp_path, monkeypatch):
+    calls: list[tuple[object, ...]] = []
+    monkeypatch.setattr(sandbox, "_call", lambda *words: calls.append(words))
+    for attempt in (sandbox.restrict_process, lambda: sandbox.enter(sandbox.Cell(tmp_path, "host", {}), ())):
+        with pytest.raises(sandbox.EnclosureError, match="not in namespaces of its own"):
+            attempt()
+    monkeypatch.setattr(sandbox, "_require_enclosure", lambda: None)
+    with pytest.raises(sandbox.EnclosureError, match="unshare"):
+        sandbox.enter(sandbox.Cell(tmp_path, "host", {}), ())
+    assert [words[0] for words in calls] == ["unshare"]
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("node client.js {user}", ("node", "client.js", "{user}")),
+        ("node cliente_d'avila.js", ("node", "cliente_d'avila.js")),
+        (r"node src\main.js", ("node", "src/main.js")),
+        (r".\chat.exe 'a b'", ("./chat.exe", "a b")),
+        (r"java -cp .;lib\* Cliente", ("java", "-cp", ".:lib/*", "Cliente")),
+        ("javac *.java", ("-c", "javac *.java")),
+        ("cd src && node main.js", ("-c", "cd src && node main.js")),
+        ("SERDE=MSGPACK node main.js", ("-c", "SERDE=MSGPACK node main.js")),
+    ],
+)
+def test_command_is_read_as_a_student_means_it(line, words):
+    found = words_of(line)
+    assert (found[1:] if words[0] == "-c" else found) == words
+
+
+@pytest.mark.parametrize(
+    ("command", "cause"), [("run.bat", "only on Windows"), ("./chat", "compiled first"), ("nodde", "not installed")]
+)
+def test_command_that_cannot_run_names_the_cause(tmp_path, command, cause):
+    (tmp_path / "run.bat").write_text("node main.js")
+    with pytest.raises(CommandError, match=cause):
+        runnable([command], tmp_path, system_environment())
+
+
+def test_script_from_windows_can_run_in_the_copy(tmp_path):
+    (tmp_path / "group").mkdir()
+    (tmp_path / "group/mvnw").write_bytes(b"#!/bin/sh\r\necho ok\r\n")
+    copy = copy_folder(tmp_path / "group", tmp_path / "copy")
+    assert (copy / "mvnw").read_bytes() == b"#!/bin/sh\necho ok\n"
+    assert (copy / "mvnw").stat().st_mode & 0o100
+    assert runnable(["mvnw.cmd", "compile"], copy, system_environment()) == ["./mvnw", "compile"]
+
+
+def test_programs_do_not_get_the_libraries_of_the_packaged_program(monkeypatch):
+    monkeypatch.setattr(sys, "_MEIPASS", "/tmp/_MEI1", raising=False)
+    monkeypatch.setenv("_PYI_ARCHIVE_FILE", "coreto")
+    for ours, theirs in (("/tmp/_MEI1:/opt/zmq", "/opt/zmq"), ("/tmp/_MEI1", None)):
+        monkeypatch.setenv("LD_LIBRARY_PATH", ours)
+        assert system_environment().get("LD_LIBRARY_PATH") == theirs
+    assert "_PYI_ARCHIVE_FILE" not in system_environment()
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("run = 'node \"main.js'", r"check.toml:2: .*not closed"),
+        ('run = ""', "the command that starts"),
+        ('run = "x"\ntype = [["Nome"]]', "at least one answer"),
+    ],
+)
+def test_check_toml_that_cannot_be_meant_is_refused_with_its_line(tmp_path, text, cause):
+    (tmp_path / "check.toml").write_text(f"[client]\n{text}\n")
+    with pytest.raises(SubmissionError, match=cause):
+        read_submission(tmp_path)
+
+
+def test_numbers_in_check_toml_need_no_quotes(tmp_path):
+    (tmp_path / "check.toml").write_text('[client]\nrun = "x"\nenv = {PORT = 5555}\ntype = [["Opção", 1]]\n', "utf-8")
+    submission = read_submission(tmp_path)
+    assert submission is not None
+    assert submission.client is not None
+    recipe = submission.client.recipe(Path())
+    assert (recipe.env, recipe.type) == ({"PORT": "5555"}, (("Opção", "1"),))
+
+
+@pytest.mark.parametrize(("kind", "records"), [(1, 1), (28, 0)], ids=["IPv4", "IPv6"])
+def test_name_server_gives_an_address_only_for_ipv4(kind, records):
+    question = struct.pack("!6H", 7, 0x100, 1, 0, 0, 0) + b"\x0aReferencia\0" + struct.pack("!2H", kind, 1)
+    answer = answer_name(question, lambda name: ["10.77.0.3"] if name == "referencia" else [])
+    assert struct.unpack("!4H", answer[:8]) == (7, 0x8580, 1, records)
+    assert answer.endswith(bytes([10, 77, 0, 3])) == bool(records)

@@ -1,0 +1,212 @@
+"""A class as a learning platform delivers it."""
+
+import csv
+import io
+import json
+import zipfile
+from xml.etree import ElementTree
+
+import pytest
+
+from coreto.texts import ExplainedError
+from coreto.tools.check.classes import archives
+from coreto.tools.check.classes import class_check as folder
+from coreto.tools.check.classes.archives import ArchiveError, unpack
+from coreto.tools.check.classes.group import Group, class_status
+from coreto.tools.check.classes.hand_ins import find_hand_ins, open_class, open_project
+from coreto.tools.check.classes.members import read_members
+from coreto.tools.check.editions import read_edition
+from coreto.tools.check.programs.report import Job, Recipe
+from coreto.tools.check.programs.submission import SubmissionError
+from coreto.tools.check.reports import formats, pages, tables
+from coreto.tools.check.reports.gradebook import Gradebook, Outputs
+from coreto.tools.check.system.engine_run import Setup
+from coreto.tools.check.system.record import Record, encode_record, read_record
+from coreto.tools.check.system.report import judge
+from tests.tools.check.system.simulation import recorded
+
+COMPOSE = "services:\n  a:\n    build: .\n"
+
+
+def zipped(path, files):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with zipfile.ZipFile(path, "w") as archive:
+        for name, text in files.items():
+            archive.writestr(name, text)
+    return path
+
+
+def test_groups_are_folders_and_archives_and_the_rest_is_named(tmp_path):
+    for name in ("g10", "g2", "__MACOSX"):
+        (tmp_path / name).mkdir()
+    for name in ("g2.zip", "ana.tar.gz", "bia.rar", "list.pdf", ".DS_Store", "._g2.zip"):
+        (tmp_path / name).touch()
+    found, others = find_hand_ins(tmp_path)
+    assert [one.name for one in found] == ["ana", "bia", "g2", "g2.zip", "g10"]
+    assert others == ["list.pdf"]
+
+
+def test_project_is_found_in_a_zip_in_a_folder_beside_the_teachers_skeleton(tmp_path):
+    files = {
+        "p\\src\\docker-compose.yml": COMPOSE + "  b:\n    build: .\n",
+        "p/the-base/docker-compose.yml": COMPOSE,
+        "__MACOSX/docker-compose.yml": "",
+    }
+    zipped(tmp_path / "g1/entrega.zip", files)
+    project = open_project(tmp_path / "g1", tmp_path / "scratch")
+    assert project.compose.as_posix() == "p/src/docker-compose.yml"
+    assert project.notes == ["p/src/docker-compose.yml was used, and not p/the-base/docker-compose.yml."]
+
+
+@pytest.mark.parametrize(("part", "used"), [(None, "parte3"), (2, "parte2")])
+def test_folder_of_the_part_or_else_the_last_is_used(tmp_path, part, used):
+    archive = zipped(tmp_path / "g.zip", {f"parte{number}/compose.yaml": COMPOSE for number in (1, 2, 3)})
+    assert open_project(archive, tmp_path / "scratch", part).compose.parent.name == used
+
+
+def packed(files):
+    with zipfile.ZipFile(buffer := io.BytesIO(), "w") as archive:
+        for name, text in files.items():
+            archive.writestr(name, text)
+    return buffer.getvalue()
+
+
+PROJECT, ESSAY = packed({"p/compose.yaml": COMPOSE}), packed({"essay.pdf": ""})
+TWO = {"g1/compose.yaml": COMPOSE, "g2.zip": PROJECT}
+
+
+@pytest.mark.parametrize(
+    ("files", "names"),
+    [
+        (TWO, "g1 g2"),
+        ({f"entregas/{name}": text for name, text in TWO.items()}, "g1 g2"),
+        ({f"a/b/{name}": text for name, text in TWO.items()} | {"__MACOSX/a/._b": "", "a/list.pdf": ""}, "g1 g2"),
+        ({"a/download.zip": packed({f"b/{name}": text for name, text in TWO.items()})}, "g1 g2"),
+        ({"a/ana/p.zip": PROJECT, "a/bia/p.rar": "", "a/caio/essay.pdf": ""}, "ana bia caio"),
+        ({"class/g1/compose.yaml": COMPOSE}, "g1"),
+        ({"g1/projeto.zip": PROJECT, "g1/relatorio.zip": ESSAY}, "g1"),
+        ({"g1/parte1/compose.yaml": COMPOSE, "g1/parte2/compose.yaml": COMPOSE}, "g1"),
+        ({"g1/client/check.toml": "", "g1/server/check.toml": ""}, "g1"),
+        ({"g1/compose.yaml": COMPOSE, "g1/old/a/compose.yaml": COMPOSE, "g1/old/b/compose.yaml": COMPOSE}, "g1"),
+        ({"g1.zip": "torn"}, "g1"),
+    ],
+)  # fmt: skip
+def test_class_is_found_however_it_was_packed_and_one_group_stays_one(tmp_path, files, names):
+    opened = open_class(zipped(tmp_path / "class.zip", files), tmp_path / "scratch", print)
+    assert [one.name for one in find_hand_ins(opened)[0]] == names.split()
+
+
+@pytest.mark.parametrize("other", ["anexo.zip", "relatorio.zip", "slides.rar", "video.tar"])
+def test_archive_with_the_project_is_opened_whatever_lies_beside_it(tmp_path, other):
+    (tmp_path / "g1").mkdir()
+    (tmp_path / "g1/projeto.zip").write_bytes(PROJECT)
+    (tmp_path / "g1" / other).write_bytes(ESSAY if other.endswith("zip") else b"?")
+    assert open_project(tmp_path / "g1", tmp_path / "scratch").compose.as_posix() == "p/compose.yaml"
+
+
+@pytest.mark.parametrize("name", ["/out", "\\out", "//host/out", "../out", "a/../../out", "..\\out", "C:/out"])
+def test_entry_that_leads_outside_is_refused(tmp_path, name):
+    with pytest.raises(ArchiveError, match="leads outside"):
+        unpack(zipped(tmp_path / "g.zip", {name: "x"}), tmp_path / "in")
+    assert not (tmp_path / "out").exists()
+
+
+def test_link_in_an_archive_is_left_out_and_named(tmp_path):
+    link = zipfile.ZipInfo("link")
+    link.external_attr = 0o120777 << 16
+    assert unpack(zipped(tmp_path / "g.zip", {link: ".."}), tmp_path / "in") == ["link"]
+    assert not list((tmp_path / "in").iterdir())
+
+
+@pytest.mark.parametrize("limit", ["BYTES_MAX", "ENTRIES_MAX"])
+def test_archive_beyond_a_limit_is_refused(tmp_path, monkeypatch, limit):
+    monkeypatch.setattr(archives, limit, 2)
+    with pytest.raises(ArchiveError, match="too large"):
+        unpack(zipped(tmp_path / "g.zip", dict.fromkeys("abc", "x")), tmp_path / "in")
+
+
+@pytest.fixture
+def check_class(tmp_path, monkeypatch):
+    """Check a class in which each compose file names what its project does; `ran` collects those that were run."""
+
+    def record_system(root, setup, tell, stop, _teacher):
+        habits = (root / setup.file).read_text()
+        check.ran.append(habits)
+        check.members.append(setup.edition.numbers.members)
+        if habits == "raises":
+            raise RuntimeError("odd")
+        return Record(edition=setup.edition, trouble="No image.") if habits == "unbuilt" else recorded(habits, part=1)
+
+    def check(members=None):
+        plan = folder.Plan(
+            job=Job("client", Recipe(())), setup=Setup(edition=read_edition("2026", 1)), members=read_members(members)
+        )
+        check.ran, check.members = [], []
+        return folder.ClassCheck(plan, tmp_path / "out", lambda one, _out: judge(one), print).run(tmp_path / "class", 1)
+
+    monkeypatch.setattr(folder, "record_system", record_system)
+    for name, habits in {"=1+1": "json", "b<i>": "json", "good": "", "odd": "raises", "unbuilt": "unbuilt"}.items():
+        zipped(tmp_path / f"class/{name}.zip", {"p/compose.yaml": habits})
+    (tmp_path / "class/torn.zip").write_bytes(b"PK")
+    (tmp_path / "class/void").mkdir()
+    return check
+
+
+def test_no_group_ends_the_class_and_what_was_not_judged_gets_no_number(check_class, tmp_path):
+    groups = check_class()
+    rows = list(csv.DictReader(io.StringIO(tables.folder_csv(groups, {"P9": 2.0, "P5": 0.5}))))
+    assert [(row["group"], row["wrong"], row["points"]) for row in rows] == [
+        ("'=1+1", "1", "0.5"),
+        ("b<i>", "1", "0.5"),
+        ("good", "0", "2.5"),
+        *((name, "", "") for name in ("odd", "torn", "unbuilt", "void")),
+    ]
+    assert all(row["note"].startswith("not judged. ") for row in rows[3:])
+    assert tables.subjects(groups) == [("P9", 2, 3)]
+    assert [class_status(some) for some in (groups, groups[2:], groups[2:3])] == [1, 3, 0]
+    assert len(ElementTree.fromstring(tables.folder_junit(groups)).findall("testsuite")) == len(groups)
+    assert "b&lt;i&gt;" in pages.index_page(groups, {})
+    Gradebook(groups, Outputs(folder=tmp_path / "out", weights={})).write()
+    assert "Assignment 2026, part 1" in (tmp_path / "out" / groups[0].page).read_text("utf-8")
+
+
+def test_second_run_repeats_only_what_changed_or_did_not_run(check_class, tmp_path):
+    first = check_class()
+    zipped(tmp_path / "class/good.zip", {"compose.yaml": "no-login"})
+    second = check_class()
+    assert check_class.ran == ["no-login", "raises", "unbuilt"]
+    assert second[0] == first[0]
+
+
+def test_number_of_members_reaches_its_group_and_repeats_no_other(check_class, tmp_path, capsys):
+    check_class()
+    (tmp_path / "members.toml").write_text('good = 3\n"no one" = 2')
+    check_class(str(tmp_path / "members.toml"))
+    assert (check_class.ran, check_class.members) == (["", "raises", "unbuilt"], [3, None, None])
+    assert "not in the class: no one." in capsys.readouterr().out
+    assert read_members("2").of("any") == 2
+    for wrong in ("0", "-1", "9" * 5000, "absent.toml"):
+        with pytest.raises(SubmissionError):
+            read_members(wrong)
+
+
+def test_results_never_go_into_a_folder_with_other_files(tmp_path):
+    (tmp_path / "thesis").touch()
+    with pytest.raises(SubmissionError, match="--out"):
+        folder.prepare_results(tmp_path)
+
+
+def test_saved_record_gives_the_same_report_and_another_file_is_refused(tmp_path):
+    record, path = recorded("json", part=1), tmp_path / "system.record"
+    path.write_bytes(encode_record(record))
+    assert judge(read_record(path)) == judge(record)
+    path.write_bytes(encode_record(record)[:100])
+    with pytest.raises(ExplainedError, match="not a record"):
+        read_record(path)
+
+
+def test_system_that_did_not_run_has_a_score_for_gradescope_that_says_it_is_incomplete():
+    report = judge(Record(edition=read_edition("2026"), trouble="No image."))
+    data = json.loads(formats.gradescope(report, {"P1": 1.0}))
+    assert (data["score"], "incomplete" in data["output"]) == (0, True)
+    assert class_status([Group("g", system=report)]) == 3

@@ -1,0 +1,47 @@
+"""Programs that differ from ours in ways that the assignment allows: no rule says `wrong`, and each has a verdict."""
+
+import pytest
+
+from tests.tools.check.specimens import failures
+from tests.tools.check.students import SLOW, Student, checks_of, require_enclosure, story
+
+pytestmark = SLOW
+
+CLIENT = "C1 C2 C3 C4 C5 C6 C7 C8 C9 C10 C12 C17"
+BOT = "C1 C2 C3 C4 C5 C6 C7 C8 C16 C17"
+CRASHES = {"S1": "fragile", "S12": "fragile", "S13": "fragile", "S4": "differs"}
+"""This server exits on nonsense, replicates through the proxy, and lets a channel be created twice."""
+RIGHT = (
+    Student("reference", "long-expiry other-port", {"R3": "fragile"}, patience=1),
+    Student("server", "rare-heartbeats", {}, "S7", patience=1),
+    Student("server", "data-at-root other-ports", {**CRASHES, "S11": "fragile"}),
+    Student("server", "wants-whole-seconds gzip silent-at-first", {}, "S2 S3 S5 S9 S10"),
+    Student("server", "shared-volume", {"S11": "fragile"}, "S11"),
+    Student("server", "saves-at-exit", {}, "S10"),
+    Student("server", "json no-reference no-broker", CRASHES, part=2),
+    Student("server", "refuses-with-error", {"S4": "differs"}, "S2 S4 S5", edition="2026"),
+    Student("client", "slow-start println other-port", {}, CLIENT),
+    Student("client", "also-servers menu-once socket-each-time", {}, CLIENT),
+    Student("client", "commands own-service", {"C2": "differs"}, CLIENT),
+    Student("client", "joins-with-channel", {"C9": "differs"}, CLIENT),
+    Student("client", "wants-publication", {"C10": "differs"}, CLIENT),
+    Student("client", "own-keys", {"C10": "differs"}, CLIENT),
+    Student("client", "json reads-json no-clock", {}, CLIENT, part=2),
+    Student("client", "json no-clock", {}, part=1),
+    Student("client", "bot long-pause", {}, BOT),
+    Student("reference", "pairs wants-text-time", {"R2": "differs", "R3": "fragile"}),
+)
+
+
+@pytest.fixture(scope="module")
+def checks(request):
+    require_enclosure()
+    yield from checks_of(request, Student.check)
+
+
+@pytest.mark.parametrize("case", RIGHT, ids=str)
+def test_program_that_follows_the_assignment_in_its_own_way_is_never_wrong(checks, case):
+    report = checks[str(case)].result()
+    assert failures(report) == case.expected, story(report)
+    assert report.count("ok") + report.count("fragile"), story(report)
+    assert not report.count("not reached"), story(report)

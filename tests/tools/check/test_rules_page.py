@@ -1,0 +1,10 @@
+"""The manual's list of rules is made from today's rules."""
+
+import pytest
+
+from scripts.generating.pages.rules_page import PAGES, page
+
+
+@pytest.mark.parametrize("language", PAGES)
+def test_page_of_rules_matches_the_rules(language):
+    assert PAGES[language].read_text("utf-8") == page(language), "run scripts/commands"

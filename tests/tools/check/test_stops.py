@@ -1,0 +1,49 @@
+"""What a report says first: what stopped, and when."""
+
+import msgspec
+
+from coreto.cli import main
+from coreto.tools.check.system.record import Entry, encode_record
+from coreto.tools.check.system.report import judge
+from tests.tools.check.system.simulation import recorded
+
+
+def with_exit(record, name, time):
+    entries = [*record.entries, Entry("logged", time, name, "KeyError: 'x'"), Entry("exited", time, name, number=1)]
+    return msgspec.structs.replace(record, entries=entries)
+
+
+def test_what_the_check_kills_and_stops_is_no_stop_of_the_system():
+    record = recorded("", part=2)
+    assert judge(record).stops == ()
+
+
+def test_exit_is_told_with_its_last_lines_and_the_kill_before_it():
+    record = recorded("", part=3)
+    kill = next(act for act in record.acts if act.what == "kill")
+    (stop,) = judge(with_exit(record, "b1", kill.time + 0.01)).stops
+    assert stop.text == f"b1 exited with status 1. The check had just killed {kill.name}."
+    assert stop.lines[-1] == "KeyError: 'x'"
+
+
+def test_bot_that_sends_nothing_more_has_stopped_unless_the_recording_has():
+    record = recorded("", part=2)
+    later = Entry("tick", max(entry.time for entry in record.entries) + 60)
+    record = msgspec.structs.replace(record, entries=[*record.entries, later], acts=[])
+    assert sorted(stop.name for stop in judge(record).stops) == ["b1", "b2"]
+    assert judge(msgspec.structs.replace(record, is_cut_short=True)).stops == ()
+
+
+def test_report_begins_with_the_reading_and_what_stopped_and_shows_each_wrong_with_its_picture_and_fix(
+    tmp_path, capsys
+):
+    record = recorded("bot-deaf-clock", part=3)
+    kill = next(act for act in record.acts if act.what == "kill")
+    (tmp_path / "system.record").write_bytes(encode_record(with_exit(record, "b1", kill.time + 0.01)))
+    assert main(["check", "system", str(tmp_path), "--lang", "en"]) == 1
+    text, page = capsys.readouterr().out, (tmp_path / "report.html").read_text("utf-8")
+    assert text.startswith("What Coreto understood\n")
+    assert text.index("b1 | KeyError: 'x'") < text.index("✗ P23") < text.index("Tap:") < text.index("✓ P2 ")
+    card = page.partition('id="P23"')[2].partition("</details>")[0]
+    assert ("<svg" in card, "► " in card, "Tap:" in card) == (True, True, True)
+    assert page.index("What Coreto understood") < page.index("What stopped, and when") < page.index("What to fix")

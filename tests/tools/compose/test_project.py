@@ -1,0 +1,206 @@
+"""Which projects are read, and which are refused. Compose itself reads each file; nothing is started."""
+
+import os
+
+import pytest
+
+from coreto.tools.compose.engine import ComposeError
+from coreto.tools.compose.folders import copy_project, find_compose_file
+from coreto.tools.compose.plan import Limits, Plan
+from coreto.tools.compose.project import read_project
+from coreto.tools.compose.safety_checks import RefusedError
+
+REFUSED = {
+    "privileged: true": "`privileged`",
+    "cap_add: [SYS_ADMIN]": "`cap_add: SYS_ADMIN`",
+    "devices: ['/dev/null:/dev/other']": "`devices`",
+    "device_cgroup_rules: ['c 1:3 mr']": "`device_cgroup_rules`",
+    "deploy: {resources: {reservations: {devices: [{capabilities: [gpu]}]}}}": "reservations.devices`",
+    "network_mode: host": "`network_mode: host`",
+    "network_mode: 'container:other'": "`network_mode: container:other`",
+    "pid: host": "`pid: host`",
+    "ipc: host": "`ipc: host`",
+    "uts: host": "`uts`",
+    "cgroup: host": "`cgroup: host`",
+    "cgroup_parent: other": "`cgroup_parent`",
+    "userns_mode: host": "`userns_mode`",
+    "runtime: other": "`runtime`",
+    "oom_kill_disable: true": "`oom_kill_disable`",
+    "security_opt: ['seccomp=unconfined']": "`security_opt: seccomp=unconfined`",
+    "external_links: [other]": "`external_links`",
+    "volumes_from: ['container:other']": "`volumes_from: container:other`",
+    "post_start: [{command: id, privileged: true}]": "`post_start`",
+    "use_api_socket: true": "`use_api_socket`",
+    "provider: {type: other}": "`provider`",
+    "volumes: ['/var/run/docker.sock:/engine']": "outside the project's folder, to /var/run/docker.sock",
+    "volumes: ['../beside:/data']": "`volumes` leads outside the project's folder, to ../beside",
+    "volumes: [{type: npipe, source: engine, target: /engine}]": "`volumes.type: npipe`",
+    "build: ..": "`build.context` leads outside",
+    "build: 'https://project.invalid/other.git'": "`build.context` leads outside",
+    "build: {context: ., dockerfile: ../Dockerfile}": "`build.dockerfile` leads outside",
+    "build: {context: ., additional_contexts: {more: ..}}": "`build.additional_contexts` leads outside",
+    "build: {context: ., network: host}": "`build.network: host`",
+    "build: {context: ., ssh: [default]}": "`build.ssh`",
+    "build: {context: ., privileged: true}": "`build.privileged`",
+    "build: {context: ., entitlements: [network.host]}": "`build.entitlements`",
+}
+REFUSED_BESIDE = {
+    ("volumes: ['own:/data']", "volumes: {own: {external: true}}"): "`volumes.external`",
+    ("volumes: ['own:/data']", "volumes: {own: {driver: other}}"): "`volumes.driver`",
+    ("volumes: ['own:/data']", "volumes: {own: {driver_opts: {o: bind, device: /srv}}}"): "`volumes.driver_opts`",
+    ("networks: [own]", "networks: {own: {driver: macvlan}}"): "`networks.driver: macvlan`",
+    ("secrets: [own]", "secrets: {own: {file: ../beside}}"): "`secrets` leads outside",
+    ("secrets: [own]", "secrets: {own: {environment: TOKEN}}"): "`secrets.environment`",
+    ("configs: [own]", "configs: {own: {file: ../beside}}"): "`configs` leads outside",
+    ("env_file: ../beside", ""): "env_file must name a file in the project's folder",
+    ("env_file: [{path: /srv/beside, required: false}]", ""): "not /srv/beside",
+    ("env_file: '${UP}/beside'", ""): "not ${UP}/beside",
+    ("label_file: ../beside", ""): "label_file must",
+    ("extends: {file: ../beside, service: a}", ""): "extends must",
+    ("extends: {file: sub/inner.yml, service: a}", ""): "inner.yml: env_file must",
+    ("<<: *hidden", ""): "not ../beside",
+    ("tty: true", "include: [../beside]"): "include must",
+    ("tty: true", "include: [sub/inner.yml]"): "inner.yml: env_file must",
+    ("tty: true", "include: ['oci://project.invalid/other']"): "include must",
+    ("tty: true", "include: [{path: sub/inner.yml, project_directory: sub}]"): "project_directory",
+}
+PLAIN = "services:\n  a:\n    image: one\n    environment:\n      - WORD=ação\n"
+
+
+@pytest.fixture
+def read(engine, tmp_path):
+    folder = tmp_path.resolve() / "project"
+    (folder / "sub").mkdir(parents=True)
+    (folder / "sub/inner.yml").write_text("services: {a: {image: one, env_file: ../../beside}}")
+
+    def read(text, profiles=()):
+        (folder / "compose.yaml").write_bytes(text if isinstance(text, bytes) else text.encode())
+        return read_project(engine, folder, folder / "compose.yaml", profiles)
+
+    read.folder = folder
+    return read
+
+
+@pytest.mark.parametrize(
+    ("setting", "top", "named"),
+    [*((one, "", named) for one, named in REFUSED.items()), *((*two, named) for two, named in REFUSED_BESIDE.items())],
+)
+def test_setting_that_reaches_the_machine_is_refused_by_name(read, setting, top, named):
+    anchor = "x-hidden: &hidden {env_file: ../beside}\n" if "*hidden" in setting else ""
+    with pytest.raises(RefusedError) as refusal:
+        read(f"{anchor}services:\n  web:\n    image: one\n    {setting}\n{top}\n")
+    assert [named in sentence for sentence in refusal.value.sentences] == [True]
+
+
+def test_override_file_is_read_and_judged(read):
+    (read.folder / "compose.override.yml").write_text("services: {a: {ports: !reset [], privileged: true}}")
+    with pytest.raises(RefusedError, match="a: `privileged`"):
+        read(PLAIN)
+
+
+def test_harmless_settings_and_files_inside_are_accepted(read):
+    (read.folder / "sub/own.env").write_text("\ufeffFROM_FILE=yes\r\n", "utf-8")
+    (read.folder / "sub/base.yml").write_text("services: {base: {image: one, env_file: own.env}}")
+    model = read("""
+services:
+  a: {extends: {file: sub/base.yml, service: base}, privileged: false, x-note: 1, security_opt: [no-new-privileges]}
+  b: {image: one, network_mode: "service:a", volumes: ["./sub/..:/all"], logging: {driver: syslog}}
+  c: {image: one, env_file: "${PLACE:-sub}/own.env", environment: {ENV_FILE: /a}, ipc: private}
+""")
+    assert model["services"]["c"]["environment"] == {"FROM_FILE": "yes", "ENV_FILE": "/a"}
+    assert model["services"]["a"]["environment"] == {"FROM_FILE": "yes"}
+
+
+@pytest.mark.parametrize(
+    "saved",
+    [
+        PLAIN.encode("utf-8-sig"),
+        PLAIN.replace("\n", "\r\n").encode("utf-16"),
+        PLAIN.replace(" ", "\u00a0").encode(),
+        PLAIN.replace(": one", ":\tone\t").encode(),
+    ],
+    ids=["bom", "utf-16", "no-break spaces", "tabs between words"],
+)
+def test_file_as_people_save_it_reads_like_a_clean_one(read, saved):
+    assert read(saved)["services"]["a"]["environment"] == {"WORD": "ação"}
+
+
+BILLIONS = "x-0: &a0 [1, 1]\n" + "".join(f"x-{n}: &a{n} [*a{n - 1}, *a{n - 1}]\n" for n in range(1, 40))
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("services:\n  a: [\n", "compose.yaml is not valid: line 3"),
+        ("services:\n  a: {imagem: one}\n", "not valid: .*imagem"),
+        ("services:\n  a: {image: one, depends_on: [b]}\n", "not valid: .*undefined service"),
+        ("", "not valid: .*empty"),
+        ("services: {a: {image: one, profiles: [x]}}", "add --profile"),
+        ("[" * 5000, "nested too deeply"),
+        (BILLIONS, "more than 100000 values"),
+        ("? !!binary aW5jbHVkZQ==\n: [../beside]", "line 1: .*binary"),
+        ("# ação".encode("cp1252"), "not in UTF-8"),
+    ],
+    ids=range(9),
+)
+def test_invalid_file_gets_one_sentence(read, text, reason):
+    with pytest.raises(ComposeError, match=reason) as error:
+        read(text)
+    assert "\n" not in str(error.value)
+    assert str(read.folder) not in str(error.value)
+
+
+def test_plan_keeps_the_names_that_programs_use_and_none_of_the_users_images(read):
+    text = """
+services:
+  server: {build: ., image: "python:3.12", deploy: {replicas: 2}}
+  same: {image: "python:3.12", container_name: twin, links: ["server:old"], profiles: [more]}
+"""
+    plan = Plan(read(text, ["more"]), read.folder, "run", read.folder, Limits())
+    assert sorted(plan.containers) == ["server-1", "server-2", "twin"]
+    assert {container.image for container in plan.containers.values()} == set(plan.builds)
+    assert "python:3.12" not in plan.run_file({"default": "10.0.0.2"})
+    assert plan.host_names() >= {"server", "project-server-2", "old", "same", "twin"}
+    with pytest.raises(ComposeError, match="has 26 containers"):
+        Plan(read("services: {a: {image: one, scale: 26}}"), read.folder, "run", read.folder, Limits())
+
+
+def test_nearest_compose_file_is_found_and_a_tie_is_reported(tmp_path):
+    with pytest.raises(ComposeError, match="no compose file"):
+        find_compose_file(tmp_path)
+    for name in ("node_modules/compose.yml", "src/docker-compose.yml", "src/old/compose.yaml"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+    assert find_compose_file(tmp_path).file == tmp_path / "src/docker-compose.yml"
+    (tmp_path / "src/old").rename(tmp_path / "old")
+    assert find_compose_file(tmp_path).note == "src/docker-compose.yml was used, and not old/compose.yaml."
+
+
+@pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
+def test_copy_keeps_links_inside_the_copy_and_refuses_one_that_leads_out(tmp_path):
+    folder = tmp_path.resolve() / "project"
+    (folder / "venv/bin").mkdir(parents=True)
+    (folder / "venv/pyvenv.cfg").touch()
+    (folder / "venv/bin/python").symlink_to(tmp_path)
+    (folder / "data").mkdir()
+    (folder / "inside").symlink_to(folder / "data")
+    os.mkfifo(folder / "pipe")
+    copy_project(folder, tmp_path / "copy")
+    assert sorted(path.name for path in (tmp_path / "copy").iterdir()) == ["data", "inside"]
+    assert (tmp_path / "copy/inside").resolve() == tmp_path.resolve() / "copy/data"
+    (folder / "data/out").symlink_to("../..")
+    with pytest.raises(RefusedError, match="The link data/out leads outside"):
+        copy_project(folder, tmp_path / "second")
+
+
+@pytest.mark.skipif(os.name != "posix", reason="links need special rights on Windows")
+def test_where_no_link_can_be_made_its_end_is_copied(tmp_path, monkeypatch):
+    folder = tmp_path.resolve() / "project"
+    (folder / "data").mkdir(parents=True)
+    (folder / "data/file").write_text("text")
+    for name, end in {"linked": "data", "data/loop": "..", "broken": "nothing"}.items():
+        (folder / name).symlink_to(end)
+    monkeypatch.setattr(type(folder), "symlink_to", lambda *_link: folder.mkdir())  # it raises OSError
+    copy_project(folder, tmp_path / "copy")
+    copied = {path.relative_to(tmp_path / "copy").as_posix() for path in (tmp_path / "copy").rglob("*")}
+    assert copied == {"data", "data/file", "linked", "linked/file"}

@@ -1,0 +1,106 @@
+"""The commands and Dockerfiles that build a project's images, without an engine."""
+
+import re
+
+import pytest
+
+from coreto.tools.compose.build_commands import build_jobs
+from coreto.tools.compose.engine import ComposeError
+from coreto.tools.compose.engine_traits import Traits
+from coreto.tools.compose.plan import Limits, Plan
+from coreto.tools.compose.safety_checks import RefusedError
+
+
+@pytest.fixture
+def jobs_of(tmp_path):
+    copy = tmp_path.resolve() / "copy"
+    copy.mkdir()
+
+    def jobs(builder="buildkit", secrets=None, **services):
+        for name, service in services.items():
+            (copy / name).mkdir(exist_ok=True)
+            text = service.pop("text", "FROM base\n")
+            (copy / name / "Dockerfile").write_bytes(text if isinstance(text, bytes) else text.encode())
+            service["build"] = {"context": str(copy / name), **service.get("build", {})}
+        plan = Plan({"name": "group", "services": services, "secrets": secrets or {}}, copy, "run", copy, Limits())
+        return build_jobs(plan, Traits(builder=builder), tmp_path / "build")
+
+    jobs.copy = copy
+    return jobs
+
+
+def dockerfile(job):
+    return (job.folder / "Dockerfile").read_bytes().decode()
+
+
+def test_each_value_is_one_argument_and_none_comes_from_the_environment(jobs_of):
+    secret, more = jobs_of.copy / "s,type=env,env=MARK", jobs_of.copy / '.${""}.'
+    secret.write_text("theirs")
+    build = {
+        "args": {"A": "${x} y", "MARK": None, "BUILDKIT_SYNTAX": "other", "BUILDKIT_CACHE_MOUNT_NS": ""},
+        "secrets": [{"source": "s"}], "additional_contexts": {"more": str(more)}, "cache_to": ["type=local,dest=/"],
+        "tags": ["python:3.12"], "network": "none", "target": "last",
+    }  # fmt: skip
+    (job,) = jobs_of(secrets={"s": {"file": str(secret)}}, a={"build": build, "platform": "linux/amd64"})
+    assert [re.sub("coreto-[0-9a-f]{16}$", "OWNER", one) for one in job.arguments] == [
+        "build", f"--tag={job.image}", "--label=coreto.tap=image", f"--file={job.folder / 'Dockerfile'}",
+        "--progress=plain", "--build-arg=A=${x} y", "--target=last", "--platform=linux/amd64", "--network=none",
+        "--build-arg=BUILDKIT_CACHE_MOUNT_NS=OWNER", f"--build-context=more={more}", "--secret=id=s,src=secret-0",
+        str(jobs_of.copy / "a"),
+    ]  # fmt: skip
+    assert (job.folder / "secret-0").read_text() == "theirs"
+
+
+@pytest.mark.parametrize(
+    "mount",
+    ["type=cache,target=/c", "id=pip,type=cache,target=/c", '"target=/c,type=cache,id=pip"', "type=cache,\\\ndst=/c"],
+)
+def test_cache_mount_gets_an_id_of_the_project(jobs_of, mount):
+    (job,) = jobs_of("buildah", a={"text": f"FROM base\nRUN --mount={mount} --mount=type=secret,id=s true\n"})
+    assert re.fullmatch("coreto-[0-9a-f]{16}-[0-9a-f]{8} s", " ".join(re.findall(r"id=([\w-]+)", dockerfile(job))))
+    assert "=/c" in dockerfile(job)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "# syntax=other/front\nFROM base",
+        "\ufeff#!/bin/sh\n// Syntax = docker/dockerfile/other\n",
+        ' {"syntax": "other/front"}',
+        "FROM oci-archive:/beside.tar",
+        "FROM base\nCOPY --from=dir:/beside a b",
+    ],
+)
+def test_dockerfile_that_reaches_beyond_its_build_is_refused(jobs_of, text):
+    with pytest.raises(RefusedError):
+        jobs_of(a={"text": text})
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_harmless_dockerfile_stays_as_it_is(jobs_of, encoding):
+    text = "# syntax=docker/dockerfile:1\r\n# ação\r\nFROM base AS dir\r\nCOPY --from=dir a b\r\nCMD { a; }\r\n"
+    assert dockerfile(jobs_of(a={"text": text.encode(encoding)})[0]) == text
+
+
+@pytest.mark.parametrize("contexts", [{}, {"group-base": "service:base"}])
+def test_image_of_another_service_is_built_first_and_found_by_our_name(jobs_of, contexts):
+    server = {"text": "FROM group-base:latest\n", "build": {"additional_contexts": contexts}}
+    job, base = jobs_of("classic", server=server, base={})
+    assert (dockerfile(job), job.after, base.after) == (f"FROM {base.image}\n", {base.image}, set())
+
+
+def test_image_named_like_its_own_base_is_no_base_of_the_others(jobs_of):
+    assert [dockerfile(job) for job in jobs_of(a={"image": "base"}, b={})] == ["FROM base\n"] * 2
+
+
+@pytest.mark.parametrize(
+    ("services", "reason"),
+    [
+        ({"a": {"text": "FROM group-b"}, "b": {"text": "FROM group-a"}}, "a, b are built from each other"),
+        ({"a": {"build": {"dockerfile": "Other"}}}, "a cannot be built: there is no file a/Other"),
+        ({"a": {"build": {"secrets": [{"source": "s"}]}}}, "a cannot be built. Docker builds without BuildKit"),
+    ],
+)
+def test_build_that_cannot_work_gets_one_sentence_before_it_starts(jobs_of, services, reason):
+    with pytest.raises(ComposeError, match=reason):
+        jobs_of("classic", **services)
