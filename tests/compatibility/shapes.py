@@ -14,8 +14,8 @@ from coreto.cli.about.version import formats
 from coreto.journal.events import AnyEvent
 from coreto.journal.file import Header
 from coreto.journal.routine_packing import Routine
-from coreto.launcher.arrangement import Arrangement
-from coreto.launcher.offline import Manifest
+from coreto.launcher.lab_state import LabState
+from coreto.launcher.offline.backup import Manifest
 from coreto.store.reference import ReferenceStore
 from coreto.store.server import Birth, ServerStore
 from coreto.tools.check.system.record import Record
@@ -70,7 +70,7 @@ SHAPES = {
     "server.db": lambda: [*tables(ServerStore, "server.db"), *fields(Birth)],
     "reference.db": lambda: tables(ReferenceStore, "reference.db"),
     "backup": lambda: fields(Manifest),
-    "lab.json": lambda: fields(Arrangement),
+    "lab.json": lambda: fields(LabState),
     "journal": lambda: fields(Header, Routine, AnyEvent),
     "system.record": lambda: fields(Record),
 }

@@ -7,9 +7,9 @@ from contextlib import closing
 import pytest
 
 from coreto.cli import main
-from coreto.launcher import offline
-from coreto.launcher.offline import read_manifest
-from coreto.launcher.upgrading import upgrade
+from coreto.launcher.offline import backup
+from coreto.launcher.offline.backup import read_manifest
+from coreto.launcher.offline.upgrade import upgrade
 from coreto.store.database import StoreError
 from coreto.store.server import FORMAT, ServerStore
 from tests.compatibility.test_first_version import unpacked
@@ -99,7 +99,7 @@ def test_nothing_is_upgraded_if_the_backup_cannot_be_written(data, monkeypatch):
     def full(*_arguments):
         raise StoreError("full")
 
-    monkeypatch.setattr(offline, "copy_file", full)
+    monkeypatch.setattr(backup, "copy_file", full)
     with pytest.raises(StoreError):
         upgraded(data)
     assert (formats(data), list(data.glob("*before*"))) == ({6}, [])

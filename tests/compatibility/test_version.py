@@ -2,7 +2,8 @@
 
 from coreto.cli.about.version import formats
 from coreto.journal import file as journal
-from coreto.launcher import arrangement, offline
+from coreto.launcher import lab_state
+from coreto.launcher.offline import backup
 from coreto.store import reference, server
 from coreto.store.migrations import newest_format
 from coreto.teaching.scenarios import model as scenario
@@ -15,9 +16,9 @@ def test_version_has_the_number_of_each_format():
         "log": APPLY_VERSION,
         server.FILE_NAME: server.FORMAT,
         reference.FILE_NAME: newest_format(reference.MIGRATIONS),
-        "backup": offline.FORMAT,
+        "backup": backup.FORMAT,
         "journal": journal.VERSION,
         "scenario": scenario.FORMAT,
         "system.record": record.VERSION,
-        arrangement.ARRANGEMENT_FILE: arrangement.FORMAT,
+        lab_state.LAB_FILE: lab_state.FORMAT,
     }

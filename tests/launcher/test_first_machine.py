@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from coreto.launcher.arrangement import ARRANGEMENT_FILE, read_arrangement
 from coreto.launcher.first_machine import Following, sealed
+from coreto.launcher.lab_state import LAB_FILE, read_lab_state
 from coreto.net.role_commands import FirstMachine, read_order, write_order
 from coreto.net.security import make_key
 from coreto.texts import ExplainedError
@@ -31,7 +31,7 @@ def test_server_follows_only_a_caller_that_is_not_outdated(tmp_path, change, fol
     counts = caller if follows else FIRST
     assert read_order(following.on_call(write_order(caller))) == counts
     assert following.order().host == (caller.host if follows else "")
-    assert read_arrangement(tmp_path, "c").first == counts
+    assert read_lab_state(tmp_path, "c").first == counts
 
 
 @pytest.mark.parametrize(("own", "rate"), [(None, 7.0), (0.0, 0.0)])
@@ -48,11 +48,11 @@ def test_seal_depends_on_the_generation_and_on_the_key():
 
 def test_arrangement_of_format_1_opens_but_only_for_its_cluster():
     folder = Path(__file__).parents[1] / "compatibility/files/lab-1"
-    assert read_arrangement(folder, "c").first == FIRST
-    assert read_arrangement(folder, "restored") is None
+    assert read_lab_state(folder, "c").first == FIRST
+    assert read_lab_state(folder, "restored") is None
 
 
 def test_damaged_arrangement_is_named(tmp_path):
-    (tmp_path / ARRANGEMENT_FILE).write_text("{")
+    (tmp_path / LAB_FILE).write_text("{")
     with pytest.raises(ExplainedError, match=r"lab\.json is damaged"):
-        read_arrangement(tmp_path, "c")
+        read_lab_state(tmp_path, "c")

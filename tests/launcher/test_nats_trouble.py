@@ -13,10 +13,12 @@ from coreto.journal.events import Halted, StreamTrouble
 from coreto.launcher.addresses import NATS, Addresses
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import FolderError
-from coreto.launcher.moving import move_to_disk
 from coreto.launcher.nats import OWN, LogStream, NatsError, check_client, end_orphans
 from coreto.launcher.nats_server import NatsServer, find_program
-from coreto.launcher.offline import OfflineFolder, recover, refuse_too_few, survivor
+from coreto.launcher.offline.locked_folder import OfflineFolder
+from coreto.launcher.offline.move_log import move_to_disk
+from coreto.launcher.offline.recovery import recover, survivor
+from coreto.launcher.offline.reset import refuse_too_few
 from coreto.net.nats_address import read_addresses, shown
 from coreto.roles.nats_offline import NoStreamError
 from coreto.roles.nats_stream import Troubles

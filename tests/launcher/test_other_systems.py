@@ -15,7 +15,7 @@ from coreto.journal import file as journal_file
 from coreto.launcher import nats_server
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import KEY_FILE, KeyFileError, exposure, own_key, read_key
-from coreto.launcher.offline import back_up
+from coreto.launcher.offline.backup import back_up
 from coreto.store.database import StoreError
 from coreto.store.files import write_whole
 from coreto.store.server import ServerStore

@@ -6,7 +6,9 @@ from contextlib import closing
 import pytest
 
 from coreto.launcher.folder import DataFolder, FolderError, FolderLock
-from coreto.launcher.offline import REFERENCE_LOCK, SERVER_LOCK, OfflineFolder, back_up, refuse_too_few, restore
+from coreto.launcher.offline.backup import back_up, restore
+from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, SERVER_LOCK, OfflineFolder
+from coreto.launcher.offline.reset import refuse_too_few
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, ServerStore
 from coreto.wire.log import Config, Entry, Voter

@@ -46,6 +46,7 @@ from coreto.launcher.joined import JoinedServer, JoinedServers
 from coreto.launcher.key_file import exposure
 from coreto.launcher.nats import LogStream
 from coreto.launcher.notices import awaiting, notice, replaced_by
+from coreto.launcher.offline.upgrade import upgrade
 from coreto.launcher.opening import Opening
 from coreto.launcher.requests import (
     EVENTS_TOLD_MAX,
@@ -61,7 +62,6 @@ from coreto.launcher.requests import (
 from coreto.launcher.spawn import STOP_SECONDS
 from coreto.launcher.stream_troubles import StreamTroubles
 from coreto.launcher.surroundings import Surroundings
-from coreto.launcher.upgrading import upgrade
 from coreto.net.advertised_address import RoomAddress
 from coreto.net.malloc_tuning import TRIM_SECONDS, give_memory_back
 from coreto.net.open_file_limit import files_max

@@ -25,8 +25,8 @@ import zmq
 from coreto.client.directory import Directory, listening
 from coreto.client.reference_list import AT_ONCE_MAX, Listed
 from coreto.launcher import addresses as ports
-from coreto.launcher.arrangement import Arrangement, write_arrangement
 from coreto.launcher.joined import JOINED_MAX
+from coreto.launcher.lab_state import LabState, write_lab_state
 from coreto.net.role_commands import FirstMachine, Follow, read_order, write_order
 from coreto.net.security import TEACHER_ID, ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, send
@@ -85,7 +85,7 @@ class Caller(Worker):
         self,
         context: Context,
         keys: tuple[ClusterKey, ClusterKey],
-        arrangement: Callable[[], Arrangement],
+        arrangement: Callable[[], LabState],
         present: Callable[[], Collection[str]],
         seeds: list[str],
     ) -> None:
@@ -181,5 +181,5 @@ class Following:
     def _keep(self, first: FirstMachine) -> None:
         if first != self._first:
             self._first = first
-            write_arrangement(self._folder, Arrangement(first))
+            write_lab_state(self._folder, LabState(first))
         self.on_change()

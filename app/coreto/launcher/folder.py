@@ -9,13 +9,13 @@
     servers.next/    complete new servers, which will replace those in servers/
     servers.old-1/ … servers that were replaced (`coreto recover`)
     servers/erased   the id of the cluster that `coreto erase` has replaced, until all its files are deleted
-    before-upgrade-7/  a backup in format 7, made before this program changed the format (see `upgrading`)
+    before-upgrade-7/  a backup in format 7, made before this program changed the format (see `offline.upgrade`)
     retired          the ids of the clusters that `coreto erase` has replaced
     history          lines typed at the prompt
     people/          the latest user of the prompt, and the users that each user ignores
     cluster.key      the cluster key; created when the cluster is first opened to other machines
     teacher.key      the key with which another machine can replace this one (see `first_machine`)
-    lab.json         how this machine served a lab the last time (see `arrangement`)
+    lab.json         how this machine served a lab the last time (see `lab_state`)
 
 Genesis, the creation of the first servers, happens only if the data folders of all servers are empty (replication.md
 M0). So it happens only once. Folders are created under another name and then renamed, so a crash in between leaves an
@@ -38,8 +38,8 @@ from typing import IO
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.core.interfaces import DamageError
-from coreto.launcher.arrangement import ARRANGEMENT_FILE, read_arrangement
 from coreto.launcher.key_file import KEY_FILE, TEACHER_KEY_FILE
+from coreto.launcher.lab_state import LAB_FILE, read_lab_state
 from coreto.store.database import StoreError, delete_database
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
@@ -55,7 +55,7 @@ BEFORE_UPGRADE = "before-upgrade-"
 """The name of the backup that an upgrade keeps, without the number of its format."""
 ERASED = "erased"
 _LOCK, _RETIRED = "lock", "retired"
-_OF_A_LAB = (KEY_FILE, TEACHER_KEY_FILE, ARRANGEMENT_FILE)
+_OF_A_LAB = (KEY_FILE, TEACHER_KEY_FILE, LAB_FILE)
 _OURS = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_OF_A_LAB})
 _STRAY = frozenset(
     {".ds_store", ".localized", ".directory", ".spotlight-v100", ".fseventsd", ".trashes", "__macosx", "icon\r"}
@@ -257,7 +257,7 @@ class DataFolder:
 
     def _own_names(self, relative: Birth, config: Config) -> set[str]:
         """Return the servers that belong in this folder. The first voters do, even if their folders are lost."""
-        arrangement = read_arrangement(self.path, relative.cluster)
+        arrangement = read_lab_state(self.path, relative.cluster)
         founders = () if arrangement and arrangement.has_joined else relative.genesis.voters
         voters = {voter.name for voter in config.voters} & {voter.name for voter in founders}
         return voters | {folder.name for folder in self.server_folders()}

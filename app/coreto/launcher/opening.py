@@ -8,9 +8,9 @@ from pathlib import Path
 import msgspec
 
 from coreto.launcher.addresses import Addresses
-from coreto.launcher.arrangement import Arrangement, read_arrangement, write_arrangement
 from coreto.launcher.first_machine import Caller, next_generation, roles_at, sealed
 from coreto.launcher.key_file import TEACHER_KEY_FILE, own_key
+from coreto.launcher.lab_state import LabState, read_lab_state, write_lab_state
 from coreto.net.role_commands import FirstMachine, Follow
 from coreto.net.security import Gatekeeper
 from coreto.net.sockets import Context
@@ -25,8 +25,8 @@ class Opening:
         self._folder = folder
         self.key = own_key(folder)
         self._teacher = own_key(folder, TEACHER_KEY_FILE)
-        blank = Arrangement(FirstMachine(cluster, "", 0, 0.0, "", next_generation(0)))
-        self.arrangement = read_arrangement(folder, cluster) or blank
+        blank = LabState(FirstMachine(cluster, "", 0, 0.0, "", next_generation(0)))
+        self.arrangement = read_lab_state(folder, cluster) or blank
         self._caller: Caller | None = None
         self._gatekeeper = Gatekeeper(context, self.key)
         self._gatekeeper.start()
@@ -76,6 +76,6 @@ class Opening:
         self.stop_calling()
         self._gatekeeper.stop()
 
-    def _keep(self, arrangement: Arrangement) -> None:
+    def _keep(self, arrangement: LabState) -> None:
         self.arrangement = arrangement
-        write_arrangement(self._folder, arrangement)
+        write_lab_state(self._folder, arrangement)

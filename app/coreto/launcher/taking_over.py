@@ -14,10 +14,10 @@ from coreto.client.reference_list import Listed
 from coreto.core.broker.rate_limit import CLIENT_RATE
 from coreto.core.consensus.bootstrap import Newcomer
 from coreto.launcher import addresses as ports
-from coreto.launcher.arrangement import Arrangement, read_arrangement, write_arrangement
 from coreto.launcher.first_machine import call, next_generation
 from coreto.launcher.folder import DataFolder, FolderError
 from coreto.launcher.key_file import TEACHER_KEY_FILE, keep_key
+from coreto.launcher.lab_state import LabState, read_lab_state, write_lab_state
 from coreto.net.role_commands import FirstMachine
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
@@ -57,9 +57,9 @@ def take_over(
         first = _succeed(call(context, live, key, teacher, None))
         keep_key(folder.path, teacher, TEACHER_KEY_FILE)
     keep_key(folder.path, key)
-    before = read_arrangement(folder.path, newcomer.cluster)
+    before = read_lab_state(folder.path, newcomer.cluster)
     has_joined = before.has_joined if before else not births
-    write_arrangement(folder.path, Arrangement(first, has_joined=has_joined, is_teachers=teacher is not None))
+    write_lab_state(folder.path, LabState(first, has_joined=has_joined, is_teachers=teacher is not None))
     if not births:
         _add_learner(folder, newcomer, live, set(directory.servers), base_port)
     return live

@@ -9,9 +9,9 @@ from contextlib import suppress
 from coreto.cli.launch.role_options import cluster_folder
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
-from coreto.launcher.arrangement import read_arrangement
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import KEY_FILE, TEACHER_KEY_FILE, read_key
+from coreto.launcher.lab_state import read_lab_state
 from coreto.launcher.taking_over import take_over
 from coreto.net.own_address import LOOPBACK, has_address, room_host
 from coreto.net.security import is_open
@@ -50,7 +50,7 @@ def _recall(options: argparse.Namespace, folder: DataFolder) -> None:
     births = folder.births()
     if not births:
         return
-    arrangement = read_arrangement(folder.path, births[0].cluster)
+    arrangement = read_lab_state(folder.path, births[0].cluster)
     has_far_voters = any(is_open(voter.address) for voter in folder.voters_elsewhere(births))
     options.is_lab = has_far_voters or bool(options.take_over) or (arrangement is not None and arrangement.has_joined)
     remembered: dict[str, object] = {"servers": len(births)} if options.is_lab or arrangement else {}

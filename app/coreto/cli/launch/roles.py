@@ -34,13 +34,13 @@ from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.core.settings import Settings
 from coreto.launcher import addresses as ports
-from coreto.launcher.arrangement import read_arrangement
 from coreto.launcher.first_machine import Following, roles_at
 from coreto.launcher.folder import FolderLock
 from coreto.launcher.key_file import keep_key, own_secret
+from coreto.launcher.lab_state import read_lab_state
 from coreto.launcher.nats import check_client
-from coreto.launcher.offline import REFERENCE_LOCK, SERVER_LOCK
-from coreto.launcher.upgrading import upgrade
+from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, SERVER_LOCK
+from coreto.launcher.offline.upgrade import upgrade
 from coreto.net.connection_limiter import has_open_address
 from coreto.net.own_address import LOOPBACK, has_address, host_of, is_loopback, own_host, with_host
 from coreto.net.security import ClusterKey
@@ -225,7 +225,7 @@ def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | Non
 
 def _find_first_machine(options: argparse.Namespace, folder: Path, birth: Birth | None) -> Following:
     """Put the lab's first machine into `options.host`, if that names a replaced one or any other with a server."""
-    arrangement = read_arrangement(folder, birth.cluster) if birth else None
+    arrangement = read_lab_state(folder, birth.cluster) if birth else None
     first = arrangement.first if arrangement else None
     if first and options.host in first.replaced:
         options.host = first.host

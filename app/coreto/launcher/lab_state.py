@@ -12,12 +12,12 @@ from coreto.store.files import write_whole
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import UnreadableError, read_file
 
-ARRANGEMENT_FILE = "lab.json"
+LAB_FILE = "lab.json"
 FORMAT = 1
 BYTES_MAX = 16_384
 
 
-class Arrangement(msgspec.Struct, frozen=True):
+class LabState(msgspec.Struct, frozen=True):
     """The contents of the file."""
 
     first: FirstMachine
@@ -33,11 +33,11 @@ class Arrangement(msgspec.Struct, frozen=True):
     format: int = FORMAT
 
 
-def read_arrangement(folder: Path, cluster: str) -> Arrangement | None:
+def read_lab_state(folder: Path, cluster: str) -> LabState | None:
     """Return what a folder remembers of this cluster, or None. Raise `ExplainedError` if the file is unusable."""
-    file = folder / ARRANGEMENT_FILE
+    file = folder / LAB_FILE
     try:
-        found = msgspec.json.decode(read_file(file, BYTES_MAX), type=Arrangement)
+        found = msgspec.json.decode(read_file(file, BYTES_MAX), type=LabState)
     except FileNotFoundError:
         return None
     except (OSError, UnreadableError, msgspec.DecodeError):
@@ -52,6 +52,6 @@ def read_arrangement(folder: Path, cluster: str) -> Arrangement | None:
     return found if found.first.cluster == cluster else None
 
 
-def write_arrangement(folder: Path, arrangement: Arrangement) -> None:
+def write_lab_state(folder: Path, state: LabState) -> None:
     with suppress(OSError):  # the servers report a full disk; the next start then needs its flags
-        write_whole(folder / ARRANGEMENT_FILE, msgspec.json.format(msgspec.json.encode(arrangement)))
+        write_whole(folder / LAB_FILE, msgspec.json.format(msgspec.json.encode(state)))

@@ -1,6 +1,6 @@
 """Moves the log of a stopped cluster from the disks of its servers to a NATS stream, or back (docs/en/jetstream.md).
 
-Both directions create a new cluster with the whole log, as a restore does (see `launcher.offline`). The old files are
+Both directions create a new cluster with the whole log, as a restore does (see `new_cluster`). The old files are
 kept.
 """
 
@@ -15,8 +15,9 @@ from coreto.core.effects import Persist
 from coreto.launcher.addresses import Addresses, free_base_port
 from coreto.launcher.folder import STREAM, FolderError, bookmark_of
 from coreto.launcher.nats import LogStream
-from coreto.launcher.offline import OfflineFolder, nothing_usable, populate, refuse_minority, surveys
-from coreto.launcher.upgrading import upgrade
+from coreto.launcher.offline.locked_folder import OfflineFolder, nothing_usable, refuse_minority, surveys
+from coreto.launcher.offline.new_cluster import populate
+from coreto.launcher.offline.upgrade import upgrade
 from coreto.net.own_address import LOOPBACK
 from coreto.store.copies import Progress
 from coreto.store.log import StoredLog

@@ -11,7 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from coreto.launcher.folder import BEFORE_UPGRADE, delete_copy, upgrade_copies
-from coreto.launcher.offline import OfflineFolder, change_failed, surveys, write_backup
+from coreto.launcher.offline.backup import write_backup
+from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed, surveys
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, FORMAT, inspected, opened
 from coreto.texts import _

@@ -14,7 +14,8 @@ import shutil
 from pathlib import Path
 
 from coreto.launcher.folder import ERASED, FolderError, delete_copy, upgrade_copies
-from coreto.launcher.offline import OfflineFolder, change_failed, part_of, populate, refuse_minority, surveys
+from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed, refuse_minority, surveys
+from coreto.launcher.offline.new_cluster import part_of, populate
 from coreto.store.copies import Progress, Survey, has_wal
 from coreto.store.erasure import Selects, write_without
 from coreto.store.files import move, sync_directory, write_whole

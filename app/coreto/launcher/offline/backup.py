@@ -1,0 +1,224 @@
+"""Makes and restores backups.
+
+All acknowledged writes are on the disks of a majority, and the best log of any majority contains all of them
+(replication.md P3). So a backup copies every intact server, and fails if they are not a majority. In a lab the majority
+is on other machines; there the backup succeeds, and says which voters may have later writes.
+
+    backup.json          the kind of backup, and the end of each log; written last, so a partial backup has none
+    servers/s1/server.db …
+
+A restored folder is a *new* cluster, which begins with the best log.
+"""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+
+import msgspec
+
+from coreto.launcher.folder import (
+    DataFolder,
+    FolderError,
+)
+from coreto.launcher.offline.locked_folder import (
+    OfflineFolder,
+    refuse_minority,
+    surveys,
+)
+from coreto.launcher.offline.new_cluster import part_of, populate
+from coreto.store.copies import Progress, Survey, copy_file
+from coreto.store.files import make_folder, move, sync_directory, write_whole
+from coreto.store.server import FILE_NAME, Birth, inspected
+from coreto.texts import _
+from coreto.wire.codec import MALFORMED
+from coreto.wire.log import Epoch
+
+FORMAT = 1
+"""Version of the layout of a backup; a newer one is refused."""
+
+MANIFEST = "backup.json"
+
+_SERVERS = "servers"
+
+
+class Copied(msgspec.Struct, frozen=True):
+    """One server in a backup."""
+
+    folder: str
+    name: str
+    counter: int
+    replica: str
+    last: int
+    """The index of the server's last entry; `counter` and `replica` are the epoch of that entry."""
+
+
+class Manifest(msgspec.Struct, frozen=True):
+    """The contents of `backup.json`."""
+
+    format: int
+    made: str
+    """Date and time, UTC, ISO 8601."""
+    cluster: str
+    single: bool
+    """Whether the backup contains a single server that was started with `coreto server`."""
+    servers: tuple[Copied, ...]
+
+    @property
+    def best(self) -> Copied:
+        """The server whose log is most up to date."""
+        return max(self.servers, key=lambda server: (Epoch(server.counter, server.replica), server.last))
+
+
+def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, list[str]]:
+    """Copy the servers in `data` to the new folder `target`. Return the manifest, and an error message for each server
+    that could not be copied.
+
+    If this raises `FolderError` or `StoreError`, `target` is unchanged.
+    """
+    with OfflineFolder(data) as offline:
+        offline.refuse_stream()
+        found, problems = surveys(offline)
+        elsewhere = (
+            offline.cluster.voters_elsewhere([each.birth for each in found]) if found and not offline.is_single else []
+        )
+        if not elsewhere:
+            refuse_minority(data, found, problems, single=offline.is_single)
+        manifest = write_backup(found, target, progress, single=offline.is_single)
+        return manifest, list(problems.values())
+
+
+def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[str]:
+    """Return the voters of a lab that may have acknowledged writes without any server of a backup.
+
+    `data`: the folder from which the backup was made, or the one into which it has just been restored.
+    """
+    name = "s1" if is_restored else manifest.best.folder
+    with inspected(data if manifest.single else DataFolder(data).server(name)) as store:
+        configs = store.log.configs()[: -1 if is_restored else None]  # restoring has appended one
+    voters = configs[-1][1].voters if configs else ()
+    absent = [voter for voter in voters if voter.name not in {server.name for server in manifest.servers}]
+    is_lab = any(voter.address for voter in voters)  # the first voters of a folder have no address
+    return [voter.name for voter in absent] if is_lab and 2 * len(absent) > len(voters) else []
+
+
+def write_backup(found: Sequence[Survey], target: Path, progress: Progress, *, single: bool) -> Manifest:
+    """Copy these servers, each in the format that it has, to the new folder `target`."""
+    made = datetime.now(UTC).isoformat(timespec="seconds")
+    servers = tuple(
+        Copied(each.folder.name, each.birth.name, each.last.epoch.counter, each.last.epoch.replica, each.last.index)
+        for each in found
+    )
+    manifest = Manifest(FORMAT, made, found[0].birth.cluster, single, servers)
+    with _Made(target) as aside:
+        for number, each in enumerate(found):
+            copy = aside / _SERVERS / each.folder.name / FILE_NAME
+            copy_file(each.folder / FILE_NAME, copy, part_of(progress, number, len(found)))
+        write_whole(aside / MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
+    return manifest
+
+
+def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Birth], int]:
+    """Create a new cluster in the empty folder `data` from a backup; return its servers and the length of their log.
+
+    If this raises `FolderError` or `StoreError`, `data` is unchanged.
+    """
+    manifest = read_manifest(source)
+    best = source / _SERVERS / manifest.best.folder / FILE_NAME
+    if not best.is_file():
+        raise FolderError(_("The file {file} is missing: choose another backup.", file=best))
+    if manifest.single:
+        with _Made(data) as aside:
+            return populate(aside, best, progress, single=True)
+    folder = DataFolder(data)
+    if not folder.take():
+        raise FolderError(
+            _("A running cluster is using the folder {folder}: choose another folder with --data.", folder=data)
+        )
+    try:
+        if folder.server_folders():
+            raise FolderError(
+                _(
+                    "The folder {folder} already contains a cluster and was left unchanged: choose another folder with "
+                    "--data.",
+                    folder=data,
+                )
+            )
+        made = populate(folder.aside(), best, progress, single=False)
+        folder.replace_servers()
+        return made
+    except OSError as error:
+        raise FolderError(
+            _("The folder {folder} cannot be used ({error}): choose another.", folder=data, error=error.strerror)
+        ) from None
+    finally:
+        folder.aside()
+        folder.release()
+
+
+def read_manifest(source: Path) -> Manifest:
+    """Read the manifest of a backup. Raise `FolderError` if it cannot be used."""
+    try:
+        manifest = msgspec.json.decode((source / MANIFEST).read_bytes(), type=Manifest)
+    except (OSError, *MALFORMED):
+        raise FolderError(
+            _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)
+        ) from None
+    if manifest.format > FORMAT or not manifest.servers:
+        raise FolderError(
+            _("The backup {folder} was made by a newer version: restore it with that version.", folder=source)
+        )
+    names = {Path(server.folder).name for server in manifest.servers}
+    if names != {server.folder for server in manifest.servers}:
+        raise FolderError(
+            _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)
+        )
+    return manifest
+
+
+class _Made:
+    """Creates a folder under a temporary name, and renames it at the end. An existing folder is replaced only if it is
+    empty."""
+
+    def __init__(self, target: Path) -> None:
+        self._target = target
+
+    def __enter__(self) -> Path:
+        try:
+            if self._target.exists() and any(self._target.iterdir()):
+                raise FolderError(
+                    _("The folder {folder} is not empty and was left unchanged: choose another.", folder=self._target)
+                )
+            make_folder(self._target.parent)
+            self._aside = Path(tempfile.mkdtemp(prefix=f".{self._target.name}-", dir=self._target.parent))
+        except OSError as error:
+            raise self._unusable(error) from None
+        return self._aside
+
+    def __exit__(self, kind: type[BaseException] | None, error: object, trace: object) -> None:
+        try:
+            if kind is None:
+                self._appear()
+        except OSError as problem:
+            raise self._unusable(problem) from None
+        finally:
+            shutil.rmtree(self._aside, ignore_errors=True)
+
+    def _appear(self) -> None:
+        sync_directory(self._aside)
+        if self._target.exists():
+            self._target.rmdir()
+        move(self._aside, self._target)
+        sync_directory(self._target.parent)
+
+    def _unusable(self, error: OSError) -> FolderError:
+        return FolderError(
+            _(
+                "The folder {folder} cannot be used ({error}): choose another.",
+                folder=self._target,
+                error=error.strerror,
+            )
+        )

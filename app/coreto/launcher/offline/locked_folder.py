@@ -1,0 +1,182 @@
+"""Locks the data folder of stopped servers, and finds out which of them are usable."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from types import TracebackType
+from typing import Self
+
+from coreto.launcher.folder import (
+    SERVERS,
+    DataFolder,
+    FolderError,
+    FolderLock,
+    RetiredError,
+)
+from coreto.launcher.nats import end_orphans
+from coreto.store.copies import Survey, survey
+from coreto.store.database import DamagedFileError, StoreError
+from coreto.store.server import FILE_NAME
+from coreto.texts import Sentence, _
+from coreto.wire.log import majority
+
+SERVER_LOCK = "server.lock"
+"""The lock file of a server that was started with `coreto server`."""
+
+REFERENCE_LOCK = "reference.lock"
+"""The lock file of a reference that was started with `coreto reference`."""
+
+
+class OfflineFolder:
+    """A context manager that locks the data folder of stopped servers. It raises `FolderError` if that is impossible,
+    for example because the servers are running."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        has_server = (path / FILE_NAME).exists() or (path / SERVER_LOCK).exists()
+        has_servers = has_server or (path / SERVERS).exists() or any(path.glob(f"*/{FILE_NAME}"))
+        self.is_reference = not has_servers and (path / REFERENCE_LOCK).exists()
+        """Whether the folder belongs only to a reference that was started with `coreto reference`."""
+        self.is_single = has_server or self.is_reference
+        """Whether the folder belongs to a single role that was started on its own."""
+        self.cluster = DataFolder(path)
+        self._lock = FolderLock(path / (REFERENCE_LOCK if self.is_reference else SERVER_LOCK))
+
+    def __enter__(self) -> Self:
+        if not self.is_single and not self.path.is_dir():
+            raise FolderError(
+                _("The folder {folder} does not exist: choose the data folder with --data.", folder=self.path)
+            )
+        self._refuse_parent()
+        if not self._take():
+            self.cluster.release()
+            raise FolderError(
+                _(
+                    "The servers in {folder} are running: stop them first.",
+                    folder=self.path,
+                )
+            )
+        end_orphans(self.cluster.stream)
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: object, trace: TracebackType | None) -> None:
+        self._lock.release()
+        self.cluster.release()
+
+    def server_folders(self) -> list[Path]:
+        """Return the folders of the servers; raise `FolderError` if there are none."""
+        folders = [self.path] if self.is_single else self.cluster.server_folders()
+        if not folders:
+            raise FolderError(
+                _("The folder {folder} has no servers: choose the data folder with --data.", folder=self.path)
+            )
+        return folders
+
+    def _refuse_parent(self) -> None:
+        """Raise `FolderError` if this folder only contains the data folders of servers."""
+        alone = [] if self.is_single or (self.path / SERVERS).exists() else sorted(self.path.glob(f"*/{FILE_NAME}"))
+        if alone:
+            raise FolderError(
+                _(
+                    "Each server in {folder} has its own folder: choose one of these folders (for example: --data "
+                    "{example}).",
+                    folder=self.path,
+                    example=alone[0].parent,
+                )
+            )
+
+    @property
+    def has_stream(self) -> bool:
+        """Whether this is the folder of a cluster whose log is in a NATS stream."""
+        return not self.is_single and self.cluster.stream.exists()
+
+    def refuse_stream(self) -> None:
+        """Raise `FolderError` if the log is in a stream."""
+        if self.has_stream:
+            raise FolderError(
+                _(
+                    "The log of {folder} is in a NATS stream, so the latest messages may be missing on the servers: "
+                    "run `coreto move-log --to disk` first.",
+                    folder=self.path,
+                )
+            )
+
+    def _take(self) -> bool:
+        """Lock the folder; return False if a server in it is running."""
+        if not self.is_single:
+            # A server that runs as a program of its own can outlive the `coreto up` that started it.
+            return self.cluster.take() and not any(
+                FolderLock(folder / SERVER_LOCK).is_held() for folder in self.cluster.server_folders()
+            )
+        try:
+            return self._lock.take()
+        except OSError as error:
+            raise FolderError(
+                _(
+                    "The folder {folder} cannot be used ({error}): choose another with --data.",
+                    folder=self.path,
+                    error=error.strerror,
+                )
+            ) from None
+
+
+def surveys(offline: OfflineFolder) -> tuple[list[Survey], dict[str, str]]:
+    """Return a summary of each usable server, best log first. Also return a dict from folder name to error message, for
+    the unusable servers.
+
+    Raise `StoreError` if no server is usable, but one might be intact: the disk may be full, for example.
+    """
+    found: list[Survey] = []
+    problems: dict[str, str] = {}
+    obstacle: StoreError | None = None
+    remedy = Sentence("server_left_out")
+    for folder in offline.server_folders():
+        try:
+            one = survey(folder)
+            if one is not None:
+                offline.cluster.refuse_retired(one.birth)
+        except StoreError as error:
+            problems[folder.name] = error.advising(remedy)
+            if not isinstance(error, DamagedFileError | RetiredError):
+                obstacle = error
+        else:
+            found.extend([one] if one is not None else [])
+    if obstacle is not None and not found:
+        raise obstacle
+    # In a stream, a coordinator's last entries may never have been stored, so only what a server has read counts.
+    read = offline.cluster.bookmarks() if offline.has_stream else {}
+    return sorted(found, key=lambda each: (read.get(each.folder.name, (0,))[0], each.last), reverse=True), problems
+
+
+def nothing_usable(folder: Path, problems: dict[str, str]) -> FolderError:
+    """Return the error for a folder in which every server is damaged or blank."""
+    if not problems:
+        return FolderError(_("The servers in {folder} have no data: there is nothing to copy.", folder=folder))
+    advice = _("No server is left: make a new cluster from a backup with `coreto restore`.")
+    return FolderError(" ".join([*problems.values(), advice]))
+
+
+def refuse_minority(data: Path, found: list[Survey], problems: dict[str, str], *, single: bool) -> None:
+    """Raise `FolderError` if the usable servers are not a majority."""
+    if not found:
+        raise nothing_usable(data, problems)
+    config = found[0].config
+    if not single and not majority({each.birth.replica for each in found}, config):
+        refusal = _(
+            "Only {count} of the {voters} servers in {folder} can be used, so acknowledged messages may be missing: "
+            "bring the others back, or see `coreto recover`.",
+            count=len(found),
+            voters=len(config.voters),
+            folder=data,
+        )
+        raise FolderError(" ".join([*problems.values(), refusal]))
+
+
+def change_failed(folder: Path, error: OSError) -> FolderError:
+    return FolderError(
+        _(
+            "The folder {folder} could not be changed ({error}): fix this, then repeat the command.",
+            folder=folder,
+            error=error.strerror,
+        )
+    )

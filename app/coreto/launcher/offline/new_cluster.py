@@ -1,0 +1,52 @@
+"""Begins a new cluster with the log of one server. `store.copies` explains why it must be a new one."""
+
+from __future__ import annotations
+
+import secrets
+from pathlib import Path
+
+from coreto.launcher.folder import (
+    FolderError,
+    conceive,
+)
+from coreto.store.copies import Progress, Survey, copy_file, enter_new_cluster, epoch_above, survey
+from coreto.store.database import DamagedFileError
+from coreto.store.server import FILE_NAME, Birth
+from coreto.texts import _
+from coreto.wire.log import Config, Voter
+
+
+def successors(of: Survey, *, single: bool) -> list[Birth]:
+    """Return the servers of a new cluster that continues this log: one for each voter, or only one if `single` is
+    true."""
+    if not single:
+        return conceive(len(of.config.voters))
+    voter = Voter(secrets.token_hex(16), of.birth.name)
+    return [Birth(voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), of.birth.rank)]
+
+
+def populate(aside: Path, source: Path, progress: Progress, *, single: bool) -> tuple[list[Birth], int]:
+    """Create the servers of a new cluster in the folder `aside`, with the log from the file `source`. Return the
+    servers and the length of the log."""
+    first = aside if single else aside / "s1"
+    try:
+        copy_file(source, first / FILE_NAME, lambda share: None)
+        held = survey(first)
+    except DamagedFileError:
+        raise FolderError(_("The file {file} is damaged: choose another backup.", file=source)) from None
+    if held is None:
+        raise FolderError(_("The file {file} does not contain the data of a server: choose another file.", file=source))
+    births = successors(held, single=single)
+    for number, birth in enumerate(births[1:], 1):
+        target = aside / birth.name / FILE_NAME
+        copy_file(source, target, part_of(progress, number, len(births)))
+    epoch = epoch_above(first, births[0].cluster)
+    for birth in births:
+        enter_new_cluster(first if single else aside / birth.name, birth, epoch)
+    return births, held.last.index
+
+
+def part_of(whole: Progress, number: int, count: int) -> Progress:
+    """Return a function that takes the progress of one step, and reports the progress of the whole operation. `number`:
+    the number of the step, from 0."""
+    return lambda share: whole((number + share) / count)

@@ -1,0 +1,96 @@
+"""Recovers a cluster that has lost the majority of its voters.
+
+Without a majority the cluster stops, because the remaining servers cannot know which writes the others acknowledged.
+Only the user can decide to give those writes up (replication.md M6). Recovery then creates a new cluster with the log
+of one remaining server. The lost servers cannot join it. The old files are kept under another name.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import shutil
+from pathlib import Path
+
+import msgspec
+
+from coreto.launcher.folder import (
+    FolderError,
+)
+from coreto.launcher.offline.locked_folder import (
+    OfflineFolder,
+    change_failed,
+    nothing_usable,
+    surveys,
+)
+from coreto.launcher.offline.new_cluster import populate
+from coreto.store.copies import Progress, Survey, copy_file, has_wal
+from coreto.store.files import move, sync_directory
+from coreto.store.server import FILE_NAME, Birth
+from coreto.texts import _
+from coreto.wire.log import majority
+
+_MADE, _KEPT = "server.new", "server.old-"
+
+
+class Survivor(msgspec.Struct, frozen=True):
+    """The server whose log is kept in a recovery."""
+
+    chosen: Survey
+    problems: tuple[str, ...]
+    """An error message for each unusable server."""
+    needless: bool
+    """Whether no recovery is needed, because a majority of the servers is intact."""
+
+
+def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
+    """Return the server with this name, or the one with the best log if `name` is None. Raise `FolderError` if there is
+    no such server."""
+    found, problems = surveys(offline)
+    for each in found:
+        if name in (None, each.birth.name):
+            needless = not offline.has_stream and majority({one.birth.replica for one in found}, found[0].config)
+            return Survivor(each, tuple(problems.values()), needless)
+    if name in problems:
+        raise FolderError(problems[name])
+    if found:
+        raise FolderError(
+            _(
+                "No usable server in {folder} is called {name}. Choose one of these with --from: {names}.",
+                folder=offline.path,
+                name=name,
+                names=", ".join(sorted(each.birth.name for each in found)),
+            )
+        )
+    raise nothing_usable(offline.path, problems)
+
+
+def recover(offline: OfflineFolder, chosen: Survey, progress: Progress) -> tuple[list[Birth], int]:
+    """Replace the cluster in a folder with a new one that continues the log of the server `chosen`. Return the new
+    servers and the length of their log."""
+    source = chosen.folder / FILE_NAME
+    try:
+        if offline.is_single:
+            return _recover_single(offline.path, source, progress)
+        made = populate(offline.cluster.aside(), source, progress, single=False)
+        offline.cluster.replace_servers()
+        return made
+    except OSError as error:
+        raise change_failed(offline.path, error) from None
+    finally:
+        offline.cluster.aside()
+
+
+def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[list[Birth], int]:
+    aside = folder / _MADE
+    shutil.rmtree(aside, ignore_errors=True)
+    made = populate(aside, source, progress, single=True)
+    number = 1 + sum(1 for _entry in folder.glob(f"{_KEPT}*"))
+    copy_file(source, folder / f"{_KEPT}{number}" / FILE_NAME, lambda share: None)
+    if has_wal(source):  # the disk is too full to empty it, and SQLite would apply it to the new file
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+    sync_directory(folder)
+    move(aside / FILE_NAME, source)
+    sync_directory(folder)
+    shutil.rmtree(aside, ignore_errors=True)
+    return made
