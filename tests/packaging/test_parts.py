@@ -101,7 +101,7 @@ def test_icon_exists_in_the_format_that_each_system_needs(tmp_path):
 def test_package_contains_the_licences_of_all_dependencies(tmp_path):
     licences.gather(tmp_path / "LICENCES.txt", [])
     text = (tmp_path / "LICENCES.txt").read_text("utf-8")
-    for part in ("coreto", "pyzmq", "msgpack", "msgspec", "prompt_toolkit", "platformdirs", "wcwidth"):
+    for part in ("coreto", "pyzmq", "msgpack", "msgspec", "prompt_toolkit", "platformdirs", "wcwidth", "ifaddr"):
         assert f"\n{part} " in text
     assert "Mozilla Public License" in text, "ZeroMQ's own"
     assert "PYTHON SOFTWARE FOUNDATION LICENSE" in text

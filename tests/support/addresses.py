@@ -6,4 +6,3 @@ def pretend_addresses(monkeypatch, interfaces):
     monkeypatch.setattr("coreto.net.own_address._interfaces", interfaces)
     monkeypatch.setattr("coreto.net.own_address.has_address", lambda host: host in interfaces())
     monkeypatch.setattr("coreto.net.own_address.own_host", lambda _towards: next(iter(interfaces()), "laptop"))
-    monkeypatch.setattr("socket.gethostbyname_ex", lambda name: (name, [], []))

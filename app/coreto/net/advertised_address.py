@@ -31,7 +31,7 @@ class RoomAddress:
         """Return the address now, or an empty string if the room cannot reach this computer."""
         is_present = reach.is_address(self._host) and reach.has_address(self._host)
         if is_present and self._host not in self._others:
-            # A VPN may have started. To list all addresses can take seconds on a Mac, so only the route is read.
+            # A VPN may have started, and then it has the route to the internet.
             self._others |= {reach.own_host(reach.INTERNET)} - {self._host}
             return self._host
         candidates = self._candidates()

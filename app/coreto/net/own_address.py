@@ -5,9 +5,6 @@ from __future__ import annotations
 import errno
 import ipaddress
 import socket
-import struct
-import sys
-from contextlib import suppress
 
 EVERY_INTERFACE = ("*", "0.0.0.0")
 """Hosts that stand for all interfaces in a bind address."""
@@ -16,10 +13,16 @@ COURSE_NAMES = ("broker", "proxy", "proxy_pubsub", "server", "reference")
 """Host names from the compose files of course projects."""
 INTERNET = "192.0.2.1"
 """An address beyond the local network, used to find the route there. It is reserved for documentation."""
-_SIOCGIFADDR, _IFREQ, _ADDRESS_AT = 0x8915, "40s", 20
-"""The request for the address of an interface (netdevice(7)), its format, and the offset of the address in it."""
-_VIRTUAL = ("tun", "tap", "wg", "ppp", "tailscale", "zt", "docker", "br-", "podman", "virbr", "vboxnet", "vmnet")
-"""How Linux's interfaces for VPNs, containers and virtual machines usually begin."""
+_VIRTUAL_PREFIXES = (
+    *("tun", "tap", "utun", "ipsec", "wg", "ppp", "tailscale", "zt", "feth"),
+    *("docker", "br-", "podman", "virbr", "vboxnet", "vmnet"),
+)
+"""How the names of interfaces for VPNs, containers and virtual machines usually begin, on Linux and macOS."""
+_VIRTUAL_WORDS = ("vpn", "tunnel", "wintun", "anyconnect", "zerotier", "hamachi", "virtualbox", "virtual ethernet")
+"""Words in the descriptions that Windows gives to such adapters. "Virtual" alone would also match the adapter of a
+hotspot, which is a room's network."""
+_SELF_ASSIGNED = "169.254."
+"""How an address begins that an interface gives itself when it gets none from its network (RFC 3927)."""
 _DISCARD_PORT = 9
 """Port for connecting a UDP socket, which sends nothing."""
 
@@ -97,32 +100,39 @@ def room_host(preferred: str = "") -> str:
     if is_address(preferred) and has_address(preferred):
         return preferred
     host = own_host(INTERNET)
-    return own_addresses()[0] if is_virtual(host) else host
+    if not is_virtual(host):
+        return host
+    return next((other for other in own_addresses() if not is_virtual(other) and not _is_self_assigned(other)), host)
 
 
 def is_virtual(host: str) -> bool:
-    """Whether an address of this computer belongs to a VPN, a container or a virtual machine. Only Linux tells."""
-    return _interfaces().get(host, "").startswith(_VIRTUAL)
+    """Whether an address of this computer belongs to a VPN, a container or a virtual machine."""
+    return _is_virtual_interface(_interfaces().get(host, ""))
 
 
 def own_addresses() -> list[str]:
     """Return this computer's addresses without loopback. Those of real networks come first."""
     found = _interfaces()
-    if not found:
-        with suppress(OSError):
-            found = dict.fromkeys(filter(has_address, socket.gethostbyname_ex(socket.gethostname())[2]), "")
-    return sorted((host for host in found if not is_loopback(host)), key=lambda host: found[host].startswith(_VIRTUAL))
+    # Windows also lists the addresses of adapters that are unplugged, which cannot be bound.
+    hosts = [host for host in found if not is_loopback(host) and has_address(host)]
+    return sorted(hosts, key=lambda host: (_is_virtual_interface(found[host]), _is_self_assigned(host)))
+
+
+def _is_self_assigned(host: str) -> bool:
+    return host.startswith(_SELF_ASSIGNED)
+
+
+def _is_virtual_interface(name: str) -> bool:
+    name = name.casefold()
+    return name.startswith(_VIRTUAL_PREFIXES) or any(word in name for word in _VIRTUAL_WORDS)
 
 
 def _interfaces() -> dict[str, str]:
-    """Return the name of the interface of each address; nothing on other systems than Linux."""
-    found: dict[str, str] = {}
-    if sys.platform == "linux":
-        import fcntl
+    """Return the name of the interface of each IPv4 address; on Windows, the description of its adapter."""
+    import ifaddr  # it searches for the C library, and a cluster that stays on one computer should not wait for that
 
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            for _number, name in socket.if_nameindex():
-                with suppress(OSError):  # the interface has no address
-                    reply = fcntl.ioctl(probe, _SIOCGIFADDR, struct.pack(_IFREQ, name.encode()))
-                    found[socket.inet_ntoa(reply[_ADDRESS_AT : _ADDRESS_AT + 4])] = name
-    return found
+    try:
+        adapters = ifaddr.get_adapters()
+    except OSError:  # a sandbox may forbid the question
+        return {}
+    return {one.ip: adapter.nice_name for adapter in adapters for one in adapter.ips if isinstance(one.ip, str)}

@@ -1,0 +1,64 @@
+"""The addresses of this computer come from its interfaces, on every system."""
+
+import socket
+
+import ifaddr
+import pytest
+
+from coreto.net import own_address
+from coreto.net.own_address import LOOPBACK, is_virtual, own_addresses, room_host
+
+ROOM, OTHER = "10.0.0.5", "10.8.0.6"
+
+
+@pytest.fixture
+def adapters(monkeypatch):
+    """Set the adapters as pairs of name and address. The first has the route to the internet."""
+
+    def pretend(*pairs, unplugged=()):
+        six = ifaddr.IP(("fe80::1", 0, 1), 64, "")
+        found = [ifaddr.Adapter("id", name, [six, ifaddr.IP(host, 24, "")]) for name, host in pairs]
+        monkeypatch.setattr(ifaddr, "get_adapters", lambda: found)
+        monkeypatch.setattr(own_address, "has_address", lambda host: host not in unplugged)
+        monkeypatch.setattr(own_address, "own_host", lambda _towards: pairs[0][1])
+
+    return pretend
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("tun0", "wg0", "docker0", "utun4", "ipsec0", "TAP-Windows Adapter V9", "WireGuard Tunnel"),
+        *("Wintun Userspace Tunnel", "Hyper-V Virtual Ethernet Adapter", "VirtualBox Host-Only Ethernet Adapter"),
+        *("Fortinet SSL VPN Virtual Ethernet Adapter", "Cisco AnyConnect Virtual Miniport Adapter for Windows x64"),
+    ],
+)
+def test_virtual_interface_with_the_route_is_not_shown_to_the_room(adapters, name):
+    adapters((name, OTHER), ("lo", LOOPBACK), ("Bluetooth Device", "169.254.3.4"), ("en0", ROOM))
+    assert room_host() == ROOM
+    assert own_addresses() == [ROOM, "169.254.3.4", OTHER]
+
+
+@pytest.mark.parametrize(
+    "name", ["wlp3s0", "en0", "bridge100", "Intel(R) Wi-Fi 6 AX201 160MHz", "Microsoft Wi-Fi Direct Virtual Adapter #2"]
+)
+def test_card_or_hotspot_is_a_real_network(adapters, name):
+    adapters((name, ROOM))
+    assert not is_virtual(ROOM)
+
+
+def test_without_a_real_network_the_route_decides(adapters):
+    adapters(("vEthernet Virtual Ethernet Adapter", ROOM), ("docker0", OTHER), ("en1", "169.254.3.4"))
+    assert room_host() == ROOM
+
+
+def test_address_of_an_unplugged_adapter_is_left_out(adapters):
+    adapters(("Wi-Fi", ROOM), ("Ethernet", OTHER), unplugged=[OTHER])
+    assert own_addresses() == [ROOM]
+
+
+def test_real_interfaces_are_listed_without_looking_up_a_name(monkeypatch):
+    for lookup in ("gethostbyname_ex", "gethostbyname", "getaddrinfo"):
+        monkeypatch.delattr(socket, lookup)
+    assert LOOPBACK in own_address._interfaces()
+    assert LOOPBACK not in own_addresses()
