@@ -1,6 +1,7 @@
 """Rules that every command of the command line follows."""
 
 import json
+import re
 
 import pytest
 
@@ -40,6 +41,14 @@ def test_command_has_help_in_both_languages(path, told):
         assert one.name == other.name
         assert one.help
         assert other.help
+
+
+@every_command
+def test_help_lists_at_most_twelve_flags_under_one_heading(path, capsys):
+    with pytest.raises(SystemExit):
+        parse([*path.split(), "--help"])
+    sections = capsys.readouterr().out.split("\n\n")
+    assert 0 < max(len(re.findall(r"^  -", section, re.MULTILINE)) for section in sections) <= 12
 
 
 @every_command

@@ -18,7 +18,7 @@ from coreto.wire.timestamps import TimestampKind
 ROLES = frozenset({"up", "reference", "broker", "proxy", "view", "server", "chat", "bot"})
 """Commands that run until they are stopped."""
 VISITORS = frozenset({"chat", "bot", "pub", "sub", "admin", "members", "promote", "remove"})
-"""Commands that connect to a running cluster, and can find it through its data folder (see `finding`)."""
+"""Commands that connect to a running cluster, and can find it through its data folder (see `find_cluster`)."""
 WORKS = ("publish", "fanout", "history", "failover", "startup", "memory")
 """What `coreto bench` can measure."""
 LOAD = "load"
@@ -32,6 +32,8 @@ class Flag(NamedTuple):
     help: str
     settings: dict[str, Any]
     """Further arguments of argparse's `add_argument`."""
+    heading: str = ""
+    """The heading under which `--help` lists the flag; see `under`."""
 
 
 class Command(NamedTuple):
@@ -73,6 +75,29 @@ def bind(name: str, help_text: str, kind: Callable[[str], object] = types.addres
     """Return a flag that takes an address to bind to; the flag may be repeated."""
     return value(name, "ADDRESS", kind, help_text, action="append")
 
+
+def under(heading: str, *flags: Flag | list[Flag]) -> list[Flag | list[Flag]]:
+    """Return the flags with a heading. `--help` shows the headings in the order of their first flags."""
+    return [
+        [one._replace(heading=heading) for one in item] if isinstance(item, list) else item._replace(heading=heading)
+        for item in flags
+    ]
+
+
+# Headings in the help of commands with many flags.
+
+SETUP = N_("cluster and data")
+NETWORK = N_("addresses")
+CONNECTION = N_("how to reach the cluster")
+ACCESS = N_("access control")
+COMPATIBILITY = N_("programs that others wrote")
+AT_THE_PROMPT = N_("chat prompt")
+OUTPUT = N_("output")
+SELECTION = N_("which events")
+CAPTURES = N_("network captures")
+GRADING = N_("what is checked")
+RUNNING = N_("how the programs run")
+REPORT_FILES = N_("reports and grades")
 
 # Flags of several commands.
 
@@ -172,84 +197,103 @@ when standard input closes."""
 STEERED = (REPORTS, switch("--detailed"), switch("--restarted"))
 """For a process that `up --processes` started. The process reports on standard output, and exits when standard input
 closes."""
-ROLE = (LISTEN, BASE_PORT, ADVERTISE, *STEERED, JOURNAL, OLDER_FORMS)
+_OWN_ADDRESS = (LISTEN, BASE_PORT, ADVERTISE)
+_RECORDING = (*STEERED, *under(OUTPUT, JOURNAL, OLDER_FORMS))
 
 # Groups of commands.
 
 ROLE_COMMANDS = (
     Command("reference", N_("run the reference, which assigns ranks and keeps the list of live servers"),
             "launch.roles:run_reference", (
-        bind("--bind", N_("address for servers and administrators (default ports: 5560 and 5559)")),
-        value("--data", "FOLDER", types.folder, N_("data folder of the reference")),
-        CLUSTER, CLIENT_RATE, *DIALECT, *KEY, *ROLE,
+        value("--data", "FOLDER", types.folder, N_("data folder of the reference")), CLUSTER,
+        *under(NETWORK, bind("--bind", N_("address for servers and administrators (default ports: 5560 and 5559)")),
+               *_OWN_ADDRESS),
+        *under(ACCESS, CLIENT_RATE, *KEY), *under(COMPATIBILITY, *DIALECT), *_RECORDING,
     )),
     Command("broker", N_("run the broker, which forwards requests from clients to servers"),
         "launch.roles:run_broker", (
-        bind("--frontend", N_("address for clients (default port: 5555)")),
-        bind("--backend", N_("address for Coreto's own servers (default port: 5561)")),
-        bind("--foreign-backend", N_("address for plain REP servers, with --foreign-servers (default port: 5556)")),
-        switch("--foreign-servers", N_(
-            "send each request to one of the plain REP servers; with --backend, half of the clients use Coreto's own "
-            "servers instead"
-        )),
-        CLUSTER, CLIENT_RATE, *DIALECT, *KEY, *ROLE,
+        *under(NETWORK,
+            bind("--frontend", N_("address for clients (default port: 5555)")),
+            bind("--backend", N_("address for Coreto's own servers (default port: 5561)")),
+            *_OWN_ADDRESS),
+        CLUSTER, *under(ACCESS, CLIENT_RATE, *KEY),
+        *under(COMPATIBILITY,
+            bind("--foreign-backend", N_("address for plain REP servers, with --foreign-servers (default port: 5556)")),
+            switch("--foreign-servers", N_(
+                "send each request to one of the plain REP servers; with --backend, half of the clients use Coreto's "
+                "own servers instead"
+            )),
+            *DIALECT),
+        *_RECORDING,
     )),
     Command("proxy", N_("run the proxy, which sends publications to their subscribers"), "launch.roles:run_proxy", (
-        bind("--xsub", N_("address for publishers (default port: 5557)")),
-        bind("--xpub", N_("address for subscribers (default port: 5558)")),
-        value("--publications", None, None, N_("format of publications for subscribers (default: msgpack)"),
-              choices=FORMATS),
-        *DIALECT,
-        *KEY, *ROLE,
+        *under(NETWORK,
+            bind("--xsub", N_("address for publishers (default port: 5557)")),
+            bind("--xpub", N_("address for subscribers (default port: 5558)")),
+            *_OWN_ADDRESS),
+        *under(ACCESS, *KEY),
+        *under(COMPATIBILITY,
+            value("--publications", None, None, N_("format of publications for subscribers (default: msgpack)"),
+                  choices=FORMATS),
+            *DIALECT),
+        *_RECORDING,
     )),
     Command("server", N_("run one server"), "launch.roles:run_server", (
-        value("--name", "NAME", types.name, N_("name of the server (default: the name of this machine)")),
-        HOST, BASE_PORT, REFERENCE,
-        address("--broker", N_("address where the broker accepts connections from servers (default port: 5561)")),
-        address("--broker-rep",
-                N_("address where another program's broker accepts connections from plain REP servers; --broker is "
-                   "then optional")),
-        PROXY, PROXY_SUB,
-        [bind("--bind",
-              N_("address at which other programs reach this server; with port * the system chooses a free one"),
-              types.bindable), LISTEN],
-        ADVERTISE,
-        value("--data", "FOLDER", types.folder, N_("data folder of the server")),
-        value("--genesis", "N", types.servers,
-              N_("in an empty folder: form a new cluster of N servers, all started with this option"), default=0),
-        CLIENT_RATE, *KEY, *DIALECT,
-        value("--log", "PLACE", types.nats_addresses,
-              N_("read the log from NATS JetStream: nats://HOST:PORT,…, or a file with these addresses"), default=()),
+        *under(SETUP,
+            value("--name", "NAME", types.name, N_("name of the server (default: the name of this machine)")),
+            value("--data", "FOLDER", types.folder, N_("data folder of the server")),
+            value("--genesis", "N", types.servers,
+                  N_("in an empty folder: form a new cluster of N servers, all started with this option"), default=0),
+            value("--log", "PLACE", types.nats_addresses,
+                  N_("read the log from NATS JetStream: nats://HOST:PORT,…, or a file with these addresses"),
+                  default=())),
+        *under(NETWORK,
+            HOST, BASE_PORT, REFERENCE,
+            address("--broker", N_("address where the broker accepts connections from servers (default port: 5561)")),
+            PROXY, PROXY_SUB,
+            [bind("--bind",
+                  N_("address at which other programs reach this server; with port * the system chooses a free one"),
+                  types.bindable), LISTEN],
+            ADVERTISE),
+        *under(ACCESS, CLIENT_RATE, *KEY),
+        *under(COMPATIBILITY,
+            address("--broker-rep",
+                    N_("address where another program's broker accepts connections from plain REP servers; --broker is "
+                       "then optional")),
+            *DIALECT),
         value("--peer", None, types.peer, argparse.SUPPRESS, action="append", default=[]), switch("--no-teacher"),
-        *STEERED, JOURNAL, OLDER_FORMS,
+        *_RECORDING,
     )),
     Command("view", N_("also publish each message in a simpler format, for basic clients"), "launch.roles:run_view", (
-        value("--publications", None, None,
-              N_("format for subscribers: `text` sends each message as one line; `json` and `msgpack` send a "
-                 "topic and a map"),
-              choices=FORMATS),
-        value("--shape", None, None, argparse.SUPPRESS, choices=FORMATS, dest="publications"),
-        *DIALECT,
-        bind("--bind",
-             N_("address for subscribers (default port: 5568 for text, 5569 for JSON, 5570 for MessagePack)")),
-        LISTEN, ADVERTISE, HOST, BASE_PORT, PROXY_SUB, *STEERED, JOURNAL, OLDER_FORMS,
+        *under(COMPATIBILITY,
+            value("--publications", None, None,
+                  N_("format for subscribers: `text` sends each message as one line; `json` and `msgpack` send a "
+                     "topic and a map"),
+                  choices=FORMATS),
+            value("--shape", None, None, argparse.SUPPRESS, choices=FORMATS, dest="publications"),
+            *DIALECT),
+        *under(NETWORK,
+            bind("--bind",
+                 N_("address for subscribers (default port: 5568 for text, 5569 for JSON, 5570 for MessagePack)")),
+            *_OWN_ADDRESS, HOST, PROXY_SUB),
+        *_RECORDING,
     )),
 )  # fmt: skip
 
 TALK_COMMANDS = (
     Command("chat", N_("chat in a running cluster"), "clients.chat_and_bot:run_chat", (
-        *WHERE, BROKER, PROXY_SUB, REFERENCE, *PERSON, TIMESTAMP, SCRIPT, PLAIN, JSON_LINES,
+        *under(AT_THE_PROMPT, *PERSON, SCRIPT, PLAIN, JSON_LINES),
+        *under(CONNECTION, *WHERE, BROKER, PROXY_SUB, REFERENCE, TIMESTAMP),
     )),
     Command("bot", N_("let bots chat in a running cluster"), "clients.chat_and_bot:run_bot", (
-        *WHERE, BROKER,
         value("--count", "N", types.positive, N_("number of bots (default: 1)"), default=1),
         value("--prefix", "NAME", types.name, N_("what comes before the number in a bot's name (default: bot)"),
               default="bot"),
         value("--rate", "R", types.rate, N_("messages per second from each bot (default: 1)"), default=1.0),
         value("--messages", "N", types.messages, N_("stop after this many messages from each bot")),
-        switch("--direct", N_("send to the coordinator itself, even while the broker works")),
-        TIMESTAMP,
         switch("--json", N_("print a JSON line for each bot that fails, and a summary line at the end")),
+        *under(CONNECTION, *WHERE, BROKER,
+               switch("--direct", N_("send to the coordinator itself, even while the broker works")), TIMESTAMP),
     )),
     Command("pub", N_("send one message directly to the proxy, bypassing the servers"), "clients.pubsub:run_pub", (
         value("topic", "TOPIC", types.topic, N_("a channel, or a user")),
@@ -372,32 +416,38 @@ RUNNING_COMMANDS = (
 
 BENCH = Command("bench", N_("measure a cluster, and check its answers"), "clients.bench:run_bench", (
     value("work", "WORK", None, ", ".join(WORKS), choices=(*WORKS, LOAD)),
-    value("--clients", "LIST", types.counts,
-          N_("numbers of simultaneous clients, separated by commas; each is measured separately (default: 1,8)"),
-          default=(1, 8)),
-    value("--window", "LIST", types.counts,
-          N_("how many requests each client sends without waiting for replies; separate several values by commas to "
-             "measure each one (default: 1,64)"),
-          default=(1, 64)),
-    value("--size", "LIST", types.sizes, N_("bytes per message (default: 100)"), default=(100,)),
-    value("--subscribers", "LIST", types.counts,
-          N_("numbers of subscribers, separated by commas; each is measured separately (default: 1,10,100)"),
-          default=(1, 10, 100)),
-    value("--messages", "N", types.messages,
-          N_("number of messages to read with `history`, or to publish with `memory` (default: 10000)"),
-          default=10_000),
-    value("--rate", "N", types.messages,
-          N_("messages to publish per second, evenly spaced (default: as fast as the cluster answers)"), default=0),
-    value("--runs", "N", types.positive, N_("runs of each case, in random order (default: 5)"), default=5),
-    value("--seconds", "S", types.seconds, N_("length of each run in seconds (default: 3)"), default=3.0),
-    value("--warmup", "S", types.seconds,
-          N_("seconds of warm-up before each run, not included in the results (default: 1)"), default=1.0),
-    SERVERS, PROCESSES,
-    value("--data", "FOLDER", types.folder, N_("folder for the files of the measured cluster")),
-    value("--host", "HOST", types.host, N_("measure the cluster that is running on this host, instead of a new one")),
-    BASE_PORT, BROKER, PROXY_SUB,
-    [JSON, switch("--csv", N_("print one row for each run, for a spreadsheet"))],
-    value("--svg", "FILE", None, N_("write a plot to this file")),
+    *under(N_("workload"),
+        value("--clients", "LIST", types.counts,
+              N_("numbers of simultaneous clients, separated by commas; each is measured separately (default: 1,8)"),
+              default=(1, 8)),
+        value("--window", "LIST", types.counts,
+              N_("how many requests each client sends without waiting for replies; separate several values by commas "
+                 "to measure each one (default: 1,64)"),
+              default=(1, 64)),
+        value("--size", "LIST", types.sizes, N_("bytes per message (default: 100)"), default=(100,)),
+        value("--subscribers", "LIST", types.counts,
+              N_("numbers of subscribers, separated by commas; each is measured separately (default: 1,10,100)"),
+              default=(1, 10, 100)),
+        value("--messages", "N", types.messages,
+              N_("number of messages to read with `history`, or to publish with `memory` (default: 10000)"),
+              default=10_000),
+        value("--rate", "N", types.messages,
+              N_("messages to publish per second, evenly spaced (default: as fast as the cluster answers)"),
+              default=0)),
+    *under(N_("repetitions"),
+        value("--runs", "N", types.positive, N_("runs of each case, in random order (default: 5)"), default=5),
+        value("--seconds", "S", types.seconds, N_("length of each run in seconds (default: 3)"), default=3.0),
+        value("--warmup", "S", types.seconds,
+              N_("seconds of warm-up before each run, not included in the results (default: 1)"), default=1.0)),
+    *under(N_("the measured cluster"),
+        SERVERS, PROCESSES,
+        value("--data", "FOLDER", types.folder, N_("folder for the files of the measured cluster")),
+        value("--host", "HOST", types.host,
+              N_("measure the cluster that is running on this host, instead of a new one")),
+        BASE_PORT, BROKER, PROXY_SUB),
+    *under(OUTPUT,
+        [JSON, switch("--csv", N_("print one row for each run, for a spreadsheet"))],
+        value("--svg", "FILE", None, N_("write a plot to this file"))),
     value("--job", None, None, argparse.SUPPRESS),
 ))  # fmt: skip
 
@@ -424,14 +474,16 @@ _CAPTURE = (
     value("--proto", "FILE", None, N_("for a capture: a .proto file that names its fields"), action="append"),
 )  # fmt: skip
 _CHOICE = (
-    _JOURNALS, *_CAPTURE, *_WINDOW,
-    value("--lanes", "LIST", types.words, N_("only these programs (for example: s1,s2,broker)")),
-    value("--kinds", "LIST", types.words,
-          N_("only these messages (for example: append,ack) or groups of messages: `election`, `log`, `clients`, "
-             "`clocks`, `members`, `heartbeats`")),
-    value("--entry", "N", types.messages, N_("only events about this log entry")),
-    value("--channel", "NAME", types.topic, N_("only events about messages in this channel")),
-    OLDER_FORMS,
+    _JOURNALS,
+    *under(SELECTION,
+        *_WINDOW,
+        value("--lanes", "LIST", types.words, N_("only these programs (for example: s1,s2,broker)")),
+        value("--kinds", "LIST", types.words,
+              N_("only these messages (for example: append,ack) or groups of messages: `election`, `log`, `clients`, "
+                 "`clocks`, `members`, `heartbeats`")),
+        value("--entry", "N", types.messages, N_("only events about this log entry")),
+        value("--channel", "NAME", types.topic, N_("only events about messages in this channel"))),
+    *under(CAPTURES, *_CAPTURE), *under(OUTPUT, OLDER_FORMS),
 )  # fmt: skip
 _PICTURE = (
     value(
@@ -444,26 +496,29 @@ JOURNAL_COMMANDS = (
     Command("tap", N_("decode the traffic of any ZeroMQ system, and report likely bugs"), "tools.tap:run_tap", (
         value("place", "FOLDER|FILE", None, N_("a project with a compose file, or a capture (pcap or pcapng)")),
         value("more", "FILE", None, N_("the further files of a capture in several parts"), nargs="*"),
-        *_CAPTURE, JSON,
-        value("--file", "FILE", None, N_("for a project: its compose file, if it has several")),
-        value("--profile", "NAME", None, N_("for a project: also start the services of this profile"), action="append"),
-        switch("--publish", N_("for a project: open its ports on 127.0.0.1")),
-        value("--seconds", "S", types.seconds, N_("for a project: run this long without a prompt, and summarise")),
-        value("--time-limit", "S", types.seconds, N_("for a project: stop it after this many seconds (default: 7200)"),
-              default=7200.0),
-        value("--memory", "MIB", types.memory, N_("for a project: memory of each container (default: 1024)"),
-              default=1024),
-        switch("--no-page", N_("for a project: offer no page in the browser")),
-        JOURNAL, PLAIN,
+        *under(CAPTURES, *_CAPTURE),
+        *under(N_("Compose projects"),
+            value("--file", "FILE", None, N_("for a project: its compose file, if it has several")),
+            value("--profile", "NAME", None, N_("for a project: also start the services of this profile"),
+                  action="append"),
+            switch("--publish", N_("for a project: open its ports on 127.0.0.1")),
+            value("--seconds", "S", types.seconds, N_("for a project: run this long without a prompt, and summarise")),
+            value("--time-limit", "S", types.seconds,
+                  N_("for a project: stop it after this many seconds (default: 7200)"), default=7200.0),
+            value("--memory", "MIB", types.memory, N_("for a project: memory of each container (default: 1024)"),
+                  default=1024),
+            switch("--no-page", N_("for a project: offer no page in the browser"))),
+        *under(OUTPUT, JSON, JOURNAL, PLAIN),
     )),
     Command("diagram", N_("draw the messages in a journal: who sent what to whom, and when"),
             "viewing.diagram_plot_export:run_pictures", (
         *_CHOICE,
-        value("--most", "N", types.positive,
-              N_("maximum number of events to draw; those of an election are always drawn (default: 100)")),
-        switch("--by-the-book", N_("show Lamport clocks as in textbooks (receiving a message also adds 1), instead of "
-                                   "the values in the messages")),
-        *_PICTURE,
+        *under(OUTPUT,
+            value("--most", "N", types.positive,
+                  N_("maximum number of events to draw; those of an election are always drawn (default: 100)")),
+            switch("--by-the-book", N_("show Lamport clocks as in textbooks (receiving a message also adds 1), instead "
+                                       "of the values in the messages")),
+            *_PICTURE),
     )),
     Command("plot", N_("plot a journal over time: clocks, latency, commits, log"),
         "viewing.diagram_plot_export:run_pictures", (
@@ -475,7 +530,7 @@ JOURNAL_COMMANDS = (
               N_("`page` (HTML), `shiviz` (for the ShiViz viewer) or `lines` (JSON Lines with vector clocks)"),
               choices=("page", "shiviz", "lines")),
         *_CHOICE,
-        value("--output", "FILE", None, N_("write to this file (default: standard output)")),
+        *under(OUTPUT, value("--output", "FILE", None, N_("write to this file (default: standard output)"))),
     )),
     Command("open", N_("replay a journal in the browser: forwards, backwards, slowly"), "viewing.open_page:run_open", (
         _FILE, *_CAPTURE, switch("--no-browser", N_("only print the address")), REPORTS,
@@ -545,21 +600,26 @@ _PATIENCE = value(
     "--patience", "FACTOR", types.seconds,
     N_("multiply the waits for a start, a heartbeat or an election by this (default: 1)"), default=1.0,
 )  # fmt: skip
+_GRADESCOPE = value("--gradescope", "FILE", None, N_("also write the results for Gradescope"))
 _CHECKED = (
     value("words", "COMMAND", None, N_("the command that starts the program, after --"), nargs="*"),
-    value("--only", "LIST", types.words, N_("only these rules (for example: C6,C7)"), default=()),
-    *EDITION, _PATIENCE, _SEED, _MEMORY, *_REPORTS,
-    value("--gradescope", "FILE", None, N_("also write the results for Gradescope")),
+    *under(GRADING,
+           value("--only", "LIST", types.words, N_("only these rules (for example: C6,C7)"), default=()), *EDITION),
+    *under(RUNNING, _PATIENCE, _SEED, _MEMORY), *under(REPORT_FILES, *_REPORTS, _GRADESCOPE),
     value("--prepared", None, None, argparse.SUPPRESS),
 )  # fmt: skip
 """`--prepared` is for the isolated process in which `coreto check` runs the program."""
 _SYSTEMS = (
-    *EDITION,
-    value("--out", "FOLDER", types.folder, N_("folder for the results (default: the input's name plus -check)")),
-    value("--members", "N|FILE", None, N_("students per group, or a file with lines such as: g1 = 3")),
-    value("--profile", "LIST", types.words, N_("also start the services of these Compose profiles"), default=()),
-    value("--build-seconds", "SECONDS", types.seconds, N_("time to build a group's images (default: 900)"),
-          default=900.0),
+    *under(GRADING, *EDITION,
+           value("--members", "N|FILE", None, N_("students per group, or a file with lines such as: g1 = 3"))),
+    *under(RUNNING,
+        value("--profile", "LIST", types.words, N_("also start the services of these Compose profiles"), default=()),
+        value("--build-seconds", "SECONDS", types.seconds, N_("time to build a group's images (default: 900)"),
+              default=900.0),
+        _MEMORY),
+    *under(REPORT_FILES,
+        value("--out", "FOLDER", types.folder, N_("folder for the results (default: the input's name plus -check)")),
+        *_REPORTS),
 )  # fmt: skip
 CLASS = value("folder", "FOLDER", types.folder, N_("the folder with a subfolder for each group"))
 CHECK = Command("check", N_("check a program that you wrote, a whole system, or a class"), "", (JSON, OLDER_FORMS), (
@@ -577,18 +637,21 @@ CHECK = Command("check", N_("check a program that you wrote, a whole system, or 
             "tools.check_class:run_system", (
         value("folder", "FOLDER", types.folder, N_("the project's folder or zip, or the results of an earlier check")),
         value("--file", "FILE", None, N_("the compose file, if the project has several")),
-        *_SYSTEMS, _MEMORY, *_REPORTS,
-        value("--gradescope", "FILE", None, N_("also write the results for Gradescope")),
+        *_SYSTEMS, *under(REPORT_FILES, _GRADESCOPE),
     )),
     Command("folder", N_("check and grade a whole class"), "tools.check_class:run_folder", (
         value("folder", "FOLDER", types.folder, N_("the folder or zip with the groups, or the results of a check")),
-        value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
-        switch("--excel", N_("write the CSV in the format that Excel expects in Brazil")),
-        value("--jobs", "N", types.jobs, N_("number of groups at a time (default: one for each processor, up to 4)")),
-        switch("--again", N_("also check the groups whose results are saved")),
-        switch("--decide", N_("afterwards, open a page to grade undecided rules or overrule a verdict")),
-        switch("--no-browser", N_("only print the address")),
-        *_SYSTEMS, _PATIENCE, _SEED, _MEMORY, *_REPORTS,
+        *_SYSTEMS,
+        *under(GRADING, switch("--again", N_("also check the groups whose results are saved"))),
+        *under(RUNNING,
+            value("--jobs", "N", types.jobs,
+                  N_("number of groups at a time (default: one for each processor, up to 4)")),
+            _PATIENCE, _SEED),
+        *under(REPORT_FILES,
+            value("--csv", "FILE", None, N_("also write the table as CSV, for a spreadsheet")),
+            switch("--excel", N_("write the CSV in the format that Excel expects in Brazil")),
+            switch("--decide", N_("afterwards, open a page to grade undecided rules or overrule a verdict")),
+            switch("--no-browser", N_("only print the address"))),
     )),
     Command("pairs", N_("try the client of each group with the server of each group"),
         "tools.check_program:run_pairs", (
@@ -601,35 +664,44 @@ CHECK = Command("check", N_("check a program that you wrote, a whole system, or 
 
 COMMANDS = (
     Command("up", N_("start a cluster and a prompt (`coreto` alone does the same)"), "launch.up:run_up", (
-        SERVERS,
-        value("--bots", "N", types.natural, N_("number of bots that chat"), default=0),
-        value("--transport", None, None, N_("transport between the programs of the cluster"),
-              choices=("inproc", "tcp", "both"), default="both"),
-        PROCESSES, LOG,
-        value("--listen", "ADDRESS", types.interface, N_("address to listen on (default: 127.0.0.1)"),
-              default="127.0.0.1"),
-        value("--take-over", "HOST", types.host,
-              N_("replace the lost machine that ran `coreto up`; HOST is any machine that still runs a server")),
-        value("--join", "CODE", types.join_code, N_("with --take-over: the join code of the lab"), dest="lab_key"),
-        value("--teacher", "CODE", types.teacher_code, N_("with --take-over: the code that /invite teacher showed")),
-        ADVERTISE, BASE_PORT,
-        [DATA, switch("--ephemeral", N_("delete all data at the end"))],
-        switch("--json-view", N_("also publish every message as JSON, on port 5569")),
-        value("--publications", None, None, N_("format of publications on port 5558 (default: msgpack)"),
-              choices=FORMATS),
-        *DIALECT,
-        switch("--foreign-servers",
-               N_("accept connections from other programs' plain REP servers on port 5556; these servers handle half "
-                  "of the clients")),
-        CLIENT_RATE,
-        switch("--no-page", N_("do not show the cluster in a browser")),
-        switch("--open-page", N_("open the cluster in the browser, as a double-click on the program does")),
-        PAGE_HOST,
-        switch("--no-repl", N_("run without a prompt, until stopped")),
-        switch("--ready-json", N_("print one JSON line when the cluster is ready")),
-        switch("--events-json",
-               N_("print events as JSON lines for a service log, without the messages between programs")),
-        *PERSON, SCRIPT, PLAIN, JSON_LINES, JOURNAL, OLDER_FORMS,
+        *under(SETUP,
+            SERVERS,
+            value("--bots", "N", types.natural, N_("number of bots that chat"), default=0),
+            PROCESSES,
+            value("--transport", None, None, N_("transport between the programs of the cluster"),
+                  choices=("inproc", "tcp", "both"), default="both"),
+            [DATA, switch("--ephemeral", N_("delete all data at the end"))],
+            LOG),
+        *under(N_("a lab on several machines"),
+            value("--listen", "ADDRESS", types.interface, N_("address to listen on (default: 127.0.0.1)"),
+                  default="127.0.0.1"),
+            ADVERTISE, BASE_PORT, CLIENT_RATE),
+        *under(N_("replacing the first machine of a lab"),
+            value("--take-over", "HOST", types.host,
+                  N_("replace the lost machine that ran `coreto up`; HOST is any machine that still runs a server")),
+            value("--join", "CODE", types.join_code, N_("with --take-over: the join code of the lab"), dest="lab_key"),
+            value("--teacher", "CODE", types.teacher_code,
+                  N_("with --take-over: the code that /invite teacher showed"))),
+        *under(COMPATIBILITY,
+            *DIALECT,
+            value("--publications", None, None, N_("format of publications on port 5558 (default: msgpack)"),
+                  choices=FORMATS),
+            switch("--json-view", N_("also publish every message as JSON, on port 5569")),
+            switch("--foreign-servers",
+                   N_("accept connections from other programs' plain REP servers on port 5556; these servers handle "
+                      "half of the clients"))),
+        *under(N_("page in the browser"),
+            switch("--no-page", N_("do not show the cluster in a browser")),
+            switch("--open-page", N_("open the cluster in the browser, as a double-click on the program does")),
+            PAGE_HOST),
+        *under(AT_THE_PROMPT, *PERSON, SCRIPT, PLAIN,
+               switch("--no-repl", N_("run without a prompt, until stopped"))),
+        *under(OUTPUT,
+            JSON_LINES,
+            switch("--ready-json", N_("print one JSON line when the cluster is ready")),
+            switch("--events-json",
+                   N_("print events as JSON lines for a service log, without the messages between programs")),
+            JOURNAL, OLDER_FORMS),
     )),
     *ROLE_COMMANDS, *TALK_COMMANDS, ADMIN, *MEMBER_COMMANDS, *DATA_COMMANDS, *RUNNING_COMMANDS, BENCH,
     *JOURNAL_COMMANDS, *LAB_COMMANDS, CHECK,
@@ -664,4 +736,4 @@ COMMANDS = (
         value("words", "COMMAND", None, N_("the command to explain"), nargs="*"),
     )),
 )  # fmt: skip
-"""All commands; `overview` arranges them in groups."""
+"""All commands; `short_help` arranges them in groups."""

@@ -88,21 +88,36 @@ def build(only: str = "") -> tuple[argparse.ArgumentParser, dict[str, argparse.A
 def _add_command(commands: argparse._SubParsersAction[_Parser], command: Command, outer: Sequence[Flag] = ()) -> None:
     """`outer` contains the flags of the parent command. This command accepts them too."""
     parser = commands.add_parser(command.name, help=_(command.help))
+    sections: dict[str, argparse._ActionsContainer] = {"": parser}
     for item in command.flags:
-        group = parser.add_mutually_exclusive_group() if isinstance(item, list) else parser
-        for flag in item if isinstance(item, list) else [item]:
+        flags = item if isinstance(item, list) else [item]
+        heading = flags[0].heading
+        if heading not in sections:
+            sections[heading] = parser.add_argument_group(_(heading))
+        group = sections[heading].add_mutually_exclusive_group() if len(flags) > 1 else sections[heading]
+        for flag in flags:
             _add_flag(group, flag)
     for flag in outer:
         # A flag that is missing after the action must not reset the value given before the action.
         _add_flag(parser, flag, default=argparse.SUPPRESS)
     if not outer:
         _add_flag(parser, LANG)
+    if len(sections) > 1:
+        parser.usage = _short_usage(parser)
     if command.run:
         parser.set_defaults(run=f"coreto.cli.{command.run}")
     if command.actions:
         actions = parser.add_subparsers(dest="action", metavar=_("ACTION"), required=True)
         for action in command.actions:
             _add_command(actions, action, [*(flag for flag in command.flags if isinstance(flag, Flag)), LANG])
+
+
+def _short_usage(parser: argparse.ArgumentParser) -> str:
+    """Return a usage line without the flags, which the help lists under their headings."""
+    shapes = {"*": "[{} ...]", "+": "{} ...", "?": "[{}]"}
+    positionals = [action for action in parser._actions if not action.option_strings]
+    words = [shapes.get(str(action.nargs), "{}").format(action.metavar) for action in positionals]
+    return " ".join(["%(prog)s", "[" + _("options") + "]", *words])
 
 
 def _add_flag(parser: argparse._ActionsContainer, flag: Flag, **changed: object) -> None:

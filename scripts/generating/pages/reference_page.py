@@ -152,28 +152,28 @@ LIMITS = (
     ("wire.limits:UNREAD_MAX", "unread messages counted in a conversation",
      "mensagens não lidas contadas em uma conversa"),
     ("launcher.addresses:SERVERS_MAX", "servers of `coreto up`", "servidores de `coreto up`"),
-    ("page.link:CONNECTIONS_MAX", "connections to the page", "conexões com a página"),
-    ("page.connections:HOST_CONNECTIONS_MAX", "connections to the page from one remote address",
+    ("page.hosting.process_pipes:CONNECTIONS_MAX", "connections to the page", "conexões com a página"),
+    ("page.web.connection_limit:HOST_CONNECTIONS_MAX", "connections to the page from one remote address",
      "conexões com a página de um mesmo endereço remoto"),
     ("cli.settings:BYTES_MAX", "`coreto.toml`", "`coreto.toml`"),
-    ("cli.talk:SCRIPT_BYTES_MAX", "a file for `--script`", "um arquivo para `--script`"),
+    ("cli.clients.chat_and_bot:SCRIPT_BYTES_MAX", "a file for `--script`", "um arquivo para `--script`"),
     ("launcher.dialects:BYTES_MAX", "a dialect", "um dialeto"),
-    ("lab.scenarios.reading:FILE_BYTES_MAX", "a scenario", "um cenário"),
-    ("lab.scenarios.model:STEPS_MAX", "steps of a scenario", "passos de um cenário"),
-    ("simulator.lessons:SCRIPT_BYTES_MAX", "a protocol script", "um roteiro do protocolo"),
+    ("teaching.scenarios.reading:FILE_BYTES_MAX", "a scenario", "um cenário"),
+    ("teaching.scenarios.model:STEPS_MAX", "steps of a scenario", "passos de um cenário"),
+    ("simulator.script_player:SCRIPT_BYTES_MAX", "a protocol script", "um roteiro do protocolo"),
     ("journal.file:FILE_BYTES_MAX", "a journal that is written", "um diário ao ser gravado"),
     ("journal.file:LINE_BYTES_MAX", "one line of a journal", "uma linha de um diário"),
-    ("check.programs.submission:BYTES_MAX", "`check.toml`", "`check.toml`"),
-    ("check.editions:BYTES_MAX", "an edition of the assignment", "uma edição do enunciado"),
-    ("compose.plan:CONTAINERS_MAX", "containers of a project", "contêineres de um projeto"),
-    ("check.classes.decisions:BYTES_MAX", "`decisions.toml`", "`decisions.toml`"),
-    ("compose.folders:BYTES_MAX", "the folder of a project", "a pasta de um projeto"),
+    ("tools.check.programs.submission:BYTES_MAX", "`check.toml`", "`check.toml`"),
+    ("tools.check.editions:BYTES_MAX", "an edition of the assignment", "uma edição do enunciado"),
+    ("tools.compose.plan:CONTAINERS_MAX", "containers of a project", "contêineres de um projeto"),
+    ("tools.check.classes.decisions:BYTES_MAX", "`decisions.toml`", "`decisions.toml`"),
+    ("tools.compose.folders:BYTES_MAX", "the folder of a project", "a pasta de um projeto"),
 )  # fmt: skip
 FILES = (
-    ("lab.scenarios.model:Scenario", "Scenario", "Cenário", "scenarios.md"),
+    ("teaching.scenarios.model:Scenario", "Scenario", "Cenário", "scenarios.md"),
     ("wire.dialect:Dialect", "Dialect", "Dialeto", "connect.md"),
-    ("check.programs.submission:Submission", "`check.toml`", "`check.toml`", "check.md"),
-    ("check.editions:Edition", "Edition", "Edição", "check-system.md"),
+    ("tools.check.programs.submission:Submission", "`check.toml`", "`check.toml`", "check.md"),
+    ("tools.check.editions:Edition", "Edition", "Edição", "check-system.md"),
 )
 TYPES = {"Str": "text", "Int": "integer", "Float": "number", "Bool": "true, false", "Dict": "table", "Any": "any"}
 TYPES_PT = {"text": "texto", "integer": "inteiro", "number": "número", "table": "tabela", "any": "qualquer"}
@@ -227,7 +227,8 @@ def leaves(parser, path, text):
 
 
 def flag_rows(parser):
-    for action in parser._actions:
+    """Yield the flags in the order of `--help`."""
+    for action in (action for section in parser._action_groups for action in section._group_actions):
         if action.help != argparse.SUPPRESS and action.dest not in ("help", "lang"):
             value = "" if action.nargs == 0 else action.metavar or "|".join(action.choices or [action.dest.upper()])
             yield f"`{' '.join(filter(None, [*action.option_strings, value]))}`", action.help
