@@ -3,7 +3,8 @@
 import { isCommand, runLine } from "../chat/commands.js";
 import { talk } from "../chat/register.js";
 import { HOME } from "../chat/talk.js";
-import { change, runCommand } from "../frame/app.js";
+import { logInAsTeacher } from "../chat/teacher-login.js";
+import { change, page, runCommand } from "../frame/app.js";
 import { clusterHistory } from "../frame/stream.js";
 import { claimants, isDecided } from "../model/cast.js";
 import { roundAt } from "../model/clocks.js";
@@ -92,8 +93,10 @@ export async function perform(card, { vacant, earlier, began }) {
   /** @type {Outcome[]} */
   const outcomes = [];
   if (vacant.length) return { outcomes, surprises: [{ kind: "vacant", names: vacant }] };
-  const needsName = !card.action.every(isCommand) && !talk.user;
-  let error = needsName ? (await talk.enter(lessonTexts().teacher)).error : "";
+  const writes = !card.action.every(isCommand);
+  let error = writes
+    ? await logInAsTeacher(talk, lessonTexts().teacher, Boolean(page.here.phone || page.here.terminal))
+    : "";
   for (const line of card.action) {
     if (error) break;
     if (isCommand(line)) error = await type(line, card);

@@ -38,7 +38,7 @@ export const page = {
   tab: "overview",
   networkView: "stage",
   notice: "",
-  /** For the teacher: who else is here. @type {{ phones?: number, screens?: number, bots?: number, phone?: string }} */
+  /** For the teacher: who else is here. @type {{ phones?: number, screens?: number, bots?: number, phone?: string, terminal?: string }} */
   here: {},
   /** The state at the shown moment. */
   state: NOTHING,
