@@ -1,7 +1,7 @@
 """Line mode executes commands from one stream, and writes the results to another.
 
-Received messages are written after each command. If a user types the commands at a terminal, received messages are also
-written while the prompt waits for input.
+Received messages are written after each command. They are also written while the prompt waits for input: a person may
+be typing behind a pipe, as in the run window of an editor.
 
 The next line is read when the current command has finished, or has waited too long for the servers: the next line might
 be the /heal that reconnects them.
@@ -33,6 +33,8 @@ from coreto.texts.user_text import bare, encoding_of, script_lines
 
 LIVE_SECONDS = 1.0
 """Seconds between two outputs on a plain terminal."""
+PIPED_SECONDS = 0.25
+"""Seconds between two outputs while a pipe brings no input."""
 LOOK_SECONDS = 3.0
 """Seconds between two checks of the cluster."""
 SCRIPT_WAITING_SECONDS = 2.0
@@ -72,6 +74,7 @@ class LineMode:
         self._days = Days()
         self._writing = threading.Lock()
         self._over = threading.Event()
+        self._awaits_line = False
         self.status = 0
         self.has_read = False
         """Whether there was any line to read."""
@@ -83,10 +86,11 @@ class LineMode:
         """
         session = self._session
         helpers = [(LIVE_SECONDS, self._show_news), (LOOK_SECONDS, session.refresh), (SHARE_SECONDS, session.share)]
+        helpers = helpers if live else [(PIPED_SECONDS, self._show_between_lines)]
         threads = [threading.Thread(target=self._repeat, args=helper, name="prompt-helper") for helper in helpers]
         session.is_watched = live
         try:
-            for thread in threads if live else ():
+            for thread in threads:
                 thread.start()
             for line in lines_to_execute(self._noticed(prepared(source)), live=live):
                 self.submit(line)
@@ -105,16 +109,19 @@ class LineMode:
             session.chat.stop_looking()
             session.chat.give_up(for_good=True)
             self._lanes.close()
-            for thread in threads if live else ():
+            for thread in filter(threading.Thread.is_alive, threads):
                 thread.join()
         return self.status
 
     def _noticed(self, source: TextIO) -> Iterator[str]:
+        self._awaits_line = True
         for line in source:
-            self.has_read = True
+            self.has_read, self._awaits_line = True, False
             if self._session.names.banner and not bare(line):  # Enter is an answer
                 self.submit("")
             yield line
+            self._awaits_line = True
+        self._awaits_line = False
 
     def submit(self, line: str) -> None:
         """Execute a line after all earlier lines."""
@@ -173,6 +180,11 @@ class LineMode:
     def _repeat(self, seconds: float, work: Callable[[], None]) -> None:
         while not self._over.wait(seconds):
             work()
+
+    def _show_between_lines(self) -> None:
+        """While a command runs, wait: a script's output has the result of a command before its messages."""
+        if self._awaits_line and all(command.done() for command in tuple(self._running)):
+            self._show_received()
 
     def _show_news(self) -> None:
         if login := self._session.take_postponed_login():
