@@ -83,6 +83,25 @@ class ServerMessages:
                 )
             ]
         others = ", ".join(name for name in status.get("voters", ()) if name != self._name)
+        if status.get("has_lost_majority"):
+            return [
+                _(
+                    "{name} has had no coordinator for {time}, because too many voters came back without their data: "
+                    "{names}. Wipe no other server. Put their old folders back, or stop all servers and go on with the "
+                    "messages of this one: `coreto recover --new-cluster --data FOLDER`.",
+                    names=", ".join(status["lost_disks"]),
+                    **fields,
+                )
+            ]
+        if self._name in status.get("lost_disks", ()):
+            return [
+                _(
+                    "{name} came back without its data, and has found no coordinator to copy it from for {time}. Wipe "
+                    "no other server. Check that these servers are running, and read what they say: {others}.",
+                    others=others,
+                    **fields,
+                )
+            ]
         return [
             _(
                 "{name} is cut off: it has had no contact with a coordinator for {time}. Check the network of this "
@@ -105,7 +124,7 @@ class ServerMessages:
         )
 
     def _vote_change(self, before: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
-        votes, voted = self._name in status["voters"], self._name in before.get("voters", ())
+        votes, voted = self._votes(status), self._votes(before)
         if votes == voted and before:
             return []
         total = len(status["voters"])
@@ -124,12 +143,18 @@ class ServerMessages:
             return [
                 plural(total, N_("{name} is the only voter."), N_("{name} is one of {count} voters."), name=self._name)
             ]
+        if self._name in status["voters"]:
+            return [_("{name} does not vote yet: wipe no other server until it does.", name=self._name)]
         return [
             _(
                 "{name} is a learner: it copies everything and answers reads. You can stop it at any time.",
                 name=self._name,
             )
         ]
+
+    def _votes(self, status: Mapping[str, Any]) -> bool:
+        """The name alone does not tell: a server that lost its disk has the name of a voter."""
+        return self._name in status.get("voters", ()) and status.get("role") != "learner"
 
     def _coordinator_change(self, before: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
         who, epoch = status["coordinator"], status["epoch"]

@@ -91,6 +91,8 @@ class Membership:
         self._missing: set[str] = set()
         self._asked: dict[str, float] = {}
         """The time of each new server's first JOIN."""
+        self._superseded: set[str] = set()
+        """The voters under whose name another replica has sent JOIN since we last heard a coordinator."""
         self.refused_by = ""
         """Why the coordinator refuses our JOIN, as a key of `texts.error_sentences`. Empty if it does not."""
 
@@ -106,6 +108,26 @@ class Membership:
         voters = self._log.voters
         return sorted(learner.name for replica, learner in self._learners.items() if replica not in voters)
 
+    @property
+    def is_committed_voter(self) -> bool:
+        """Whether we are a voter in the committed configuration, and no former replica of ours is."""
+        voters = self._log.config_at(self._replica.commit).voters
+        return [voter.replica for voter in voters if voter.name == self._identity.name] == [self._identity.replica]
+
+    def lost_disks(self) -> list[str]:
+        """Return the sorted names of the voters that have returned with a blank disk, and are not replaced yet."""
+        return sorted({voter.name for voter in self._lost_voters()})
+
+    @property
+    def has_lost_majority(self) -> bool:
+        """Whether the voters that still have their disks are too few. With an empty log we do not know the voters."""
+        return self._log.last.index > 0 and 2 * len(self._lost_voters()) >= len(self._log.config.voters)
+
+    def _lost_voters(self) -> list[Voter]:
+        voters = self._log.config.voters
+        latest = {voter.name: voter.replica for voter in voters} | {self._identity.name: self._identity.replica}
+        return [voter for voter in voters if voter.replica in self._superseded or voter.replica != latest[voter.name]]
+
     def deadline(self) -> float:
         return self._next_join if self._is_outside else float("inf")
 
@@ -113,6 +135,8 @@ class Membership:
         """Send JOIN if it is due. On the coordinator, update the members."""
         if self._is_outside and now >= self._next_join:
             self._ask_to_join(now)
+        if self._superseded and self._replica.is_live(now):
+            self._superseded.clear()
         tenure = self._replica.tenure
         if tenure is None:
             self._learners.clear()
@@ -239,6 +263,8 @@ class Membership:
         if not is_live and message.sender not in self._log.voters:
             # The sender may have become a voter while we were down, and need our answers to win an election.
             self._connect(message.sender, message.name, message.address)
+            namesakes = {voter.replica for voter in self._log.config.voters if voter.name == message.name}
+            self._superseded |= namesakes - {self._identity.replica}
         for voter in self._log.config.voters if is_live else ():
             if voter.replica == coordinator:
                 address = self._addresses.get(coordinator) or voter.address

@@ -18,7 +18,7 @@ from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import DirectOrigin, Origin
-from coreto.core.consensus.replica import Replica
+from coreto.core.consensus.replica import Replica, Role
 from coreto.wire.log import APPLY_VERSION, Position
 from coreto.wire.names import printable
 from coreto.wire.publication import Announcement
@@ -114,15 +114,17 @@ class AdminRequests:
             "cluster": self._identity.cluster,
             "genesis": genesis,
             "apply": APPLY_VERSION,
-            "voters": [voter.name for voter in self._log.config.voters],
+            # While a disk is being replaced, the old replica and the new one are both voters, under one name.
+            "voters": list(dict.fromkeys(voter.name for voter in self._log.config.voters)),
             "learners": self._membership.learner_names(),
             "coordinator": self.coordinator_name(),
         }
 
     def status(self, now: float, *, for_teacher: bool = False) -> dict[str, Any]:
         replica, members = self._replica, self.members()
+        lost_disks = self._membership.lost_disks()
         return {
-            "role": replica.role.value if replica.is_voter else "learner",
+            "role": self._shown_role(),
             "name": self._identity.name,
             "cluster": members["cluster"],
             "rank": self._election.rank,
@@ -144,9 +146,21 @@ class AdminRequests:
             "uptime": now - self.started_at,
             "moderation": in_force(self._chat.tables, for_teacher=for_teacher),
             **({"older_forms": True} if self._has_older_forms else {}),
+            **(
+                {"lost_disks": lost_disks, "has_lost_majority": self._membership.has_lost_majority}
+                if lost_disks
+                else {}
+            ),
             **self._copies(now),
             **self._berkeley.status(now),
         }
+
+    def _shown_role(self) -> str:
+        """A new voter is shown as a learner until the cluster can rely on it (replication.md M5), because people wipe
+        the next server as soon as they read "follower"."""
+        replica = self._replica
+        is_joining = replica.role is Role.FOLLOWER and not self._membership.is_committed_voter
+        return replica.role.value if replica.is_voter and not is_joining else "learner"
 
     def _copies(self, now: float) -> dict[str, Any]:
         """Return the name of every other voter, the number of entries that it lacks, and the seconds since its last
