@@ -1,4 +1,4 @@
-"""The chat and its laboratory run without the tools for other people's systems (architecture.md §2)."""
+"""The chat and its teaching aids run without the tools for other people's systems (architecture.md §2)."""
 
 import subprocess
 import sys

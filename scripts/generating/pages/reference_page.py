@@ -27,23 +27,12 @@ SHARED_FROM = 3
 
 WORDS = {
     "head": (
-        "# Reference\n\n[Em português](../pt/reference.md)\n\nThis page lists Coreto's shell commands, settings, "
-        "ports, limits, file formats and Python API. `scripts/commands` generates it from the code. The commands that"
-        " you type at the chat *prompt* have [their own page](commands.md).\n\nA *cluster* is the set of programs "
-        "that run one chat. Its servers replicate a *log* of all writes, led by an elected *coordinator*. *Voters* "
-        "are the servers that count for a majority, and *learners* only copy the log. The *broker* forwards requests,"
-        " the *proxy* delivers publications, and the *reference* gives each server its *rank*, a priority in "
-        "elections. A *journal* is a file with the events of a run, and *the page* is the web interface. *The "
-        "assignment* is the [course project](course.md) in which groups of students build such a chat.",
-        "# Referência\n\n[In English](../en/reference.md)\n\nEsta página lista os comandos de terminal, as "
-        "configurações, as portas, os limites, os formatos de arquivo e a API Python do Coreto. `scripts/commands` a "
-        "gera a partir do código. Os comandos digitados no *prompt* do chat têm [uma página "
-        "própria](commands.md).\n\nUm *cluster* é o conjunto de programas que mantém um chat. Os servidores replicam "
-        "um *log* com todas as escritas, liderados por um *coordenador* eleito. Os *votantes* são os servidores que "
-        "contam para a maioria, e os *aprendizes* só copiam o log. O *broker* encaminha as requisições, o *proxy* "
-        "entrega as publicações, e a *referência* dá a cada servidor um *rank*, a prioridade nas eleições. Um "
-        "*diário* é um arquivo com os eventos de uma execução, e *a página* é a interface web. *O enunciado* descreve"
-        " o [projeto da disciplina](course.md), em que grupos de alunos constroem um chat assim.",
+        "# Reference\n\n[Em português](../pt/reference.md)\n\nThis page is generated from the code. The commands that "
+        "you type at the chat prompt have [their own page](commands.md), and the [glossary](glossary.md) explains the "
+        "words.",
+        "# Referência\n\n[In English](../en/reference.md)\n\nEsta página é gerada a partir do código. Os comandos "
+        "digitados no prompt do chat têm [uma página própria](commands.md), e o [glossário](glossary.md) explica os "
+        "termos.",
     ),
     "flags": (
         "## Commands and flags\n\nFlags that several commands have in common are explained once, under [Shared "
@@ -59,7 +48,6 @@ WORDS = {
         "## Opções comuns\n\nCom `--json`, cada resultado ou erro sai como uma linha de JSON, e o status de saída não"
         " muda.",
     ),
-    "flag columns": ("flag | what it does", "opção | o que faz"),
     "settings": (
         "## Settings and environment\n\nYou can also set a flag in [the file `coreto.toml`](running.md#settings) or "
         "in the environment. For example, `--base-port` is the key `base-port` and the variable `CORETO_BASE_PORT`. A"
@@ -102,7 +90,6 @@ WORDS = {
         "## Python\n\n`from coreto import Client`; os erros estão em `coreto.client`, e as funções que desenham os "
         "eventos de um diário em `coreto.views.picture.draw`. As descrições vêm do código, em inglês.",
     ),
-    "python columns": ("call | what it does", "chamada | o que faz"),
 }
 STATUSES = {
     statuses.DONE: ("done", "feito"),
@@ -192,7 +179,7 @@ def page(language):
     shared = shared_flags(commands)
     for path, text, parser in commands:
         parts += command_section(path, text, list(flag_rows(parser)), shared, words)
-    parts += [words("shared"), table(words("flag columns"), sorted(shared))]
+    parts += [words("shared"), definitions(sorted(shared))]
     parts += [words("settings"), table(words("setting columns"), irregular_settings(commands, words))]
     parts += [words("statuses"), table(words("status columns"), [(key, pick(pair)) for key, pair in STATUSES.items()])]
     rows = [(" … ".join(str(ports.BASE_PORT + port) for port in span), pick(who), how) for span, *who, how in PORTS]
@@ -202,7 +189,7 @@ def page(language):
     for name, *title, other in FILES:
         rows = key_rows(msgspec.inspect.type_info(named(name)), "", language)
         parts += [f"### {pick(title)}", words("explained").format(page=other), table(words("key columns"), rows)]
-    parts += [words("python"), table(words("python columns"), python_rows())]
+    parts += [words("python"), definitions(python_rows())]
     return "\n\n".join(filter(None, parts)) + "\n"
 
 
@@ -214,6 +201,10 @@ def table(heading, rows):
     lines = [" | ".join(str(cell).replace("|", "\\|") for cell in row) for row in rows]
     rule = "|".join(["---"] * (heading.count("|") + 1))
     return "\n".join([f"| {heading} |", f"|{rule}|", *(f"| {line} |" for line in lines)]) if lines else ""
+
+
+def definitions(rows):
+    return "\n".join(f"- {name}: {text}" for name, text in rows)
 
 
 def leaves(parser, path, text):
@@ -250,7 +241,7 @@ def command_section(path, text, rows, shared, words):
     typed = EXAMPLES[path.removeprefix("coreto ")].typed
     example = "" if path == f"coreto {typed}" else words("example").format(typed=typed)
     yield f"{text[0].upper()}{text[1:]}. {example}".rstrip()
-    yield table(words("flag columns"), [row for row in rows if row not in shared])
+    yield definitions(row for row in rows if row not in shared)
     if names := [f"`{shared[row]}`" for row in rows if row in shared]:
         yield words("also").format(flags=", ".join(names))
 

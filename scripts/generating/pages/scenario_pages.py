@@ -24,14 +24,11 @@ WORDS: Mapping[str, Mapping[str, str]] = {
         "guide": "Scenarios",
         "introduction": "A scenario is a failure experiment: simulated users chat on three servers while something "
         "breaks. Coreto then checks that no acknowledged message was lost, duplicated or reordered. Each page "
-        "explains one scenario, and has questions with answers. `coreto learn NAME` runs it on a separate cluster. "
-        "You can [write your own](../scenarios.md). "
-        "The files with each scenario's exact steps are in Coreto's source, "
-        "in `app/coreto/teaching/scenarios/builtin`.",
+        "explains one scenario, and has questions with answers. `coreto scenario run NAME` runs it on a separate "
+        "cluster; add `--svg FILE` to save its [picture](../../pictures/README.md), or `--journal FILE` to save its "
+        "events. You can also [write your own](../scenarios.md).",
         "other": "[Em português](../../pt/guide/{file})",
         "back": "[All scenarios](README.md)",
-        "run": "Run the scenario, and save its events and its picture:",
-        "drawn": "[How to read this picture](../../pictures/README.md).",
         "watch": "What to watch",
         "questions": "Questions",
         "answers": "Answers",
@@ -40,13 +37,11 @@ WORDS: Mapping[str, Mapping[str, str]] = {
         "guide": "Cenários",
         "introduction": "Um cenário é um experimento de falha: usuários simulados conversam em três servidores "
         "enquanto algo quebra. Depois, o Coreto confere que nenhuma mensagem confirmada se perdeu, se repetiu ou "
-        "mudou de lugar. Cada página explica um cenário e traz perguntas com respostas. `coreto learn NOME` o executa"
-        " em um cluster próprio. Você pode [escrever o seu](../scenarios.md). "
-        "Os arquivos com os passos exatos de cada cenário estão no código, em `app/coreto/teaching/scenarios/builtin`.",
+        "mudou de lugar. Cada página explica um cenário e traz perguntas com respostas. `coreto scenario run NOME` o "
+        "executa em um cluster próprio; acrescente `--svg ARQUIVO` para salvar a [figura](../../pictures/README.md), "
+        "ou `--journal ARQUIVO` para salvar os eventos. Você também pode [escrever o seu](../scenarios.md).",
         "other": "[In English](../../en/guide/{file})",
         "back": "[Todos os cenários](README.md)",
-        "run": "Rode o cenário e salve os eventos e a figura:",
-        "drawn": "[Como ler esta figura, em inglês](../../pictures/README.md).",
         "watch": "O que observar",
         "questions": "Perguntas",
         "answers": "Respostas",
@@ -79,13 +74,11 @@ def _index(scenarios: Mapping[str, Scenario], language: str) -> str:
 def _page(name: str, scenario: Scenario, language: str) -> str:
     words = WORDS[language]
     title = scenario.title.in_language(language)
-    command = f"```sh\ncoreto scenario run {name} --journal {name}.jsonl --svg {name}.svg\n```"
+    command = f"```sh\ncoreto scenario run {name}\n```"
     parts = [f"# {title}", f"{words['back']} · {words['other'].format(file=f'{name}.md')}"]
     parts += [
         _wrapped(scenario.explanation.in_language(language)),
         _picture(name, title, language),
-        _wrapped(words["drawn"]),
-        words["run"],
         command,
     ]
     parts += [f"## {words['watch']}", _list(scenario.watch.in_language(language))]
