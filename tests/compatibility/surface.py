@@ -22,7 +22,7 @@ from tests.support.pages import shown_cluster
 from tests.support.program import run
 
 MODULES = ("coreto", "coreto.client")
-DRAWING = ("coreto.teaching.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plot_text"))
+DRAWING = ("coreto.lab.picture.draw", ("draw_svg", "draw_text", "plot_svg", "plot_text"))
 TYPES = {
     "scenario": "coreto.teaching.scenarios.model:Scenario",
     "dialect": "coreto.wire.dialect:Dialect",

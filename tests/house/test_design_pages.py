@@ -19,7 +19,7 @@ CITED_IN = (".py", ".md", ".txt", ".cfg", ".toml", "")
 
 CITATION = re.compile(r"\b([a-z]+)\.md((?:,? (?:and )?§\d+(?:\.\d+)?(?:, \d+(?: and \d+)?)?)+)")
 SECTION = re.compile(r"§(\d+(?:\.\d+)?)(?:, (\d+)(?: and (\d+))?)?")
-RULE = re.compile(r"(?<![\w.$%#&\\/-])(?:[GDEPAHLM]\d|C\d[b]?|I\d\d?|S\d\d?)(?![\w:=-])")
+RULE = re.compile(r"(?<![\w.$%#&\\/-])(?:[GDEPAHLMN]\d|C\d[b]?|I\d\d?|S\d\d?)(?![\w:=-])")
 """The name of a rule, invariant or scenario."""
 RULES_CITED_IN = (
     "app/coreto/launcher",

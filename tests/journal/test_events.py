@@ -47,6 +47,7 @@ from coreto.journal.events import (
     Sent,
     ServerListed,
     ServerLost,
+    SnapshotChanged,
     StreamTrouble,
     Suspected,
     TimerSet,
@@ -105,6 +106,7 @@ EXAMPLES = [
     Found(role="cluster", finding="exited", key="exited-1", names=("a",), fields={"status": "1"}, lines=("Error",)),
     Logged(role="server", name="a", text="listening"),
     LogMended(role="server", name="a"),
+    SnapshotChanged(role="server", name="a", source="b", step="installed", index=9, bytes=2000),
     VoterMissing(role="server", name="a", voter="b", answering=2, voters=3),
 ]
 

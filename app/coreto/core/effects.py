@@ -17,6 +17,7 @@ from coreto.wire.broker_messages import BackendMessage
 from coreto.wire.log import Batch
 from coreto.wire.peer import PeerMessage
 from coreto.wire.services import Request
+from coreto.wire.snapshot import TableRows
 
 Route = tuple[bytes, ...]
 """The ZeroMQ frames with the address of a client."""
@@ -42,9 +43,19 @@ class Mend(msgspec.Struct, frozen=True, array_like=True):
     batches: tuple[Batch, ...]
 
 
+class SnapshotWrite(msgspec.Struct, frozen=True):
+    """A step in receiving a snapshot. Its rows are staged: stored beside the derived tables, without effect on them."""
+
+    clear: bool = False
+    """Whether to delete the staged rows first."""
+    rows: tuple[TableRows, ...] = ()
+    install: tuple[int, int] | None = None
+    """If set, the staged rows replace all derived tables, and this index and state hash become the checkpoint."""
+
+
 class Persist(Effect, frozen=True):
-    """In one transaction, apply `repairs`, then the items of `log` in order, and write all other fields. Then sync, and
-    call `persisted(number)`.
+    """In one transaction, apply `repairs`, then the items of `log` in order, and write all other fields, `snapshot`
+    last. Then sync, and call `persisted(number)`.
 
     If an item of `log` is an index, remove all log entries from that index on. If it is a batch, append it.
     """
@@ -54,6 +65,11 @@ class Persist(Effect, frozen=True):
     meta: tuple[tuple[str, Value], ...] = ()
     tables: tuple[TableWrite, ...] = ()
     repairs: tuple[Mend, ...] = ()
+    snapshot: SnapshotWrite | None = None
+
+
+class Reload(Effect, frozen=True):
+    """Start this server again from its disk, whose derived tables have been replaced."""
 
 
 class SendPeer(Effect, frozen=True):

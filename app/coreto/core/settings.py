@@ -73,6 +73,10 @@ class Settings(msgspec.Struct, frozen=True):
     """Derived tables are written to disk after this many entries."""
     flush_after: float = 1.0
     """Derived tables are written to disk after this time at the latest."""
+    snapshot_behind: int = 10_000
+    """A follower asks for a snapshot only if it has at least this many committed entries to apply."""
+    snapshot_part_bytes: int = 128 * 1024
+    """Approximate bytes of a part of a snapshot."""
     search_segment: int = 65_536
     """Maximum log entries in one segment of the index of words."""
     client_attempt: float = 5.0

@@ -30,6 +30,12 @@ REFUSAL_REASONS = {
     "hears_coordinator": N_("it still hears from a coordinator"),
     "not_believable": N_("the epoch is too high to be real"),
 }
+SNAPSHOT_REASONS = {
+    "silence": N_("nothing more arrived"),
+    "refused": N_("the sender cannot go on with it"),
+    "damaged": N_("it failed its check"),
+    "candidate": N_("it runs for coordinator"),
+}
 LOSS_REASONS = {
     "reconnected": N_("it came back on another connection"),
     "link_broken": N_("its connection was lost"),

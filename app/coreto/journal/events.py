@@ -62,6 +62,7 @@ __all__ = [
     "Sent",
     "ServerListed",
     "ServerLost",
+    "SnapshotChanged",
     "StreamTrouble",
     "Suspected",
     "TimerSet",
@@ -129,6 +130,20 @@ class LogMended(Event, frozen=True, kw_only=True, tag="log_mended"):
     """Reports that a server has repaired all its damaged log entries."""
 
     name: str
+
+
+class SnapshotChanged(Event, frozen=True, kw_only=True, tag="snapshot_changed"):
+    """Reports a step of a server that gets a snapshot from `source`: `begun`, `progress`, `installed` or
+    `abandoned`."""
+
+    name: str
+    source: str
+    step: str
+    index: int = 0
+    """The commit index when it begins, the length of its own log meanwhile, and the last entry of the snapshot."""
+    bytes: int = 0
+    reason: str = ""
+    """Why it was abandoned; see `SNAPSHOT_REASONS`."""
 
 
 class ServerListed(Event, frozen=True, kw_only=True, tag="server_listed"):
@@ -349,6 +364,7 @@ AnyEvent = (
     | Heard
     | LogDamaged
     | LogMended
+    | SnapshotChanged
     | ServerListed
     | ServerLost
     | BrokerOpened

@@ -26,10 +26,8 @@ from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import open_as_utf8
 from coreto.wire.codec import MALFORMED
 
-VERSION = 3
+VERSION = 4
 """Version of the file format; readers refuse a higher one."""
-CLUSTER_VERSION = 2
-"""The version of a journal without a tapped system: it has nothing that is new in 3, so older programs can open it."""
 FILE_BYTES_MAX = 1 << 30
 """Maximum size of a journal, in bytes."""
 LINE_BYTES_MAX = 1_000_000

@@ -15,6 +15,7 @@ from coreto.journal.events import (
     FilesScarce,
     LogDamaged,
     LogMended,
+    SnapshotChanged,
     StreamTrouble,
     VoterMissing,
 )
@@ -34,6 +35,8 @@ def notice(event: Event) -> str:
             )
         case LogMended(name=name):
             return _("The log of {name} is complete again.", name=name)
+        case SnapshotChanged():
+            return _snapshot(event)
         case ClusterRefused():
             return _refused_server(event)
         case VoterMissing(voter=voter, answering=answering, voters=voters):
@@ -64,6 +67,19 @@ def notice(event: Event) -> str:
             return f"{name}: {Sentence(reason, fields)}" if reason else _("The NATS stream works again.")
         case _:
             return ""
+
+
+_SNAPSHOT = {
+    "begun": N_("{name} is far behind, and gets a snapshot from {source}."),
+    "progress": N_("{name} has {kilobytes} kB of the snapshot, and the log up to entry {index}."),
+    "installed": N_("{name} has installed the snapshot: it has the state after entry {index}."),
+    "abandoned": N_("{name} did not get the whole snapshot, and applies the log instead."),
+}
+
+
+def _snapshot(event: SnapshotChanged) -> str:
+    fields = {"name": event.name, "source": event.source, "index": event.index, "kilobytes": event.bytes // 1000}
+    return _(_SNAPSHOT[event.step], **fields) if event.step in _SNAPSHOT else ""
 
 
 def awaiting(names: Sequence[str]) -> str:

@@ -173,7 +173,7 @@ class ServerMessages:
 
     def _lag_change(self, status: Mapping[str, Any]) -> list[str]:
         missing = status["missing"]
-        if self._is_behind and not missing:
+        if self._is_behind and not missing and not status.get("awaits_snapshot"):
             self._is_behind = False
             return [_("{name} has caught up: its log is complete.", name=self._name)]
         if self._is_behind or missing <= BEHIND_MAX:

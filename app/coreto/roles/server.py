@@ -114,7 +114,7 @@ class ServerRole(Role):
                 self._lamport = self._phase.lamport
                 self._store.store_birth(self._phase.birth, self._phase.addresses)
                 self._phase = self._begin_life(self._store, self._lines)
-            elif isinstance(self._phase, Repairing) and self._phase.done:
+            elif isinstance(self._phase, (Repairing, Serving)) and self._phase.done:
                 self._phase = self._begin_life(self._store, self._lines)
             if now >= self._next_status:
                 self.status, self._next_status = self._phase.status(now), now + STATUS_SECONDS

@@ -24,6 +24,7 @@ from coreto.core.effects import (
     Halt,
     Persist,
     Publish,
+    Reload,
     ReplyTo,
     Report,
     SendBroker,
@@ -279,6 +280,8 @@ class Serving:
         self._stream = stream
         self._clients = ServerClients(node, lines)
         self._next_look = self._next_scrub = 0.0
+        self.done = False
+        """Whether the server must start again from its disk."""
 
     def deadline(self) -> float:
         return min(self.node.deadline(), self._clients.deadline())
@@ -319,8 +322,9 @@ class Serving:
 
     def status(self, now: float) -> dict[str, Any]:
         """Return the data for a reply to `status`, including how many committed entries are missing from this server's
-        log."""
-        return {**self.node.status(now), "missing": self.node.replica.missing}
+        log, and whether it waits for a snapshot."""
+        node = self.node
+        return {**node.status(now), "missing": node.replica.missing, "awaits_snapshot": node.snapshot.is_active}
 
     def follow(self, order: Follow) -> None:
         self.node.roles = order.roles
@@ -416,6 +420,8 @@ class Serving:
                 self._recorder.note(event)
             case Halt(reason):
                 self._halt(reason)
+            case Reload():
+                self.done = True
             case AskReference(request, clock, timestamp):
                 self._lines.to_reference(request, clock, timestamp)
             case AskServer(address, number, request, clock, timestamp):

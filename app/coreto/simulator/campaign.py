@@ -19,7 +19,7 @@ from coreto.simulator.shrink import shrink, write_failure
 
 DIFFERENT = "two runs of this seed differ"
 
-SUMMED = ("operations", "coordinators", "commits", "shown", "reads", "resent")
+SUMMED = ("operations", "coordinators", "commits", "shown", "reads", "resent", "snapshots")
 """Fields of `SeedReport` that are added up."""
 
 Task = tuple[int, int, bool]

@@ -6,6 +6,8 @@ run.
 
 from __future__ import annotations
 
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.tables import LOCAL, Tables
 from coreto.core.server.node import Node
 from coreto.journal.events import Event
 from coreto.simulator.chat_model import HIDDEN, PRIVATE
@@ -56,6 +58,8 @@ class Checkers:
         """The commit index of the server whose effects are being performed."""
         self.coordinators = 0
         self.acknowledged = 0
+        self.snapshots = 0
+        """Number of snapshots that were installed."""
 
     # Events of the run.
 
@@ -113,6 +117,18 @@ class Checkers:
         is_change = isinstance(command, ChannelCommand) and not item.seq
         if not is_change and (not isinstance(command, Command) or item.message not in (command.text, HIDDEN, PRIVATE)):
             self._fail("I10", f"{item} is published and not committed at that index")
+
+    def installed(self, disk: Disk) -> None:
+        """Check that the tables of a snapshot are those that applying the committed log gives (I19)."""
+        self.snapshots += 1
+        index, digest = map(int, disk.meta["checkpoint"])
+        chat = Chat(Tables(Disk("", "", "", disk.genesis), 0, 0))
+        for at in range(1, index + 1):
+            chat.apply(at, self.entries[at])
+        for table, changes in chat.tables.unwritten.items():
+            rows = {key: value for key, value in changes.items() if value is not None}
+            if digest != chat.digest or (table not in LOCAL and rows != disk.tables[table].rows):
+                self._fail("I19", f"the snapshot of {disk.name} at {index} has other {table} than the log gives")
 
     def after_turn(self, node: Node) -> None:
         """Check a server's commit index and state. Call this after each of its loop iterations."""

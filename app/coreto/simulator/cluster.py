@@ -28,6 +28,7 @@ from coreto.core.effects import (
     Halt,
     Persist,
     Publish,
+    Reload,
     ReplyTo,
     Report,
     Route,
@@ -499,6 +500,10 @@ class Server(VirtualRole):
                 self._cluster.answer(route, body)
             case Connect(replica, name, address):
                 self._meet(replica, name, address)
+            case Reload():
+                self._checkers.installed(self.disk)
+                self._end()
+                self._begin()
             case Halt():
                 self._halt(effect)
             case _:

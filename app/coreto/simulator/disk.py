@@ -8,9 +8,10 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 from operator import itemgetter
 
+from coreto.core.chat.tables import TABLES
 from coreto.core.consensus.outbox import Identity
 from coreto.core.consensus.peer_memory import is_memory
-from coreto.core.effects import Mend, Persist
+from coreto.core.effects import Mend, Persist, SnapshotWrite
 from coreto.core.interfaces import Damaged, DamageError, Key, Value
 from coreto.core.server.node import Stored
 from coreto.wire.log import Batch, Config, Epoch, Voter, may_hold_config, slice_batch
@@ -61,6 +62,7 @@ class Disk:
         self.batches: list[Batch] = []
         self.meta: dict[str, Value] = {}
         self.tables: defaultdict[str, Table] = defaultdict(Table)
+        self._staged: defaultdict[str, Table] = defaultdict(Table)
         self._configs: list[tuple[int, Config]] = []
         self.damaged: dict[int, bool] = {}
         """Whether the chain hash of each damaged batch is still intact, by the first index of the batch."""
@@ -69,6 +71,7 @@ class Disk:
     def start(self) -> Stored:
         """Store the next incarnation number, and return the stored state of the server."""
         self.incarnation += 1
+        self._staged.clear()
         counter, replica = self.meta.get("promised", (0, ""))
         checkpoint, digest = self.meta.get("checkpoint", (0, 0))
         return Stored(
@@ -106,6 +109,21 @@ class Disk:
         self.meta.update(persist.meta)
         for write in persist.tables:
             self.tables[write.table].write(write.key, write.value)
+        if persist.snapshot is not None:
+            self._write_snapshot(persist.snapshot)
+
+    def _write_snapshot(self, write: SnapshotWrite) -> None:
+        if write.clear:
+            self._staged.clear()
+        for piece in write.rows:
+            table, width = self._staged[piece.table], len(TABLES[piece.table][0])
+            for key in piece.deleted:
+                table.write(key, None)
+            for row in piece.rows:
+                table.write(row[:width], row[width:])
+        if write.install:
+            self.tables, self._staged = self._staged, defaultdict(Table)
+            self.meta["checkpoint"] = write.install
 
     def copy(self) -> Disk:
         copied = Disk(self.name, self.replica, self.cluster, self.genesis)

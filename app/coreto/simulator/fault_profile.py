@@ -88,7 +88,7 @@ def draw_profile(random: random.Random) -> Profile:
         return value if random.random() < 0.6 else 0.0
 
     slow_disk = random.random() < 0.3
-    return Profile(
+    profile = Profile(
         delay_low=0.0002,
         delay_high=random.choice([0.001, 0.01, 0.05]),
         loss=maybe(random.choice([0.001, 0.02, 0.1])),
@@ -120,6 +120,13 @@ def draw_profile(random: random.Random) -> Profile:
         proxy_crash_rate=maybe(random.choice([0.05, 0.2])),
         has_names=True,
     )
+    return with_snapshots(profile) if random.random() < 0.3 else profile
+
+
+def with_snapshots(profile: Profile) -> Profile:
+    """Return the profile in which a server that is a few entries behind gets a snapshot, in many parts."""
+    settings = msgspec.structs.replace(profile.settings, snapshot_behind=6, snapshot_part_bytes=400)
+    return msgspec.structs.replace(profile, settings=settings)
 
 
 def calmed(profile: Profile) -> Profile:

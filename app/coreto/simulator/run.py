@@ -84,6 +84,8 @@ class SeedReport(msgspec.Struct):
     virtual: float = 0.0
     direct: int = 0
     """Number of requests that were answered without the broker."""
+    snapshots: int = 0
+    """Number of snapshots that were installed."""
 
 
 def run(seed: int, servers: int, variant: Variant = WHOLE, sink: Sink | None = None) -> SeedReport:
@@ -174,6 +176,7 @@ class Simulation:
         report.direct = sum(operation.is_direct for operation in operations)
         report.commits = max(self.cluster.checkers.committed, default=0)
         report.coordinators = self.cluster.checkers.coordinators
+        report.snapshots = self.cluster.checkers.snapshots
         report.acknowledged = self.cluster.checkers.acknowledged
         report.shown = sum(len(subscriber.shown) for subscriber in self.subscribers)
         report.reads = sum(operation.service not in WRITES and operation.code == "ok" for operation in operations)

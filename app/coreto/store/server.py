@@ -13,7 +13,7 @@ import msgspec
 
 from coreto.core.consensus.outbox import Identity
 from coreto.core.consensus.peer_memory import is_memory
-from coreto.core.effects import Persist
+from coreto.core.effects import Persist, SnapshotWrite
 from coreto.core.interfaces import Damaged, DamageError, Value
 from coreto.core.server.node import Stored
 from coreto.store.database import (
@@ -198,7 +198,9 @@ class ServerStore:
         birth = self.birth()
         assert birth is not None, "only a server that is born lives"
         incarnation = int(self._value("incarnation")[0]) + 1
-        self._write_meta({"incarnation": msgspec.msgpack.encode((incarnation,))})
+        with transaction(self._connection):
+            self._meta.put("incarnation", msgspec.msgpack.encode((incarnation,)))
+            self.tables.drop_staged()  # a transfer does not outlast a crash
         checkpoint, digest = self._value("checkpoint")
         return Stored(
             identity=Identity(birth.name, birth.replica, birth.cluster, incarnation),
@@ -225,7 +227,18 @@ class ServerStore:
             self.tables.write(persist.tables)
             for key, value in persist.meta:
                 self._meta.put(key, msgspec.msgpack.encode(value))
+            if persist.snapshot is not None:
+                self._write_snapshot(persist.snapshot)
         self.check_files()
+
+    def _write_snapshot(self, write: SnapshotWrite) -> None:
+        if write.clear:
+            self.tables.drop_staged()
+        if write.rows or write.install:
+            self.tables.stage(write.rows)
+        if write.install:
+            self.tables.install_staged()
+            self._meta.put("checkpoint", msgspec.msgpack.encode(write.install))
 
     def enter_cluster(self, birth: Birth, config: Batch) -> None:
         """Become a server of a different cluster: append `config`, and keep only the log and the tables derived from

@@ -7,12 +7,15 @@ from collections.abc import Iterable
 from itertools import groupby
 from operator import attrgetter
 
-from coreto.core.chat.tables import TABLES
+from coreto.core.chat.tables import LOCAL, TABLES
 from coreto.core.effects import TableWrite
 from coreto.core.interfaces import Key, Value
+from coreto.wire.snapshot import TableRows
 
 MARKS = 1 << 22
 """Number of bits that mark the request ids stored in one range of log indexes."""
+STAGED = "staged_"
+"""Begins the name of a table with rows of a snapshot that is not installed yet."""
 
 
 def table_schema() -> tuple[str, ...]:
@@ -20,11 +23,11 @@ def table_schema() -> tuple[str, ...]:
     return tuple(_create_statement(name) for name in TABLES)
 
 
-def _create_statement(table: str) -> str:
+def _create_statement(table: str, prefix: str = "") -> str:
     keys, values = TABLES[table]
     # Without a rowid, SQLite reads whole rows to compare their keys, and the rows of the index of words are large.
-    kind = "" if table in ("search", "postings") else " WITHOUT ROWID"
-    return f"CREATE TABLE {table} ({', '.join((*keys, *values))}, PRIMARY KEY ({', '.join(keys)})){kind}"
+    kind = "" if table in LOCAL else " WITHOUT ROWID"
+    return f"CREATE TABLE {prefix}{table} ({', '.join((*keys, *values))}, PRIMARY KEY ({', '.join(keys)})){kind}"
 
 
 class StoredTables:
@@ -79,6 +82,32 @@ class StoredTables:
             self._connection.executemany(self._delete[table], deleted)
             self._connection.executemany(self._put[table], kept)
 
+    # Snapshots, inside the caller's transaction.
+
+    def stage(self, pieces: Iterable[TableRows]) -> None:
+        """Store rows of a snapshot beside the tables."""
+        if not self._staged_tables():
+            for table in TABLES:
+                self._connection.execute(_create_statement(table, STAGED))
+        for piece in pieces:
+            self._connection.executemany(_delete_statement(piece.table, STAGED), piece.deleted)
+            self._connection.executemany(_put_statement(piece.table, STAGED), piece.rows)
+
+    def drop_staged(self) -> None:
+        for table in self._staged_tables():
+            self._connection.execute(f'DROP TABLE "{table}"')
+
+    def install_staged(self) -> None:
+        """Replace every table with its staged rows. No row is copied."""
+        for table in TABLES:
+            self._connection.execute(f"DROP TABLE {table}")
+            self._connection.execute(f"ALTER TABLE {STAGED}{table} RENAME TO {table}")
+        self._marks.clear()
+
+    def _staged_tables(self) -> list[str]:
+        names = self._connection.execute("SELECT name FROM sqlite_schema WHERE type = 'table'").fetchall()
+        return [name for (name,) in names if name.removeprefix(STAGED) in TABLES and name not in TABLES]
+
     def _might_have_request(self, age: str | int, request_id: str | int) -> bool:
         """Return False if no request with this id is stored, or True if there might be one. `age` is the range of log
         indexes to search."""
@@ -102,13 +131,13 @@ def _get_statement(table: str) -> str:
     return f"SELECT {', '.join(values or ('1',))} FROM {table} WHERE {_equal(keys)}"
 
 
-def _put_statement(table: str) -> str:
+def _put_statement(table: str, prefix: str = "") -> str:
     keys, values = TABLES[table]
-    return f"INSERT OR REPLACE INTO {table} VALUES ({', '.join('?' * len(keys + values))})"
+    return f"INSERT OR REPLACE INTO {prefix}{table} VALUES ({', '.join('?' * len(keys + values))})"
 
 
-def _delete_statement(table: str) -> str:
-    return f"DELETE FROM {table} WHERE {_equal(TABLES[table][0])}"
+def _delete_statement(table: str, prefix: str = "") -> str:
+    return f"DELETE FROM {prefix}{table} WHERE {_equal(TABLES[table][0])}"
 
 
 def _equal(columns: tuple[str, ...]) -> str:

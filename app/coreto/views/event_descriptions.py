@@ -15,6 +15,7 @@ from coreto.journal.event_sentences import (
     LOSS_REASONS,
     REFUSAL_REASONS,
     ROLE_REASONS,
+    SNAPSHOT_REASONS,
     in_words,
     write_span,
 )
@@ -86,6 +87,14 @@ SENTENCES: dict[Variant, str] = {
     (ev.StreamTrouble, "more"): N_("{who} reports: {why}"),
     (ev.LogDamaged, ""): N_("{who} finds damaged entries in its log: {first} to {last}"),
     (ev.LogMended, ""): N_("{who} has repaired its log"),
+    (ev.SnapshotChanged, "begun"): N_(
+        "{who} is far behind entry {index}: instead of applying every entry, it asks {source} for a snapshot"
+    ),
+    (ev.SnapshotChanged, "progress"): N_("{who} has {kilobytes} kB of the snapshot, and the log up to entry {index}"),
+    (ev.SnapshotChanged, "installed"): N_(
+        "{who} installs the snapshot from {source}, which has the state after entry {index}, and applies the rest"
+    ),
+    (ev.SnapshotChanged, "abandoned"): N_("{who} drops the snapshot from {source} and applies the log: {why}"),
     (ev.VoterMissing, ""): N_("{voter} has not answered for a minute"),
     (ev.ServerLost, ""): N_("the broker no longer sends requests to {who}: {why}"),
     (ev.ServerListed, ""): N_("the reference lists {who} with rank {rank}"),
@@ -155,6 +164,10 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.StreamTrouble, "more"): (N_("problem with NATS"),),
     (ev.LogDamaged, ""): (N_("log damaged"), "{span}"),
     (ev.LogMended, ""): (N_("log repaired"),),
+    (ev.SnapshotChanged, "begun"): (N_("asks for a snapshot"),),
+    (ev.SnapshotChanged, "progress"): (N_("receives a snapshot"), "{kilobytes} kB"),
+    (ev.SnapshotChanged, "installed"): (N_("snapshot installed"),),
+    (ev.SnapshotChanged, "abandoned"): (N_("snapshot dropped"),),
     (ev.VoterMissing, ""): (N_("voter does not answer"), "{voter}"),
     (ev.ServerLost, ""): (N_("no more requests"), N_("for {who}")),
     (ev.ServerListed, ""): (N_("adds {who} to the list"), N_("rank {rank}")),
@@ -190,6 +203,7 @@ REASONS = {
     ev.RoleChanged: ROLE_REASONS,
     ev.RoleEnded: END_REASONS,
     ev.ServerLost: LOSS_REASONS,
+    ev.SnapshotChanged: SNAPSHOT_REASONS,
     ev.HostSeen: ROLE_GUESSES,
     ev.Inferred: GUESSES,
 }
@@ -259,6 +273,8 @@ def _variant(event: Event) -> Variant:
             code = "in_vain" if higher else "runs"
         case ev.CallEnded(outcome=code) | ev.HandoverChanged(step=code) | ev.Suspected(reason=code):
             pass
+        case ev.SnapshotChanged(step=code):
+            pass
         case ev.ClusterRefused(older=True):
             code = "older"
         case (
@@ -297,6 +313,7 @@ def _fields(event: Event) -> dict[str, Any]:
             fields[name] = ", ".join(fields[name]) or _("nobody")
     fields["who"] = fields.get("name") or event.lane
     fields["its_role"] = in_words(ROLE_NAMES, event.role)
+    fields["kilobytes"] = fields.get("bytes", 0) // 1000
     fields["excerpt"] = fields.get("text", "")[:EXCERPT_CHARACTERS]
     match event:
         case ev.Halted(reason=reason, fields=more) | ev.StreamTrouble(reason=reason, fields=more):

@@ -277,6 +277,8 @@ def _happened_to(event: Event, name: str) -> bool:
             return state != "fine"
         case ev.AddressChanged():
             return True
+        case ev.SnapshotChanged(name=receiver, step=step):
+            return receiver == name and step != "progress"
         case _:
             return isinstance(event, LIFE_OR_STREAM) and getattr(event, "name", "") == name
 

@@ -9,6 +9,7 @@ import msgspec
 
 from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Batch, BrokerKey, Config, Epoch, Position
 from coreto.wire.services import Incoming
+from coreto.wire.snapshot import SnapshotEnd, TransferId
 from coreto.wire.tagged import TaggedCodec
 
 Mark = tuple[int, int]
@@ -195,6 +196,32 @@ class Mismatch(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
     nonce: int
 
 
+class SnapshotAsk(PeerMessage, frozen=True, kw_only=True, tag="snapshot_ask"):
+    """Sent by a server that is far behind to request one part of a snapshot; part 0 begins it (replication.md §10)."""
+
+    transfer: TransferId
+    number: int
+
+
+class SnapshotPart(PeerMessage, frozen=True, kw_only=True, tag="snapshot_part"):
+    """The reply to SNAPSHOT_ASK: a page of rows, or some of its bytes."""
+
+    transfer: TransferId
+    number: int
+    body: bytes
+    checksum: int
+    """The CRC-32 of the bodies of all parts up to this one."""
+    ends_page: bool
+    end: SnapshotEnd | None = None
+    """Set in the last part."""
+
+
+class SnapshotRefused(PeerMessage, frozen=True, kw_only=True, tag="snapshot_refused"):
+    """The reply to SNAPSHOT_ASK if the sender has forgotten this transfer, or has no room for another."""
+
+    transfer: TransferId
+
+
 class HandoverAsk(PeerMessage, frozen=True, kw_only=True, tag="handover_ask"):
     """Sent by a follower of higher rank to ask the coordinator to hand over its role (replication.md §6.5)."""
 
@@ -276,6 +303,9 @@ AnyPeerMessage = (
     | Append
     | Ack
     | Mismatch
+    | SnapshotAsk
+    | SnapshotPart
+    | SnapshotRefused
     | HandoverAsk
     | HandoverNow
     | Forward

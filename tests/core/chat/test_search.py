@@ -218,3 +218,25 @@ def test_hiding_a_user_leaves_their_later_messages_in_the_same_segment_to_be_fou
     for text in later:
         town.tell("publish", user="bia", channel="geral", message=text)
     assert found(town, "word") == [("geral", text) for text in later]
+
+
+@pytest.mark.parametrize("common_from", [2, 512], ids=["bits", "lists"])
+def test_restart_goes_on_with_the_segment_that_was_not_full(monkeypatch, common_from):
+    monkeypatch.setattr(word_index, "COMMON_FROM", common_from)
+    monkeypatch.setattr(search, "FEW_MATCHES", 1)
+    town = indexing(1000, 1)
+    for number in range(6):
+        town.publish(f"before {number}")
+    town.wait(word_index.SAVE_SECONDS + 1)
+    indexed, read = town.node.chat.applied, []
+    town.start()
+    town.node._indexer._step = 1
+    add = word_index.GrowingSegment.add
+    monkeypatch.setattr(word_index.GrowingSegment, "add", lambda self, text: (add(self, text), read.append(self.last)))
+    town.wait(0.5)
+    town.publish("after 3")
+    town.wait(word_index.SAVE_SECONDS + 1)
+    assert read == list(range(indexed + 1, town.node.chat.applied + 1))
+    assert [(key, row[0]) for key, row in town.disk.tables["search"].rows.items()] == [((1,), town.node.chat.applied)]
+    assert found(town, "3") == [("geral", "before 3"), ("geral", "after 3")]
+    assert len(found(town, "before")) == 6

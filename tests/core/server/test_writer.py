@@ -6,18 +6,21 @@ from coreto.core.application_clock import ApplicationClock
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
 from coreto.core.consensus.context import Context
+from coreto.core.consensus.election import Election
 from coreto.core.consensus.log import MachineLog
 from coreto.core.consensus.outbox import Identity, Outbox
 from coreto.core.consensus.peer_memory import PeerMemory
+from coreto.core.consensus.replica import Replica
 from coreto.core.effects import Persist
 from coreto.core.lamport import Lamport
 from coreto.core.server.disk_writer import FLUSH_ALONE, Writer
+from coreto.core.server.snapshot_receiver import SnapshotReceiver
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
 from coreto.texts import Catalogue
-from coreto.wire.log import Noop
+from coreto.wire.log import EPOCH_ZERO, Noop
 from coreto.wire.peer import Ack
-from tests.support.machines import config_of, entry, epoch
+from tests.support.machines import Middle, config_of, entry, epoch
 
 MANY, LONGEST = DEFAULTS.flush_entries, DEFAULTS.flush_after
 
@@ -32,7 +35,10 @@ class Desk:
         self.chat = Chat(Tables(disk, 0, 0))
         log = MachineLog(disk, config_of("a"))
         context = Context(identity, DEFAULTS, Catalogue("en"), log, lamport, clock, self.outbox)
-        self.writer = Writer(context, self.chat, PeerMemory(()), is_streamed=is_streamed)
+        replica = Replica(context, Election(context, Middle()), EPOCH_ZERO, 0, 0.0)
+        self.writer = Writer(
+            context, self.chat, PeerMemory(()), SnapshotReceiver(context, replica, self.chat), is_streamed=is_streamed
+        )
 
     def apply(self, count=1):
         """Apply this many entries, each of which changes a row."""

@@ -33,7 +33,7 @@ def formats() -> dict[str, int]:
         "server.db": 9,
         "reference.db": 1,
         "backup": 1,
-        "journal": 3,
+        "journal": 4,
         "scenario": 1,
         "system.record": 3,
         "lab.json": 1,

@@ -10,15 +10,14 @@ from pathlib import Path
 from coreto import __version__
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
-from coreto.journal.file import CLUSTER_VERSION, VERSION, Header, JournalFile
+from coreto.journal.file import VERSION, Header, JournalFile
 from coreto.journal.sink import Sink, nowhere
 from coreto.texts import _
 
 
 def header(command: str) -> Header:
     """Return the first line of a new journal."""
-    version = VERSION if command in ("tap", "check") else CLUSTER_VERSION
-    return Header(journal="coreto", version=version, program=__version__, command=command, started=time.time())
+    return Header(journal="coreto", version=VERSION, program=__version__, command=command, started=time.time())
 
 
 @contextmanager

@@ -44,6 +44,8 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 - `owners`: see `owners.Owner`. `former_owners`: the last owner of each name that was freed.
 """
 
+LOCAL = ("search", "postings")
+"""The tables that each server fills at a time of its own. They are no part of the state hash."""
 RESIDENT = ("moderation", "owners", "starts", "outcomes", "sessions")
 """Small tables that are kept in memory as a whole."""
 REMEMBERED = ("topics", "channels", "machines")
@@ -51,7 +53,7 @@ REMEMBERED = ("topics", "channels", "machines")
 REMEMBERED_MAX = 8_192
 """Maximum rows in the cache of one table."""
 
-_Changes = dict[str, dict[Key, Value | None]]
+Changes = dict[str, dict[Key, Value | None]]
 """The latest change of each row, by table and key. None deletes the row."""
 _UNREAD: Value = ("unread",)
 
@@ -69,6 +71,7 @@ class Tables:
         self._layers = [_no_changes()]
         """All changes that may not be on disk yet: those of each disk write under way, then the new ones."""
         self._in_flight: list[int] = []
+        self._tracked: list[Changes] = []
         self._kept: dict[str, dict[Key, Value | None]] = {name: {} for name in REMEMBERED}
         """Rows in memory: all rows of a resident table, some rows of a remembered one."""
         self._kept |= {name: dict(self._view.scan(name, (), (), (), _ALL, False)) for name in RESIDENT}
@@ -79,6 +82,19 @@ class Tables:
     def has_changes(self) -> bool:
         """Whether `take_writes` would return anything."""
         return any(self._layers[-1].values())
+
+    @property
+    def unwritten(self) -> Changes:
+        """The changes that `take_writes` has not taken yet."""
+        return self._layers[-1]
+
+    def track(self) -> Changes:
+        """Return a collection to which `take_writes` adds all changes from now on, until `untrack` is called."""
+        self._tracked.append(_no_changes())
+        return self._tracked[-1]
+
+    def untrack(self, changes: Changes) -> None:
+        self._tracked = [tracked for tracked in self._tracked if tracked is not changes]
 
     def get(self, table: str, key: Key) -> Value | None:
         kept = self._kept.get(table)
@@ -137,6 +153,9 @@ class Tables:
         """
         self.checkpoint, self.digest = applied, digest
         taken = self._layers[-1]
+        for tracked in self._tracked:
+            for table, changed in taken.items():
+                tracked[table].update(changed)
         self._layers.append(_no_changes())
         self._in_flight.append(number)
         for table, stored in self._stored.items():
@@ -158,7 +177,7 @@ class Tables:
         return self._view.get(table, key)
 
 
-def _no_changes() -> _Changes:
+def _no_changes() -> Changes:
     return {name: {} for name in TABLES}
 
 

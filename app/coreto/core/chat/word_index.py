@@ -7,7 +7,8 @@ much shorter than the texts, and reads the entries only for the words that match
 A set of entries is an integer: bit n stands for the entry `first` + n. So common words are intersected at once.
 
 The newest segment is in memory and grows. When it is full, it is stored in the tables `search` and `postings`, and
-never changes again. A restart builds it again from the log. A server adds entries only while nothing is written.
+never changes again. A server adds entries only while nothing is written. After a longer pause it also stores the newest
+segment as it is, so that a restart, or a server that gets a snapshot, can go on from there.
 
 Each stored row has a checksum, because one wrong letter would hide a message. Where a row is damaged or missing, the
 search reads the log instead.
@@ -15,6 +16,7 @@ search reads the log instead.
 
 from __future__ import annotations
 
+import re
 import struct
 import sys
 import zlib
@@ -47,6 +49,8 @@ COMMON_FROM = 512
 
 QUIET_SECONDS = 0.05
 """Entries are added after this long without a new entry, and again after each such pause."""
+SAVE_SECONDS = 2.0
+"""A segment that is not full is stored after this long without a new entry."""
 STEP_ENTRIES = 1024
 """Entries are added when this many wait."""
 STEPS_AT_ONCE, BYTES_AT_ONCE = 4, 256 * 1024
@@ -130,6 +134,18 @@ class GrowingSegment:
                 self._letters += len(word)
             places += place
 
+    def restore(self, stored: StoredSegment) -> bool:
+        """Fill this empty segment with the terms of a stored one. Return False if a page of that is damaged."""
+        terms = stored.terms()
+        if terms is None:
+            return False
+        self._words.update(terms[0])
+        self._heads.update(terms[1])
+        self.last = stored.last
+        self._letters = sum(map(len, self._words))
+        self._places = sum(map(len, self._words.values())) // _PLACE.size
+        return True
+
     def with_word(self, part: bytes) -> int:
         self.work += _WORK_OF_TERM * len(self._words)
         return self._union(places for word, places in self._words.items() if part in word)
@@ -180,6 +196,20 @@ class StoredSegment:
     def with_head(self, is_wanted: Callable[[bytes], bool]) -> int:
         lines = enumerate(self._heads.split(_BETWEEN_PAGES), self._words.count(_BETWEEN_PAGES) + 1)
         return self._union({number: list(map(is_wanted, line.split(_BETWEEN_TERMS))) for number, line in lines})
+
+    def terms(self) -> list[dict[bytes, bytearray]] | None:
+        """Return the places of each word, and those of each head. Return None if a page is damaged."""
+        found: list[dict[bytes, bytearray]] = []
+        number = 0
+        for vocabulary in (self._words, self._heads):
+            found.append({})
+            for line in vocabulary.split(_BETWEEN_PAGES) if vocabulary else ():
+                terms, postings = line.split(_BETWEEN_TERMS), self._page(number)
+                if len(terms) != len(postings):
+                    return None
+                found[-1].update(zip(terms, map(_places_of, postings), strict=True))
+                number += 1
+        return found
 
     def _union(self, pages: dict[int, list[bool]]) -> int:
         """`pages`: which terms are wanted, by the number of their page."""
@@ -239,6 +269,14 @@ def _pages(terms: dict[bytes, bytearray]) -> Iterator[dict[bytes, _Posting]]:
         yield page
 
 
+def _places_of(posting: _Posting) -> bytearray:
+    kind, entries = posting
+    if kind == _LIST:
+        return bytearray(entries)
+    digits = f"{int.from_bytes(entries, 'little'):b}"[::-1]
+    return bytearray(b"".join(_PLACE.pack(found.start()) for found in re.finditer("1", digits)))
+
+
 def _set_of(places: bytes | bytearray) -> int:
     """Convert a list of places to a set of entries."""
     numbers = array("H", places[: len(places) & ~1])
@@ -262,20 +300,30 @@ class Indexer:
         self._step = min(STEP_ENTRIES, segment_entries)
         stored = self._stored_before(chat.applied + 1)
         self._growing = GrowingSegment(stored.last + 1 if stored else 1, segment_entries)
+        self._unfinished = stored
+        """The segment that was stored last before the start. It grows again when there are entries to add."""
+        self._saved = self._growing.last
+        """The tables have the index up to this entry."""
         self._progress = -1, -1
-        self._quiet_at = 0.0
+        self._quiet_at = self._save_at = 0.0
 
     def deadline(self) -> float:
-        return self._quiet_at if self._is_behind else inf
+        if self._is_behind:
+            return self._quiet_at
+        return self._save_at if self._growing.last > self._saved else inf
 
     def fill(self, now: float) -> bool:
-        """Add some entries if they are due; return whether the tables have a new segment."""
+        """Add some entries if they are due; return whether the tables have new rows."""
         progress = self._log.last.index, self._chat.applied
         if progress != self._progress:
-            self._progress, self._quiet_at = progress, now + QUIET_SECONDS
+            self._progress, self._quiet_at, self._save_at = progress, now + QUIET_SECONDS, now + SAVE_SECONDS
         if now < self.deadline():
             return False
+        if not self._is_behind:
+            self._store()
+            return True
         self._quiet_at = now + QUIET_SECONDS
+        self._resume()
         begun, size = self._growing, 0
         for _step in range(STEPS_AT_ONCE):
             if self._is_behind and size < BYTES_AT_ONCE:
@@ -291,6 +339,18 @@ class Indexer:
     def _is_behind(self) -> bool:
         return self._chat.applied - self._growing.last >= self._step
 
+    def _resume(self) -> None:
+        """Go on with the segment that was stored last, unless it is full or damaged."""
+        stored, self._unfinished = self._unfinished, None
+        if stored is not None and stored.last - stored.first + 1 < min(self._segment_entries, ENTRIES_MAX):
+            segment = GrowingSegment(stored.first, self._segment_entries)
+            if segment.restore(stored) and not segment.is_full:
+                self._growing = segment
+
+    def _store(self) -> None:
+        self._growing.store(self._chat.tables)
+        self._saved = self._growing.last
+
     def _add_step(self, most: int) -> int:
         """Return the bytes that were added and stored; stop early when they reach `most`."""
         segment, size = self._growing, 0
@@ -299,7 +359,7 @@ class Indexer:
             segment.add(text)
             size += len(text.words) if text else 0
             if segment.is_full:
-                segment.store(self._chat.tables)
+                self._store()
                 self._growing = GrowingSegment(segment.last + 1, self._segment_entries)
                 return size + segment.size
             if size >= most:

@@ -76,8 +76,10 @@ class Replica:
         self.commit = commit
         self.published = 0
         """All messages up to this index have been published."""
-        self._committed = commit
+        self.coordinator_commit = commit
         """The commit index of the coordinator."""
+        self.awaits_snapshot = False
+        """Whether our state is far behind our log. Then we do not ask to take over."""
         self.mark = NO_MARK
         """Our latest mark (see `core.consensus.audit`), sent with every ACK."""
         self.role = Role.FOLLOWER
@@ -116,7 +118,7 @@ class Replica:
     @property
     def missing(self) -> int:
         """How many committed entries our log lacks."""
-        return max(0, self._committed - self.log.last.index)
+        return max(0, self.coordinator_commit - self.log.last.index)
 
     @property
     def is_voter(self) -> bool:
@@ -260,7 +262,7 @@ class Replica:
                 return
             self._promise(message.epoch)
         self._follow(message, now)
-        self._committed = message.commit
+        self.coordinator_commit = message.commit
         if not self.log.holds(message.prev):
             self._mismatch(message)
             return
@@ -271,7 +273,7 @@ class Replica:
         self._outbox.send_after_persist(message.sender, ack)
         self.commit = max(self.commit, min(message.commit, match))
         self.published = max(self.published, message.published)
-        self._asker.heard(now, equal=self.log.last.index >= message.commit)
+        self._asker.heard(now, equal=self.log.last.index >= message.commit and not self.awaits_snapshot)
         if self._settings.preempt and self._outranks_coordinator() and self._asker.begins_to_wait():
             step = "waits_longer" if self._asker.stable > self._settings.stable else "waits"
             self.reports.handover(self._me, self.epoch, step, self._asker.stable)

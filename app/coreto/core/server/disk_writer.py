@@ -17,6 +17,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.peer_memory import PeerMemory
 from coreto.core.effects import Persist, TableWrite
+from coreto.core.server.snapshot_receiver import SnapshotReceiver
 
 FLUSH_ALONE = 16
 """Once `flush_entries` times this many entries have been applied, rows of derived tables are written even if nothing
@@ -26,7 +27,10 @@ else is."""
 class Writer:
     """Creates the `Persist` effects of one server."""
 
-    def __init__(self, context: Context, chat: Chat, memory: PeerMemory, *, is_streamed: bool) -> None:
+    def __init__(
+        self, context: Context, chat: Chat, memory: PeerMemory, snapshot: SnapshotReceiver, *, is_streamed: bool
+    ) -> None:
+        self._snapshot = snapshot
         self._log = context.log
         self._is_streamed = is_streamed
         self._chat = chat
@@ -43,7 +47,7 @@ class Writer:
         """Write the changes to disk, unless a disk write is under way. Return whether changes are left for another disk
         write."""
         waiting = max(1, self._chat.applied - self._tables.checkpoint) if self._tables.has_changes else 0
-        dirty = self._log.has_writes or self._outbox.has_meta
+        dirty = self._log.has_writes or self._outbox.has_meta or self._snapshot.write is not None
         self._waiting_since = min(self._waiting_since, now) if waiting or dirty else inf
         is_late = now >= self._waiting_since + self._longest
         is_urgent = dirty and (not self._is_streamed or self._outbox.awaits_disk)
@@ -60,13 +64,15 @@ class Writer:
             self._outbox.remember("published", (published,))
             for key, value in self._memory.take_changes():
                 self._outbox.remember(key, value)
-        self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes))
+        snapshot = self._snapshot.take_write(number, now)
+        self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes, snapshot=snapshot))
         return False
 
     @property
     def has_urgent_changes(self) -> bool:
         """Whether the log or an urgent value has changed since the latest disk write began, or a message waits."""
-        return self._log.has_writes or self._outbox.has_meta or self._outbox.awaits_disk
+        outbox = self._outbox
+        return self._log.has_writes or outbox.has_meta or outbox.awaits_disk or self._snapshot.write is not None
 
     def hurry(self) -> None:
         """Write the rows of derived tables as soon as possible, because they take much memory."""

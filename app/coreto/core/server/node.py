@@ -28,13 +28,15 @@ from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Identity, O
 from coreto.core.consensus.peer_memory import DuplicateFilter, Introduction, MessageFilter, PeerMemory
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.stream import FATAL, Bookmark, StreamError, StreamReplica
-from coreto.core.effects import Effect, Halt, Route
+from coreto.core.effects import Effect, Halt, Reload, Route
 from coreto.core.interfaces import LogView, TableView, Value
 from coreto.core.server.admin_requests import AdminRequests
 from coreto.core.server.disk_writer import Writer
 from coreto.core.server.heartbeats import Heartbeats
 from coreto.core.server.publisher import Publisher
 from coreto.core.server.requests import Requests
+from coreto.core.server.snapshot_receiver import SnapshotReceiver
+from coreto.core.server.snapshot_sender import SnapshotSender
 from coreto.core.server.state_reports import StateReports
 from coreto.core.server.timer_pause import TimerPause
 from coreto.texts import Sentence
@@ -66,6 +68,9 @@ from coreto.wire.peer import (
     Promise,
     Refuse,
     Result,
+    SnapshotAsk,
+    SnapshotPart,
+    SnapshotRefused,
 )
 from coreto.wire.publication import Announcement
 from coreto.wire.server_list import write_server_list
@@ -130,7 +135,7 @@ class Node:
         """The epoch that we had promised before the last restart. Requests forwarded in this epoch are ignored, because
         they were meant for this server before its restart."""
         self._publisher = Publisher(context, self.replica, self.chat)
-        self._snapshots = StateReports(context, self.replica, self.election)
+        self._state_reports = StateReports(context, self.replica, self.election)
         self._opening: dict[int, str] = {}
         self._announced_epoch = Epoch(0, "")
         self._last_turn = float("-inf")
@@ -158,7 +163,9 @@ class Node:
         self._inquiries = AdminRequests(context, self.replica, self.election, self.membership, self.chat, self.berkeley)
         self._contact = Heartbeats(context, environment, self.replica, self.election, self.chat, stored.rank, addresses)
         self._memory = PeerMemory(stored.memory)
-        self._writer = Writer(context, self.chat, self._memory, is_streamed=environment.is_streamed)
+        self.snapshot = SnapshotReceiver(context, self.replica, self.chat)
+        self._snapshot_sender = SnapshotSender(context, self.chat)
+        self._writer = Writer(context, self.chat, self._memory, self.snapshot, is_streamed=environment.is_streamed)
         self._introduction = Introduction(context, nonce, stored.promised, address)
         self._message_filter = MessageFilter(context, self._introduction)
 
@@ -332,6 +339,8 @@ class Node:
             self._join_elections(now)
         self.election.tick(now)
         self._start_wanted_candidacy(now)
+        self.snapshot.tick(now)
+        self._snapshot_sender.tick(now)
         self.requests.tick(now)
         self.membership.tick(now)
         self._inquiries.tick(now)
@@ -359,8 +368,8 @@ class Node:
             self._outbox.close_turn(dirty=self._write(now))
             return
         if self.replica.reports.detailed:
-            self._snapshots.report(now)
-        if self.log.has_writes and self.chat.applied < self.replica.commit and not self._apply_next:
+            self._state_reports.report(now)
+        if self.log.has_writes and self.is_applying and not self._apply_next:
             self._apply_next = self.unfinished = True
             self.replica.flush(now)
             self._outbox.close_turn(dirty=self.replica.coordinates or self._write(now))
@@ -369,7 +378,7 @@ class Node:
         self._apply(now)
         self.unfinished = self.requests.has_proposals  # writes that waited for the entries just applied
         if not self._pause.is_on:
-            if self._indexer.fill(now):
+            if not self.snapshot.is_active and self._indexer.fill(now):
                 self._writer.hurry()
             self._contact.report_change(now)
         self._compare_states()
@@ -385,6 +394,10 @@ class Node:
 
     def persisted(self, number: int, now: float) -> None:
         self._writer.persisted(number)
+        if self.snapshot.persisted(number):
+            self._halted = True  # all that we know of the tables is out of date
+            self._outbox.emit(Reload())
+            return
         role = self.replica.role
         self.replica.persisted(now)
         if self.replica.role is not role:
@@ -395,8 +408,8 @@ class Node:
 
     @property
     def is_applying(self) -> bool:
-        """Whether some committed entries have not been applied yet."""
-        return self.chat.applied < self.replica.commit
+        """Whether some committed entries have not been applied yet, and no snapshot will do that."""
+        return self.chat.applied < self.replica.commit and not self.snapshot.is_active
 
     def deadline(self) -> float:
         if self.is_applying and not self._may_apply_later:
@@ -413,7 +426,7 @@ class Node:
             self._contact.deadline(),
             self.berkeley.deadline(),
             self._writer.deadline(),
-            self._indexer.deadline(),
+            self.snapshot.deadline() if self.snapshot.is_active else self._indexer.deadline(),
         )
 
     @property
@@ -445,6 +458,9 @@ class Node:
             Refuse: self.replica.on_refuse,
             MendAsk: self.replica.on_mend_ask,
             MendGive: lambda _message, _now: None,
+            SnapshotAsk: self._snapshot_sender.on_ask,
+            SnapshotPart: self.snapshot.on_part,
+            SnapshotRefused: self.snapshot.on_refused,
             Fetch: self.replica.on_fetch,
             Entries: self.replica.on_entries,
             HandoverAsk: self.replica.on_handover_ask,
@@ -481,6 +497,7 @@ class Node:
             self._halt("state_differs", index=message.mark[0])
         else:
             self.replica.on_append(message, now)
+            self.snapshot.begin_if_behind(now)
 
     def _on_ack(self, message: Ack, now: float) -> None:
         self._memory.record(message.sender, message.incarnation, message.epoch, message.match)

@@ -465,7 +465,10 @@ SORTS: dict[str, tuple[str, ...]] = {
         "opened",
     ),
     "members": ("hello", "hello_answer", "join", "join_elsewhere", "join_refused", "leave", "rank"),
-    "log": ("append", "ack", "mismatch", "fetch", "entries", "mend_ask", "mend_give", "forward", "result", "applied"),
+    "log": (
+        "append", "ack", "mismatch", "fetch", "entries", "mend_ask", "mend_give", "forward", "result", "applied",
+        "snapshot_ask", "snapshot_part", "snapshot_refused",
+    ),
     "clients": ("requests", "replies", "work", "answers", "publication"),
     "other": (),  # in a tapped system
     "clocks": ("clock_ask", "clock_tell", "clock_adjust"),

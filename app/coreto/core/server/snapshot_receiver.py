@@ -1,0 +1,217 @@
+"""Gets a snapshot of the derived tables, instead of applying a long log entry by entry (replication.md §10).
+
+Theory of operation. The log itself arrives as always, by APPEND, because it is the history of the chat. But a follower
+that is far behind does not apply it. It asks its coordinator for the tables (N1), and stores the pages beside its own
+tables. The last part names the entry after which the tables have this state. When that entry is on our disk and
+committed, and our log has the sender's chain hash there, one transaction puts the new tables in place (N4). Then the
+server starts again from its disk, and applies the rest of the log.
+
+A snapshot has only rows that follow from the log. Identity, promises and peer memory stay our own. Until that one
+transaction, the old tables are untouched. So after any failure the server can drop the pages and apply the log (N5).
+"""
+
+from __future__ import annotations
+
+from math import inf
+from zlib import crc32
+
+import msgspec
+
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.tables import TABLES
+from coreto.core.consensus.context import Context
+from coreto.core.consensus.replica import Replica, Role
+from coreto.core.effects import SnapshotWrite
+from coreto.journal.events import SnapshotChanged
+from coreto.wire.peer import SnapshotAsk, SnapshotPart, SnapshotRefused
+from coreto.wire.snapshot import SnapshotEnd, TableRows, TransferId, read_page
+
+APPLY_COST = 8
+"""Applying an entry costs about this many times as much as copying its rows. A snapshot has the rows of all entries, so
+it pays if more than this fraction of the log is missing."""
+PAGE_BYTES_MAX = 64 * 1024 * 1024
+"""Maximum bytes of one page. A usual page is one part."""
+ASK_AGAIN_MIN, ASK_AGAIN_MAX = 0.25, 4.0
+"""A request is repeated after twice the time that the previous part took, within these seconds."""
+PATIENCE, PATIENCE_WITH_FORMER = 15.0, 1.0
+"""Seconds without progress after which we give up: while the sender is our coordinator, and after that."""
+RETRY_FIRST, RETRY_MAX = 1.0, 60.0
+"""Seconds until another attempt; they double with each failure."""
+REPORT_SECONDS = 2.0
+"""Minimum seconds between two events about progress."""
+
+
+class Download:
+    """The state of one transfer."""
+
+    def __init__(self, source: str, transfer: TransferId, now: float) -> None:
+        self.source = source
+        self.transfer = transfer
+        self.number = 0
+        """The number of the part that we need next."""
+        self.checksum = 0
+        self.size = 0
+        """Bytes so far."""
+        self.page = bytearray()
+        """The parts of a page that is not complete."""
+        self.end: SnapshotEnd | None = None
+        self.log_length = 0
+        self.progress_at = self.reported_at = self.ask_at = now
+        self.ask_again = ASK_AGAIN_MIN
+
+
+class SnapshotReceiver:
+    """Decides when this server needs a snapshot, fetches it, and has it installed."""
+
+    def __init__(self, context: Context, replica: Replica, chat: Chat) -> None:
+        self._identity = context.identity
+        self._log = context.log
+        self._outbox = context.outbox
+        self._behind_min = context.settings.snapshot_behind
+        self._replica = replica
+        self._chat = chat
+        self._download: Download | None = None
+        self._attempts = 0
+        self._retry_at = inf if replica.is_streamed else -inf
+        self._retry_after = RETRY_FIRST
+        self.write: SnapshotWrite | None = None
+        """What the next disk write must include."""
+        self._installs_with = 0
+        """The number of the disk write that installs the snapshot, once it has begun."""
+        self.is_active = False
+        """Whether a snapshot is on its way. Meanwhile no entries are applied."""
+
+    @property
+    def received(self) -> int:
+        """Bytes of the snapshot so far."""
+        return self._download.size if self._download else 0
+
+    def begin_if_behind(self, now: float) -> None:
+        """Ask the coordinator for a snapshot if that is cheaper than applying the log (N1)."""
+        replica = self._replica
+        behind = replica.coordinator_commit - self._chat.applied
+        if behind < self._behind_min or self.is_active or now < self._retry_at:
+            return
+        if replica.role is Role.FOLLOWER and replica.coordinator and behind * APPLY_COST >= replica.coordinator_commit:
+            self._attempts += 1
+            self._download = Download(replica.coordinator, (self._identity.incarnation, self._attempts), now)
+            self.is_active = replica.awaits_snapshot = True
+            self.write = SnapshotWrite(clear=True)
+            self._report("begun", index=replica.coordinator_commit)
+
+    def on_part(self, part: SnapshotPart, now: float) -> None:
+        """Verify the next part, and have its page stored once that is complete."""
+        download = self._download
+        if download is None or download.end is not None or self.write is not None:
+            return
+        if (part.sender, part.transfer, part.number) != (download.source, download.transfer, download.number):
+            return
+        download.checksum = crc32(part.body, download.checksum)
+        download.page += part.body
+        is_intact = download.checksum == part.checksum and len(download.page) <= PAGE_BYTES_MAX
+        rows = _rows_of(download.page) if is_intact and part.ends_page else ()
+        if not is_intact or rows is None:
+            self._give_up("damaged", now)
+            return
+        if part.ends_page:
+            self.write, download.end = SnapshotWrite(rows=rows), part.end
+            download.page.clear()
+        download.number += 1
+        download.size += len(part.body)
+        download.ask_again = min(max(2 * (now - download.progress_at), ASK_AGAIN_MIN), ASK_AGAIN_MAX)
+        download.progress_at = download.ask_at = now
+
+    def on_refused(self, message: SnapshotRefused, now: float) -> None:
+        download = self._download
+        is_open = download is not None and download.end is None
+        if download and is_open and (message.sender, message.transfer) == (download.source, download.transfer):
+            self._give_up("refused", now)
+
+    def deadline(self) -> float:
+        download = self._download
+        return inf if download is None or download.end is not None or self.write is not None else download.ask_at
+
+    def tick(self, now: float) -> None:
+        """Ask for the next part, install a complete snapshot, or give up."""
+        download, replica = self._download, self._replica
+        if download is None or self._installs_with or (self.write is not None and self.write.install):
+            return
+        if download.end is not None and self._log.durable > download.log_length:
+            download.log_length, download.progress_at = self._log.durable, now
+        may_be_gone = download.end is None and download.source != replica.coordinator
+        if replica.role is not Role.FOLLOWER:
+            self._give_up("candidate", now)
+        elif download.end is not None and min(self._log.durable, replica.commit) >= download.end.position.index:
+            self._install(download.end, now)
+        elif now > download.progress_at + (PATIENCE_WITH_FORMER if may_be_gone else PATIENCE):
+            self._give_up("silence", now)
+        else:
+            self._ask_if_due(download, now)
+            if now >= download.reported_at + REPORT_SECONDS:
+                download.reported_at = now
+                self._report("progress", index=self._log.durable)
+
+    def take_write(self, number: int, now: float) -> SnapshotWrite | None:
+        """Return what disk write `number` must include. The next part can travel while that is written."""
+        write, self.write = self.write, None
+        if write is not None and write.install:
+            self._installs_with = number
+        elif write is not None and self._download is not None:
+            self._ask_if_due(self._download, now)
+        return write
+
+    def persisted(self, number: int) -> bool:
+        """Return whether the snapshot has replaced our tables with this disk write."""
+        if number != self._installs_with:
+            return False
+        assert self._download is not None
+        assert self._download.end is not None
+        self._report("installed", index=self._download.end.position.index)
+        return True
+
+    def _ask_if_due(self, download: Download, now: float) -> None:
+        if now >= self.deadline():
+            download.ask_at = now + download.ask_again
+            self._outbox.send(download.source, SnapshotAsk(transfer=download.transfer, number=download.number))
+
+    def _install(self, end: SnapshotEnd, now: float) -> None:
+        """Have the pages installed, if they were derived from the log that we have (N4)."""
+        index = end.position.index
+        if not self._log.holds(end.position) or self._log.chain_at(index) != end.chain:
+            self._give_up("damaged", now)
+        elif index <= self._chat.applied:
+            self._give_up("refused", now)
+        else:
+            rows = self.write.rows if self.write is not None else ()
+            self.write = SnapshotWrite(rows=rows, install=(index, end.digest))
+
+    def _give_up(self, reason: str, now: float) -> None:
+        self._report("abandoned", reason=reason)
+        self._download = None
+        self.is_active = self._replica.awaits_snapshot = False
+        self.write = SnapshotWrite(clear=True)
+        self._retry_at, self._retry_after = now + self._retry_after, min(2 * self._retry_after, RETRY_MAX)
+
+    def _report(self, step: str, *, index: int = 0, reason: str = "") -> None:
+        assert self._download is not None
+        name, source = self._identity.name, self._log.name_of(self._download.source)
+        self._outbox.report(
+            SnapshotChanged(
+                role="server", name=name, source=source, step=step, index=index, bytes=self.received, reason=reason
+            )
+        )
+
+
+def _rows_of(page: bytearray) -> tuple[TableRows, ...] | None:
+    """Decode a page. Return None unless all its rows fit our tables."""
+    try:
+        pieces = read_page(page)
+    except msgspec.DecodeError:
+        return None
+    for piece in pieces:
+        if piece.table not in TABLES:
+            return None
+        keys, values = map(len, TABLES[piece.table])
+        if set(map(len, piece.rows)) - {keys + values} or set(map(len, piece.deleted)) - {keys}:
+            return None
+    return pieces

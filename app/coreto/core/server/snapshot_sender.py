@@ -1,0 +1,151 @@
+"""Sends snapshots of the derived tables to servers that are far behind (replication.md §10, N2 and N3).
+
+Theory of operation. The sender cannot stop the chat, and has no room for a second copy of its tables. So it reads the
+live tables page by page, in the order of their keys. Rows change meanwhile, also rows that it has already sent. Each
+page therefore begins with all rows that have changed since the page before. When the last table has been read, the
+pages add up to exactly the present state, and the last part says which entry of the log that is.
+
+The receiver asks for each part. The sender keeps only the current page, and can send its current part again.
+"""
+
+from __future__ import annotations
+
+from zlib import crc32
+
+import msgspec
+
+from coreto.core.chat.chat import Chat
+from coreto.core.chat.tables import TABLES, Changes
+from coreto.core.consensus.context import Context
+from coreto.core.interfaces import Key
+from coreto.wire.peer import SnapshotAsk, SnapshotPart, SnapshotRefused
+from coreto.wire.snapshot import SnapshotEnd, TableRows, TransferId, write_rows
+
+TRANSFERS_MAX = 8
+"""Maximum servers that get a snapshot at the same time."""
+CHANGES_MAX = 50_000
+"""Maximum changed rows that wait for one receiver. A receiver that is too slow for them has to begin again."""
+SCAN_ROWS_MAX = 1024
+"""Maximum rows that are read at once."""
+FORGET_AFTER = 20.0
+"""Seconds without a request after which a transfer is forgotten."""
+
+
+class Transfer:
+    """The snapshot for one server."""
+
+    def __init__(self, context: Context, chat: Chat, transfer: TransferId) -> None:
+        self._log = context.log
+        self._part_bytes = context.settings.snapshot_part_bytes
+        self._chat = chat
+        self.changes = chat.tables.track()
+        """The rows that have changed since the latest page was made."""
+        self._unread = list(TABLES)
+        self._after: Key = ()
+        """The last key that was read from the first of the `_unread` tables."""
+        self._page = memoryview(b"")
+        """The bytes of the latest page that have not been sent."""
+        self._end: SnapshotEnd | None = None
+        self.part = SnapshotPart(transfer=transfer, number=-1, body=b"", checksum=0, ends_page=True)
+        """The latest part."""
+        self.asked_at = 0.0
+
+    def advance(self) -> None:
+        """Replace `part` with the next one."""
+        page = self._page or memoryview(self._next_page())
+        body, self._page = bytes(page[: self._part_bytes * 2]), page[self._part_bytes * 2 :]
+        self.part = SnapshotPart(
+            transfer=self.part.transfer,
+            number=self.part.number + 1,
+            body=body,
+            checksum=crc32(body, self.part.checksum),
+            ends_page=not self._page,
+            end=None if self._page else self._end,
+        )
+
+    def close(self) -> None:
+        self._chat.tables.untrack(self.changes)
+
+    def _next_page(self) -> bytes:
+        chat = self._chat
+        pieces = _encoded(self.changes)
+        for rows in self.changes.values():
+            rows.clear()
+        pieces += self._read_on()
+        if not self._unread:
+            pieces += _encoded(chat.tables.unwritten)
+            self._end = SnapshotEnd(self._log.position_at(chat.applied), self._log.chain_at(chat.applied), chat.digest)
+            self.close()
+        return write_rows(list(map(msgspec.Raw, pieces)))
+
+    def _read_on(self) -> list[bytes]:
+        """Return the next rows of the tables, about `snapshot_part_bytes` of them. A row of the search index can be
+        larger than that, so the first read takes one row, and each further one twice as many."""
+        pieces, size, limit = [], 0, 1
+        while self._unread and size < self._part_bytes:
+            table = self._unread[0]
+            rows = self._chat.tables.scan(table, (), after=self._after, limit=limit)
+            if rows:
+                pieces.append(write_rows(TableRows(table, [key + value for key, value in rows])))
+                size += len(pieces[-1])
+            if len(rows) < limit:
+                del self._unread[0]
+                self._after, limit = (), 1
+            else:
+                self._after, limit = rows[-1][0], min(2 * limit, SCAN_ROWS_MAX)
+        return pieces
+
+
+def _encoded(changes: Changes) -> list[bytes]:
+    return [
+        write_rows(
+            TableRows(
+                table,
+                [key + value for key, value in rows.items() if value is not None],
+                [key for key, value in rows.items() if value is None],
+            )
+        )
+        for table, rows in changes.items()
+        if rows
+    ]
+
+
+class SnapshotSender:
+    """Answers the requests for snapshots."""
+
+    def __init__(self, context: Context, chat: Chat) -> None:
+        self._context = context
+        self._chat = chat
+        self._transfers: dict[str, Transfer] = {}
+        """By the replica id of the receiver."""
+
+    def on_ask(self, message: SnapshotAsk, now: float) -> None:
+        """Send the next part, or the latest one again. Refuse a transfer that we do not know or have no room for."""
+        transfer = self._transfers.get(message.sender)
+        if transfer is not None and message.transfer < transfer.part.transfer:
+            return
+        if transfer is None or message.transfer > transfer.part.transfer:
+            transfer = self._begin(message)
+        if transfer is None or message.number > transfer.part.number + (transfer.part.end is None):
+            self._context.outbox.send(message.sender, SnapshotRefused(transfer=message.transfer))
+            return
+        transfer.asked_at = now
+        if message.number > transfer.part.number:
+            transfer.advance()
+        if message.number == transfer.part.number:
+            self._context.outbox.send(message.sender, transfer.part)
+
+    def tick(self, now: float) -> None:
+        """Forget the transfers whose receivers are silent or too slow."""
+        for receiver, transfer in list(self._transfers.items()):
+            if now > transfer.asked_at + FORGET_AFTER or sum(map(len, transfer.changes.values())) > CHANGES_MAX:
+                self._transfers.pop(receiver).close()
+
+    def _begin(self, message: SnapshotAsk) -> Transfer | None:
+        if message.sender in self._transfers:
+            self._transfers.pop(message.sender).close()
+        running = sum(transfer.part.end is None for transfer in self._transfers.values())
+        if message.number != 0 or running >= TRANSFERS_MAX:
+            return None
+        transfer = self._transfers[message.sender] = Transfer(self._context, self._chat, message.transfer)
+        return transfer

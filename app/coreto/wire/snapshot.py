@@ -1,0 +1,38 @@
+"""The content of a snapshot: rows of the tables that are derived from the log (replication.md §10)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from coreto.wire.log import Position
+
+TransferId = tuple[int, int]
+"""The incarnation of the server that asks, and the number of its attempt. A later transfer has a greater id."""
+
+
+class TableRows(msgspec.Struct, frozen=True, array_like=True):
+    """Rows of one table. They replace earlier rows with the same keys."""
+
+    table: str
+    rows: list[tuple[Any, ...]]
+    """The columns of the key, then those of the value."""
+    deleted: list[tuple[Any, ...]] = []
+    """Keys."""
+
+
+class SnapshotEnd(msgspec.Struct, frozen=True, array_like=True):
+    """Says which state the rows of a whole transfer add up to: the one after the entry at `position`."""
+
+    position: Position
+    chain: int
+    """The chain hash of the log up to that entry."""
+    digest: int
+    """The state hash after that entry."""
+
+
+write_rows = msgspec.msgpack.Encoder().encode
+"""Encodes one `TableRows`, or a page: a list of them."""
+read_page = msgspec.msgpack.Decoder(tuple[TableRows, ...]).decode
+"""Decodes a page; raises `msgspec.DecodeError` if that fails."""

@@ -1,0 +1,25 @@
+"""Snapshots under all faults of the simulator. `TEST_REPEAT=250` runs 500 seeds."""
+
+import pytest
+
+from coreto.core.chat.tables import Tables, _no_changes
+from coreto.simulator.fault_profile import draw_profile, with_snapshots
+from coreto.simulator.run import Simulation
+from coreto.simulator.virtual_time import World
+from tests.support.repetitions import repetitions
+
+
+def simulation(seed):
+    return Simulation(seed, 3, profile=with_snapshots(draw_profile(World(seed).stream("profile"))))
+
+
+@pytest.mark.parametrize("seed", range(repetitions(2)))
+def test_no_invariant_is_violated(seed):
+    run = simulation(seed)
+    assert run.violation() == ""
+    assert run.cluster.checkers.snapshots > 0
+
+
+def test_simulator_notices_a_sender_that_leaves_out_changed_rows(monkeypatch):
+    monkeypatch.setattr(Tables, "track", lambda self: _no_changes())
+    assert any(simulation(seed).violation().startswith("I19") for seed in range(20))
