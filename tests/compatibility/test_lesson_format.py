@@ -64,7 +64,7 @@ def test_lesson_of_format_2_keeps_its_meaning():
         "",
         facts=(Fact("stored"), Fact("has", "s3", 0), Fact("coordinator", "s1,s2", 1)),
     )
-    assert lesson.terms == (Term("quórum", "a maioria.", "core/consensus/tenure.py"),)
+    assert lesson.terms == (Term("quórum", "a maioria.", "machines/consensus/tenure.py"),)
     assert lesson.sheet == (("Quantos podem falhar?", "Um."),)
 
 

@@ -109,10 +109,13 @@ class Person:
         wait_for(lambda: self.screen.typed() == line, self.screen)
 
     def narrows(self, columns: int) -> None:
-        """Make the window narrower, and wait until the prompt has drawn itself anew."""
+        """Make the window narrower between two drawings, and wait until the prompt has drawn itself anew.
+
+        No signal tells this prompt of the new size. A drawing that began with the old size would hide the change.
+        """
         renderer = self._prompt._prompt.app.renderer
-        self.screen.narrow(columns)
-        wait_for(lambda: renderer._last_size == self.screen.size, self.screen)
+        self._prompt._loop.call_soon_threadsafe(self.screen.narrow, columns)
+        wait_for(lambda: renderer._last_size == self.screen.size._replace(columns=columns), self.screen)
 
     def leaves(self) -> None:
         """Wait for the end."""

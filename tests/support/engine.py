@@ -6,7 +6,7 @@ from pathlib import Path
 from coreto.tools.compose.engine import Engine, EngineError
 from tests.support.tools import missing
 
-PROJECT = Path(__file__).parents[1] / "compose/project"
+PROJECT = Path(__file__).parents[1] / "tools/compose/project"
 """A small system in the manner of the course: broker, proxy, reference, three servers and a bot."""
 
 

@@ -17,7 +17,7 @@ def test_finished_check_is_kept_even_if_its_containers_cannot_be_removed(monkeyp
     run = MagicMock(folder=tmp_path, containers={})
     run.__enter__.return_value = run
     getattr(run, step).side_effect = ComposeError("It failed.")
-    for name, made in (("Run", run), ("Engine", None), ("Course", MagicMock())):
+    for name, made in (("Run", run), ("Engine", None), ("SystemSteps", MagicMock())):
         monkeypatch.setattr(engine_run, name, MagicMock(return_value=made))
     lines = []
     record = engine_run.record_system(
