@@ -9,7 +9,6 @@ from coreto.client.client import Client
 from coreto.core.settings import DEFAULTS
 from coreto.faults.roles import Skew
 from coreto.journal.events import ClockCorrected, ClockRound, RoleEnded
-from coreto.launcher.cluster import Cluster
 from coreto.launcher.control_client import ControlClient, find_running
 from coreto.net.sockets import AddressError
 from coreto.net.worker import Worker
@@ -19,7 +18,7 @@ from coreto.texts import Sentence
 from tests.support.plain import PlainClient
 from tests.support.ports import accepts, free_base_port
 from tests.support.program import END_SECONDS
-from tests.support.running import held, holdings, plan, running
+from tests.support.running import cluster_of, held, holdings, plan, running
 from tests.support.sockets import role_threads, within
 from tests.support.waiting import wait_until
 
@@ -106,7 +105,7 @@ def test_number_of_servers_is_taken_from_an_existing_folder_and_reported(tmp_pat
 
 def test_folder_in_use_is_refused(tmp_path):
     with running(plan("inproc", data=tmp_path / "data")) as cluster:
-        second = Cluster(plan("inproc", data=tmp_path / "data"))
+        second = cluster_of(plan("inproc", data=tmp_path / "data"))
         assert second.take_folder() is False
         within(END_SECONDS, second.stop, "the stop of what never started")
         assert find_running(cluster.folder.control) is not None
@@ -115,7 +114,7 @@ def test_folder_in_use_is_refused(tmp_path):
 def test_folder_stays_locked_while_a_role_is_still_running(tmp_path, monkeypatch):
     """The role waits for a slow disk; another cluster would write to the same files."""
     wanted = plan("inproc", data=tmp_path / "data")
-    cluster, second = Cluster(wanted), Cluster(wanted)
+    cluster, second = cluster_of(wanted), cluster_of(wanted)
     assert cluster.take_folder()
     cluster.start()
     monkeypatch.setattr(ServerRole, "join", lambda role: Worker.join(role) and False)
@@ -131,7 +130,7 @@ def test_start_with_a_busy_port_raises_an_error_and_leaves_nothing_behind():
     before = holdings()
     with running(plan("both")) as cluster:
         base = int(cluster.info()["broker"].rpartition(":")[2])
-        second = Cluster(plan("both", base_port=base))
+        second = cluster_of(plan("both", base_port=base))
         assert second.take_folder()
         with pytest.raises(AddressError, match="in use") as caught:
             within(END_SECONDS, second.start, "a start that fails")

@@ -34,7 +34,9 @@ def test_garbage_collector_skips_objects_that_exist_at_the_start():
 @pytest.mark.usefixtures("usual")
 def test_memory_of_the_previous_run_is_freed_after_a_restart():
     with running(plan("inproc")) as cluster:
-        servers = [weakref.ref(role) for role in cluster._controlled.values() if isinstance(role, ServerRole)]
+        servers = [
+            weakref.ref(role) for role in cluster._supervisor.runner.roles.values() if isinstance(role, ServerRole)
+        ]
         tune_collector()
         ControlClient(cluster.folder.control).ask(Restart("s2"))
         assert {server.name for one in servers if (server := one()) is not None} == {"s1", "s3"}

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from coreto.journal.events import AddressChanged, ClockJumped, DiskRoom
+from coreto.launcher.host_monitor import ROOM_FULL, ROOM_LOW, HostMonitor
 from coreto.launcher.notices import notice
-from coreto.launcher.surroundings import ROOM_FULL, ROOM_LOW, Surroundings
 from tests.support.addresses import pretend_addresses
 from tests.support.plain import PlainClient
 from tests.support.running import plan, running
@@ -22,7 +22,7 @@ class Machine:
         self.hosts = {HOME}
         self.free = 2 * ROOM_LOW
         pretend_addresses(monkeypatch, lambda: dict.fromkeys(self.hosts, "eth0"))
-        self.around = Surroundings("cluster", tmp_path, host, follows, find_free=lambda _folder: self.free)
+        self.around = HostMonitor("cluster", tmp_path, host, follows, find_free=lambda _folder: self.free)
         self._now = time.monotonic()
 
     def look(self):

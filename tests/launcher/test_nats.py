@@ -10,7 +10,6 @@ import pytest
 from coreto.client.client import Client
 from coreto.core.settings import Settings
 from coreto.faults.roles import Kill, Pause, Restart, Resume
-from coreto.launcher.base import StartError
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import FolderError
 from coreto.launcher.nats import NAMES, OWN, NatsError, check_client
@@ -18,6 +17,7 @@ from coreto.launcher.nats_server import find_program
 from coreto.launcher.offline.backup import back_up
 from coreto.launcher.offline.locked_folder import OfflineFolder
 from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
+from coreto.launcher.runner import StartError
 from coreto.net.sockets import make_context
 from tests.faults.village import CrashableCluster
 from tests.support.nats import RECOVERY_SECONDS, wait_replicated

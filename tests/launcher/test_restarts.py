@@ -1,6 +1,6 @@
 """The limit for restarts of a crashing role."""
 
-from coreto.launcher.base import RESTARTS_MAX, RESTARTS_SECONDS, Restarts
+from coreto.launcher.restarts import RESTARTS_MAX, RESTARTS_SECONDS, Restarts
 
 
 def test_role_that_crashes_repeatedly_stays_down():

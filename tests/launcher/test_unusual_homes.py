@@ -7,7 +7,7 @@ import pytest
 
 from coreto.cli.about.doctor import FAIL, check_folder
 from coreto.launcher.folder import DataFolder, FolderError
-from coreto.launcher.surroundings import Surroundings
+from coreto.launcher.host_monitor import HostMonitor
 from coreto.prompt.screen.key_bindings import typed_history
 from coreto.store.copies import sqlite_uri
 
@@ -46,7 +46,7 @@ def test_typed_lines_that_cannot_be_saved_get_one_warning(tmp_path):
 
 def test_warning_about_a_full_disk_has_the_current_figure():
     free = [0, 35 * 2**20]
-    around = Surroundings("cluster", Path(), "127.0.0.1", follows=False, find_free=lambda _: free.pop())
+    around = HostMonitor("cluster", Path(), "127.0.0.1", follows=False, find_free=lambda _: free.pop())
     for now in (1.0, 3.0):
         around.look(now)
     assert around.warnings["disk"].free == 0

@@ -14,12 +14,10 @@ from coreto.client.errors import ClientError
 from coreto.faults.active import RoleState
 from coreto.faults.fault import Request
 from coreto.faults.links import Inject, Partition
-from coreto.launcher.base import BaseCluster
 from coreto.launcher.cluster import Cluster
 from coreto.launcher.control_client import ControlClient
-from coreto.launcher.processes import ProcessCluster
 from tests.support.program import END_SECONDS
-from tests.support.running import plan
+from tests.support.running import cluster_of, plan
 from tests.support.sockets import within
 from tests.support.waiting import wait_until
 
@@ -30,7 +28,7 @@ SETTLED_SECONDS = 30.0
 class Broken:
     """The cluster, its control endpoint, and a client that records acknowledged writes."""
 
-    def __init__(self, cluster: BaseCluster, said: list[str]) -> None:
+    def __init__(self, cluster: Cluster, said: list[str]) -> None:
         self.cluster = cluster
         self.said = said
         self.control = ControlClient(cluster.folder.control)
@@ -95,8 +93,7 @@ def breaking(kind: str, say: Callable[[str], None] | None = None, *, detailed: b
     """
     said: list[str] = []
     wanted = plan("both" if kind == "threads" else "tcp", say=say or said.append)
-    wanted = msgspec.structs.replace(wanted, detailed=detailed)
-    cluster: BaseCluster = Cluster(wanted) if kind == "threads" else ProcessCluster(wanted, ["--lang", "en"])
+    cluster = cluster_of(msgspec.structs.replace(wanted, detailed=detailed, processes=kind != "threads"))
     try:
         assert cluster.take_folder()
         within(START_SECONDS, cluster.start, "the start of the cluster")

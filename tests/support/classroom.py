@@ -30,7 +30,7 @@ class OpenToPhones(Addresses, frozen=True):
         return True
 
     @property
-    def far_host(self):
+    def advertised_host(self):
         return self.host
 
 
@@ -38,7 +38,7 @@ class OpenToPhones(Addresses, frozen=True):
 def taught_cluster(views=(), **wanted):
     """Yield a running cluster with its page, and the page's address for phones."""
     page, owner, troubles = LivePage(), OwnerSecret(secrets.token_bytes(32)), list[str]()
-    planned = replace(plan(**wanted), sink=page.record, owner=owner, detailed=True, views=views)
+    planned = replace(plan(**wanted), sink=page.record, page=page, owner=owner, detailed=True, views=views)
     with running(planned) as cluster:
         try:
             addresses = OpenToPhones("both", planned.addresses.host, planned.addresses.base_port)

@@ -6,15 +6,28 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from coreto.journal.sink import nowhere
+from coreto.journal.sink import Sink, nowhere
 from coreto.launcher.addresses import Addresses, Transport
-from coreto.launcher.cluster import Cluster, Plan
+from coreto.launcher.cluster import Cluster, Outputs, Page
+from coreto.launcher.description import ClusterDescription
 from tests.support.ports import free_base_port
 from tests.support.program import END_SECONDS
 from tests.support.sockets import within
 
 START_SECONDS = 60.0
 FILES = Path("/proc/self/fd")
+
+
+class Plan(ClusterDescription, frozen=True, kw_only=True):
+    """A description together with its outputs."""
+
+    say: Callable[[str], None]
+    sink: Sink = nowhere
+    page: Page | None = None
+
+
+def cluster_of(wanted: Plan) -> Cluster:
+    return Cluster(wanted, Outputs(wanted.say, wanted.sink, wanted.page))
 
 
 def plan(
@@ -27,13 +40,13 @@ def plan(
 ) -> Plan:
     """The plan of a cluster: by default three servers with temporary data, on free ports."""
     addresses = Addresses(transport, "127.0.0.1", base_port or free_base_port())
-    return Plan(addresses=addresses, servers=servers, data=data, language="en", say=say, sink=nowhere)
+    return Plan(addresses=addresses, servers=servers, data=data, language="en", say=say)
 
 
 @contextmanager
 def running(wanted: Plan) -> Iterator[Cluster]:
     """A ready cluster; it must start and stop in time."""
-    cluster = Cluster(wanted)
+    cluster = cluster_of(wanted)
     try:
         assert cluster.take_folder()
         within(START_SECONDS, cluster.start, "the start of the cluster")

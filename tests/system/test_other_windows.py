@@ -1,6 +1,5 @@
 """Other windows on the same machine find the cluster of a data folder, and can take it over."""
 
-import argparse
 import json
 import socket
 import sys
@@ -8,7 +7,9 @@ import threading
 
 import pytest
 
-from coreto.cli.launch.up import _avoid_busy_ports
+from coreto.cli.launch.options import UpOptions, typed_options
+from coreto.cli.launch.up_description import with_free_ports
+from coreto.cli.parser import parse
 from coreto.launcher import addresses
 from coreto.launcher.folder import DataFolder
 from tests.support.ports import accepts, free_base_port
@@ -58,12 +59,12 @@ def test_second_window_shows_the_page_and_restarts_the_cluster_on_the_same_ports
 def test_ports_of_the_cluster_that_a_window_joins_do_not_move_the_window(tmp_path, monkeypatch):
     base, folder = free_base_port(), DataFolder(tmp_path)
     monkeypatch.setattr(addresses, "BASE_PORT", base)
-    options = argparse.Namespace(no_repl=False, base_port=base, ephemeral=False, data=str(tmp_path), listen="127.0.0.1")
+    options = typed_options(UpOptions, parse(["up", "--base-port", str(base), "--data", str(tmp_path)]))
     with socket.create_server(("127.0.0.1", base)):
         assert folder.take()
-        assert (_avoid_busy_ports(options), options.base_port) == (False, base)
+        assert with_free_ports(options).base_port == base
         folder.release()
-        assert _avoid_busy_ports(options)
+        assert with_free_ports(options).base_port != base
 
 
 def test_ephemeral_cluster_says_that_its_data_is_deleted():

@@ -5,9 +5,8 @@ import pytest
 from coreto.journal.event import Event
 from coreto.journal.events import BrokerOpened, RoleChanged, Violated
 from coreto.journal.file import VERSION, Header, read_journal
-from coreto.launcher.cluster import Cluster
+from coreto.journal.sink import Ring
 from coreto.teaching.monitor_runner import DUMPS_MAX, Watch
-from tests.support.running import plan
 
 HEADER = Header(journal="coreto", version=VERSION, program="1.0", command="up", started=12.5)
 
@@ -20,27 +19,24 @@ def established(name, epoch):
 
 
 class Watching:
-    """A `Watch` with a cluster that is never started."""
+    """A `Watch` with the events of no real cluster."""
 
     def __init__(self, folder):
         self.seen: list[Event] = []
         self.said: list[str] = []
-        self.cluster = Cluster(plan(data=folder))
-        self.watch = Watch(self.seen.append, HEADER, self.said.append)
-        self.watch.attach(self.cluster)
+        self.ring = Ring()
+        self.watch = Watch(self.seen.append, HEADER, self.said.append, self.ring, folder)
 
     def happen(self, *events):
         for event in events:
-            self.cluster.ring.record(event)
+            self.ring.record(event)
             self.watch.record(event)
 
 
 @pytest.fixture
 def watched(tmp_path):
     (tmp_path / "data").mkdir()
-    made = Watching(tmp_path / "data")
-    yield made
-    made.cluster.stop()
+    return Watching(tmp_path / "data")
 
 
 def test_events_that_break_no_rule_are_passed_on_without_a_warning(watched, tmp_path):
@@ -71,6 +67,6 @@ def test_number_of_violation_dumps_is_limited(watched, tmp_path):
 
 
 def test_violation_dump_that_cannot_be_written_is_reported(watched, tmp_path):
-    watched.cluster.folder.path = tmp_path / "gone"
+    (tmp_path / "data").rmdir()
     watched.happen(established("s1", 1), established("s2", 1))
     assert any("violation-1.jsonl" in sentence for sentence in watched.said)

@@ -30,9 +30,9 @@ from coreto.client.client import Client
 from coreto.client.errors import ClientError, TimedOutError
 from coreto.faults.roles import Kill, Restart
 from coreto.launcher.addresses import free_base_port
-from coreto.launcher.base import StartError
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import DataFolder
+from coreto.launcher.runner import StartError
 from coreto.launcher.spawn import ChildProcess, run_child
 from coreto.net.own_address import LOOPBACK
 from coreto.net.sockets import make_context

@@ -194,9 +194,10 @@ CLUSTER = value("--cluster", None, None, argparse.SUPPRESS, default="")
 REPORTS = switch("--steered")
 """For a process that serves the web page, or was started from there. The process reports on standard output, and exits
 when standard input closes."""
-STEERED = (REPORTS, switch("--detailed"), switch("--restarted"))
-"""For a process that `up --processes` started. The process reports on standard output, and exits when standard input
-closes."""
+STEERED = (REPORTS, switch("--from-parent"), switch("--detailed"), switch("--restarted"))
+"""For a process that `up --processes` started. With `--from-parent`, its first line of input replaces the flags that
+configure the role."""
+_RUN_ROLE = "launch.roles:run_role_command"
 _OWN_ADDRESS = (LISTEN, BASE_PORT, ADVERTISE)
 _RECORDING = (*STEERED, *under(OUTPUT, JOURNAL, OLDER_FORMS))
 
@@ -204,14 +205,14 @@ _RECORDING = (*STEERED, *under(OUTPUT, JOURNAL, OLDER_FORMS))
 
 ROLE_COMMANDS = (
     Command("reference", N_("run the reference, which assigns ranks and keeps the list of live servers"),
-            "launch.roles:run_reference", (
+            _RUN_ROLE, (
         value("--data", "FOLDER", types.folder, N_("data folder of the reference")), CLUSTER,
         *under(NETWORK, bind("--bind", N_("address for servers and administrators (default ports: 5560 and 5559)")),
                *_OWN_ADDRESS),
         *under(ACCESS, CLIENT_RATE, *KEY), *under(COMPATIBILITY, *DIALECT), *_RECORDING,
     )),
     Command("broker", N_("run the broker, which forwards requests from clients to servers"),
-        "launch.roles:run_broker", (
+        _RUN_ROLE, (
         *under(NETWORK,
             bind("--frontend", N_("address for clients (default port: 5555)")),
             bind("--backend", N_("address for Coreto's own servers (default port: 5561)")),
@@ -226,7 +227,7 @@ ROLE_COMMANDS = (
             *DIALECT),
         *_RECORDING,
     )),
-    Command("proxy", N_("run the proxy, which sends publications to their subscribers"), "launch.roles:run_proxy", (
+    Command("proxy", N_("run the proxy, which sends publications to their subscribers"), _RUN_ROLE, (
         *under(NETWORK,
             bind("--xsub", N_("address for publishers (default port: 5557)")),
             bind("--xpub", N_("address for subscribers (default port: 5558)")),
@@ -238,7 +239,7 @@ ROLE_COMMANDS = (
             *DIALECT),
         *_RECORDING,
     )),
-    Command("server", N_("run one server"), "launch.roles:run_server", (
+    Command("server", N_("run one server"), _RUN_ROLE, (
         *under(SETUP,
             value("--name", "NAME", types.name, N_("name of the server (default: the name of this machine)")),
             value("--data", "FOLDER", types.folder, N_("data folder of the server")),
@@ -264,7 +265,7 @@ ROLE_COMMANDS = (
         value("--peer", None, types.peer, argparse.SUPPRESS, action="append", default=[]), switch("--no-teacher"),
         *_RECORDING,
     )),
-    Command("view", N_("also publish each message in a simpler format, for basic clients"), "launch.roles:run_view", (
+    Command("view", N_("also publish each message in a simpler format, for basic clients"), _RUN_ROLE, (
         *under(COMPATIBILITY,
             value("--publications", None, None,
                   N_("format for subscribers: `text` sends each message as one line; `json` and `msgpack` send a "

@@ -64,9 +64,9 @@ class Addresses(msgspec.Struct, frozen=True):
         """Whether other computers can reach the cluster."""
         return self.transport != "inproc" and not is_loopback(self.host)
 
-    def near(self, name: str, port: int) -> str:
+    def local(self, name: str, port: int) -> str:
         """Return the address at which other roles on this computer can reach a role."""
-        return f"inproc://{name}" if self.transport != "tcp" else self.tcp(port, self.near_host)
+        return f"inproc://{name}" if self.transport != "tcp" else self.tcp(port, self.local_host)
 
     def for_clients(self, name: str, port: int) -> str:
         """Return the address at which clients on this computer can reach a role.
@@ -74,25 +74,26 @@ class Addresses(msgspec.Struct, frozen=True):
         Only clients in this process can use an `inproc` address.
         """
         # Only TCP connections reconnect.
-        return f"inproc://{name}" if self.transport == "inproc" else self.tcp(port, self.near_host)
+        return f"inproc://{name}" if self.transport == "inproc" else self.tcp(port, self.local_host)
 
     @property
-    def near_host(self) -> str:
+    def local_host(self) -> str:
         """The address by which programs on this computer reach the roles."""
         return LOOPBACK if self.host in EVERY_INTERFACE or self.with_loopback else self.host
 
-    def far(self, name: str, port: int) -> str:
-        return self.tcp(port, self.far_host) if self.transport != "inproc" else f"inproc://{name}"
+    def advertised(self, name: str, port: int) -> str:
+        """Return the address at which other computers can reach a role."""
+        return self.tcp(port, self.advertised_host) if self.transport != "inproc" else f"inproc://{name}"
 
     @property
-    def far_host(self) -> str:
+    def advertised_host(self) -> str:
         """The name or address by which other computers reach this one."""
         if self.advertise and self.is_open:
             return self.advertise
         return room_host(self.preferred) if self.host in EVERY_INTERFACE else self.host
 
     def room_address(self) -> RoomAddress:
-        """Return what finds the next `far_host` when this computer's addresses change."""
+        """Return what finds the next `advertised_host` when this computer's addresses change."""
         if self.is_open and self.host not in EVERY_INTERFACE:
             return RoomAddress(self.host, has_stand_ins=False)
         return RoomAddress(self.preferred if has_address(self.preferred) else "")

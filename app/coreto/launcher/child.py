@@ -57,6 +57,15 @@ class Steering:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
+        self._rest = b""
+        """What has been read from the parent, but not handled yet."""
+
+    def read_first_line(self) -> bytes:
+        """Return the first line from the parent. Call this before `watch`, which gets the further lines."""
+        while b"\n" not in self._rest and len(self._rest) <= LINE_BYTES_MAX and (read := os.read(INPUT, _READ_BYTES)):
+            self._rest += read
+        line, _newline, self._rest = self._rest.partition(b"\n")
+        return line
 
     def watch(self, order: Callable[[bytes], None], stop: Callable[[], None]) -> None:
         """Start a thread that calls `order` with each line from the parent, and `stop` at the end of the input.
@@ -77,11 +86,13 @@ class Steering:
                 return
 
     def _watch(self, order: Callable[[bytes], None], stop: Callable[[], None]) -> None:
-        rest = b""
-        while (read := os.read(INPUT, _READ_BYTES)) and len(rest) <= LINE_BYTES_MAX:
-            *lines, rest = (rest + read).split(b"\n")
+        while True:
+            *lines, self._rest = self._rest.split(b"\n")
             for line in lines:
                 order(line)
+            if len(self._rest) > LINE_BYTES_MAX or not (read := os.read(INPUT, _READ_BYTES)):
+                break
+            self._rest += read
         stop()
         threading.Event().wait(STOP_SECONDS)
         os._exit(STUCK)

@@ -1,159 +1,272 @@
-"""A cluster in one process: each role is a thread (architecture.md §5)."""
+"""A whole cluster on one computer: its data folder, its control endpoint, and the parts that run its roles.
+
+`Cluster` only connects these parts (architecture.md §5). Whatever changes while it runs, a part returns a new
+description, and `_switch_to` gives it to the supervisor, in the control thread.
+"""
 
 from __future__ import annotations
 
+import contextlib
+import tempfile
+import time
 from collections.abc import Callable
 from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple, Protocol
 
+import msgspec
+from msgspec.structs import replace
+
+from coreto.faults.fault import Request
+from coreto.faults.roles import Restart
+from coreto.journal.sink import Ring, Sink, nowhere
 from coreto.launcher import addresses as ports
-from coreto.launcher.base import BaseCluster, Plan, StartError, not_ready
-from coreto.launcher.collector import collect_ended_roles
-from coreto.net.open_file_limit import files_max, is_reserved
-from coreto.net.worker import START_SECONDS, Worker
-from coreto.roles.broker import BrokerRole
-from coreto.roles.proxy import make_proxy
-from coreto.roles.reference import ReferenceRole
-from coreto.roles.role import HaltError, Shared
-from coreto.roles.server import ServerAddresses, ServerRole
-from coreto.roles.view import ViewRole
-from coreto.store.server import Birth
-from coreto.texts import Catalogue, ExplainedError, _
-from coreto.wire.dialect import Dialect
+from coreto.launcher.cluster_events import ClusterEvents
+from coreto.launcher.cluster_roles import endpoints, peer_port
+from coreto.launcher.control import ControlWorker
+from coreto.launcher.description import ClusterDescription
+from coreto.launcher.folder import DataFolder
+from coreto.launcher.nats import LogStream
+from coreto.launcher.notices import awaiting
+from coreto.launcher.other_machines import OtherMachines
+from coreto.launcher.own_network import OwnNetwork
+from coreto.launcher.own_servers import prepare_servers
+from coreto.launcher.process_runner import ProcessRunner
+from coreto.launcher.readiness import AWAITED_SECONDS, wait_until_ready
+from coreto.launcher.requests import Endpoints, Events, Info, InForce, Open, RefusalError, Room, ShowPage
+from coreto.launcher.runner import StartError
+from coreto.launcher.supervisor import Supervisor
+from coreto.launcher.thread_runner import ThreadRunner
+from coreto.net.malloc_tuning import TRIM_SECONDS, give_memory_back
+from coreto.net.sockets import end_context, make_context
+from coreto.texts import ExplainedError
 
-__all__ = ["Cluster", "Plan", "StartError"]
-
-FILES_USUAL, FILES_EACH = 80, 13
-"""Open files that a cluster in one process needs: `FILES_USUAL`, and `FILES_EACH` for each server."""
+__all__ = ["Cluster", "Outputs", "StartError"]
 
 
-class Cluster(BaseCluster):
-    """Runs the roles as threads of this process, with a shared ZeroMQ context."""
+class Page(Protocol):
+    """The page of a cluster."""
 
-    def __init__(self, plan: Plan) -> None:
-        self._roles: dict[str, Worker] = {}
-        super().__init__(plan, self._roles)
-        self._makers: dict[str, Callable[[], Worker]] = {}
+    address: str
+    """With the owner's key; empty until the page is open."""
 
-    def _prepare_roles(self) -> None:
-        self._shared = Shared(self._context, Catalogue(self._plan.language), self._sink, self._plan.settings)
-        servers = {birth.name: self._server_maker(birth) for birth in self._births}
-        self._makers = servers if self.successor else self._plan_roles() | servers
-        for name in self._roles.keys() - self._makers.keys():
-            del self._roles[name]
+    def offer(self, *, share: bool) -> dict[str, Any]:
+        """Open the page in the browser or, with `share`, make it available to phones. Return its addresses, or raise
+        `RefusalError`."""
 
-    def _start_roles(self) -> None:
-        _check_files(len(self._births))
-        for name in self._makers:
-            self._begin(name)
-        servers = {birth.name for birth in self._births}
-        for name, role in list(self._roles.items()):
-            try:
-                role.wait_ready()
-            except HaltError as error:
-                if name not in servers:
-                    raise StartError(_halted(name, error)) from None
-                self._leave_down(name)  # the other servers may be a majority
 
-    def _stop_roles(self) -> bool:
-        have_ended = True
-        for role in reversed(self._roles.values()):
-            role.stop()
-            have_ended &= role.join()
-        return have_ended
+class Outputs(NamedTuple):
+    """Where a cluster shows itself."""
 
-    def _plan_roles(self) -> dict[str, Callable[[], Worker]]:
-        bind = self._plan.addresses.bind
-        references = bind("reference", ports.REFERENCE, ports.REFERENCE_OTHER)
-        fronts, backs = bind("broker", ports.BROKER), bind("backend", ports.BACKEND)
-        foreign = bind("foreign", ports.FOREIGN_BACKEND) if self._plan.with_foreign else ()
-        roles: dict[str, Callable[[], Worker]] = {
-            "reference": lambda: ReferenceRole(
-                self._shared, references, self.folder.reference, key=self.key, cluster=self._cluster
-            ),
-            "proxy": lambda: make_proxy(
-                self._context, bind("xsub", ports.XSUB), bind("xpub", self.xpub), self.key, self._sink
-            ),
-            "broker": lambda: BrokerRole(
-                self._shared,
-                fronts,
-                backs,
-                key=self.key,
-                owner=self._plan.owner,
-                foreign_backends=foreign,
-                cluster=self._cluster,
-            ),
-        }
-        return roles | {name: self._view_maker(name, *how) for name, how in self.views().items()}
+    say: Callable[[str], None]
+    """Shows a sentence to the user."""
+    sink: Sink = nowhere
+    page: Page | None = None
+    watch: Callable[[Sink, Ring, Path], Sink] = lambda sink, ring, folder: sink
+    """Puts a checker before `sink`. It may save the latest events in the data folder."""
 
-    def _view_maker(self, name: str, dialect: Dialect, port: int) -> Callable[[], Worker]:
-        binds, proxy = self._plan.addresses.bind(name, port), self._plan.addresses.near("xpub", self.xpub)
-        return lambda: ViewRole(self._context, name, dialect, binds, proxy, self._sink)
 
-    def _server_maker(self, birth: Birth) -> Callable[[], Worker]:
-        near = self._role_address
-        place = ports.FIRST_SERVER + birth.rank
-        addresses = ServerAddresses(
-            bind=self._plan.addresses.bind(f"peer/{birth.name}", place),
-            advertise=self._far_server(birth),
-            reference=near("reference", ports.REFERENCE),
-            broker=near("backend", ports.BACKEND),
-            proxy=near("xsub", ports.XSUB),
-            proxy_sub=near("xpub", self.xpub),
-            peers=self._peers(),
-            key=self.key,
-            owner=self._plan.owner if self._is_teachers else None,
-            stream=self._stream.urls,
+class Cluster:
+    """Call `take_folder`, `start` and `stop`, in this order. Call `stop` even if one of the others has failed."""
+
+    def __init__(self, description: ClusterDescription, outputs: Outputs) -> None:
+        self._temporary = tempfile.TemporaryDirectory(prefix="coreto-") if description.data is None else None
+        self.folder = DataFolder(description.data or Path(self._temporary.name if self._temporary else ""))
+        self.context = make_context()
+        self.ring = Ring()
+        """The latest events."""
+        self._page = outputs.page
+        self._events = ClusterEvents(self.ring, outputs.watch(outputs.sink, self.ring, self.folder.path), outputs.say)
+        self._control = ControlWorker(
+            self.context,
+            self.folder.control,
+            self._handle,
+            self._on_tick,
+            partial(self._events.files_scarce, "control"),
         )
-        return lambda: ServerRole(birth.name, self._shared, addresses, self.folder.server(birth.name))
+        self._stream = LogStream(self.folder.stream, description.addresses, self._marked, outputs.say)
+        self._supervisor = Supervisor(
+            replace(description, data=self.folder.path),
+            ProcessRunner if description.processes else partial(ThreadRunner, self.context),
+            self._events,
+            self._stream.servers,
+            self._role_ended,
+        )
+        self._others = OtherMachines(self.context, self._supervisor, self._events, self._control.submit)
+        self._network = OwnNetwork(description.addresses, self.folder.path, self._events.note)
+        self._elsewhere: tuple[str, ...] = ()
+        """The voters that were not in this folder at the start."""
+        self._next_trim = time.monotonic() + TRIM_SECONDS
 
-    def _begin(self, name: str) -> None:
-        role = self._makers[name]()
-        role.detailed = self._plan.detailed
-        role.on_mark = partial(self._injector.marked, name)
-        role.on_files_scarce = partial(self._files_scarce, name)
-        role.on_end = lambda ended: self._control.report_change(ended.name)
-        has_ended = name in self._roles
-        self._roles[name] = role
-        if has_ended:
-            collect_ended_roles()
-        role.begin()
+    # Starting, changing and stopping.
 
-    def _wait_ready(self, name: str) -> None:
+    def take_folder(self) -> bool:
+        """Lock the data folder; return False if a running cluster uses it."""
+        return self.folder.take()
+
+    def start(self, *, waits_for_lab: bool = True) -> None:
+        """Start every role, and wait until users can log in. Without `waits_for_lab`, do not wait for voters on other
+        machines."""
+        description = self._others.prepare(self._read_folder(self.description))
+        self._supervisor.start(description)
+        self._follow(description)
+        self._control.start()  # from here on, only that thread changes anything
+        is_awaiting = bool(self._elsewhere) and not self._events.ready.wait(AWAITED_SECONDS)
+        if is_awaiting and self._awaited():
+            self._events.say(awaiting(self._awaited()))
+        if waits_for_lab or not is_awaiting:
+            wait_until_ready(self._events, self._supervisor, self._awaited)
+        self._control.announce()
+
+    def change(self, step: Callable[[ClusterDescription], ClusterDescription]) -> None:
+        """Soon, make the cluster match the description that `step` returns for the current one. May be called from any
+        thread."""
+        self._control.submit(lambda: self._switch_or_say(step(self.description)))
+
+    def record_messages(self) -> None:
+        """From now on, let the roles record their messages too."""
+        self.change(lambda description: replace(description, detailed=True))
+
+    def stop(self) -> None:
+        """Stop every role and release the data folder."""
+        self._control.stop()  # first, so that it restarts no role
+        self._control.join()
+        self._others.stop()
+        have_ended = self._supervisor.stop()
+        self._stream.close()
+        self._control.join()  # it may have waited for a role that is stopped now
+        self._others.close()
+        end_context(self.context)
+        if not have_ended:
+            return  # a role still writes to the folder, so keep the lock until this process exits
+        self.folder.release()
+        if self._temporary is not None:
+            self._temporary.cleanup()
+
+    def _read_folder(self, wanted: ClusterDescription) -> ClusterDescription:
+        """Return the description with the servers and the stream of the data folder."""
+        births, self._elsewhere = prepare_servers(self.folder, wanted, self._events.say)
+        wanted = replace(wanted, births=births)
+        if wanted.addresses.is_open:
+            wanted = replace(wanted, addresses=replace(wanted.addresses, preferred=wanted.addresses.advertised_host))
+        if wanted.log or self.folder.stream.exists():
+            read = list(self.folder.bookmarks().values()) if self.folder.has_run() else []
+            self._stream.open_for(wanted.cluster_id, wanted.log, read)
+        return replace(wanted, stream=self._stream.urls)
+
+    def _switch_to(self, wanted: ClusterDescription) -> None:
+        """Make everything match a description. If that fails, go back to the former one and raise `RefusalError`."""
+        former = self.description
+        if wanted == former:
+            return
         try:
-            self._roles[name].wait_ready()
-        except TimeoutError:
-            raise StartError(not_ready(name, START_SECONDS)) from None
+            self._apply(wanted)
+        except ExplainedError as error:
+            with contextlib.suppress(ExplainedError):  # the former address may be gone
+                self._apply(former)
+            raise RefusalError("not_opened", reason=str(error)) from None
 
-    def _has_ended(self, name: str) -> bool:
-        role = self._roles[name]
-        if role.failure is None:
-            return False
-        role.join()
-        return True
+    def _switch_or_say(self, wanted: ClusterDescription) -> None:
+        try:
+            self._switch_to(wanted)
+        except RefusalError as refusal:
+            self._events.say(str(refusal.fields["reason"]))
 
-    def _why_not_restarted(self, name: str) -> str:
-        reason = self._roles[name].failure
-        return _halted(name, reason) if isinstance(reason, HaltError) else ""
+    def _apply(self, wanted: ClusterDescription) -> None:
+        description = self._others.prepare(wanted)
+        self._supervisor.apply(description)
+        self._follow(description)
 
-    def _how_ended(self, name: str) -> str:
-        failure = self._roles[name].failure
-        return str(failure) if isinstance(failure, ExplainedError) else repr(failure)
+    def _follow(self, description: ClusterDescription) -> None:
+        self._others.follow(description)
+        self._network.follow(description.addresses)
 
+    # What the cluster is like now. Any thread may ask.
 
-def _check_files(servers: int) -> None:
-    """Raise `StartError` if the limit on open files is too low for this cluster."""
-    # ZeroMQ aborts the process when it reaches the limit.
-    needed, most = FILES_USUAL + FILES_EACH * servers + servers**2, files_max()
-    if is_reserved(needed):
-        raise StartError(
-            _(
-                "This system lets the program open only {limit} files, too few for {count} servers: run "
-                "`ulimit -n 4096` first, or start fewer servers with --servers.",
-                limit=most,
-                count=servers,
-            )
-        )
+    @property
+    def description(self) -> ClusterDescription:
+        return self._supervisor.description
 
+    @property
+    def broker(self) -> str:
+        """The broker's address for clients on this computer, like `proxy` and `reference`."""
+        return self.endpoints().broker
 
-def _halted(name: str, reason: HaltError) -> str:
-    return _("{name} stopped for good: {reason}. Its files were left unchanged.", name=name, reason=reason)
+    @property
+    def proxy(self) -> str:
+        return self.endpoints().proxy
+
+    @property
+    def reference(self) -> str:
+        return self.endpoints().reference
+
+    def endpoints(self) -> Endpoints:
+        return endpoints(self.description)
+
+    def room(self) -> Room:
+        places = self.description.addresses
+        return Room(places.is_open, self._network.host, places.base_port, self._awaited())
+
+    def info(self) -> dict[str, Any]:
+        """Return the addresses of this cluster, and the id of each role that is a process."""
+        cluster = self.description
+        address = cluster.addresses.advertised
+        nats = {name: server.pid for name, server in self._stream.servers.items()}
+        return {
+            "ready": self._events.ready.is_set(),
+            "broker": address("broker", ports.BROKER),
+            "proxy": address("xpub", cluster.xpub),
+            "reference": address("reference", ports.REFERENCE),
+            "servers": [
+                {"name": birth.name, "rank": birth.rank, "address": address(*peer_port(birth))}
+                for birth in cluster.births
+            ],
+            "data": str(self.folder.path),
+            **({"near": msgspec.to_builtins(endpoints(cluster))} if cluster.lab else {}),
+            **({"page": self._page.address} if self._page and self._page.address else {}),
+            **({"processes": self._supervisor.runner.process_ids() | nats} if cluster.processes else {}),
+        }
+
+    def _awaited(self) -> tuple[str, ...]:
+        if self._events.ready.is_set() or self.description.seeds:
+            return ()
+        return tuple(name for name in self._elsewhere if name not in self._supervisor.joined)
+
+    # Reports from the threads of the roles.
+
+    def _marked(self, name: str, number: int) -> None:
+        self._supervisor.marked(name, number)
+
+    def _role_ended(self, name: str) -> None:
+        self._control.submit(partial(self._supervisor.role_ended, name))
+
+    # The control thread.
+
+    def _on_tick(self, now: float) -> None:
+        if now >= self._next_trim:
+            self._next_trim = now + TRIM_SECONDS
+            give_memory_back()
+        self._switch_or_say(self._others.look(self._network.look(self.description, now)))
+
+    def _handle(self, request: Request) -> dict[str, Any]:
+        match request:
+            case Info():
+                return self.info()
+            case Events():
+                return self._others.answer(request)
+            case InForce():
+                warnings = (*self._events.troubles.in_force(), *self._network.warnings)
+                return {**self._supervisor.injector.handle(request), "warnings": msgspec.to_builtins(warnings)}
+            case Open():
+                self._switch_to(self._network.choose(self.description, request))
+                if request.terminals:
+                    self._switch_to(self._network.open(self.description, self._supervisor.joined))
+                return dict(msgspec.to_builtins(self.room()))
+            case ShowPage(share=share):
+                if self._page is None or not self._page.address:
+                    raise RefusalError("no_page")
+                return self._page.offer(share=share)
+            case Restart(name=name, blank_disk=True) if name in self._supervisor.joined:
+                raise RefusalError("disk_elsewhere", name=name)
+            case _:
+                return self._supervisor.injector.handle(request)

@@ -11,6 +11,7 @@ import hmac
 import json
 import os
 import secrets
+from collections import deque
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -27,7 +28,7 @@ from coreto.store.files import write_whole
 from coreto.wire.codec import MALFORMED, typed_decoder
 
 DRAIN_MAX = 64
-_CHANGED = b"changed "
+_WAKE = b"wake"
 
 
 class _Signed(msgspec.Struct):
@@ -35,31 +36,33 @@ class _Signed(msgspec.Struct):
 
 
 class ControlWorker(Worker):
-    """Answers requests to the control endpoint, and supervises the roles in the same thread."""
+    """Answers requests to the control endpoint, and runs the supervisor's jobs in the same thread."""
 
     def __init__(
         self,
         context: Context,
         file: Path,
         handle: Callable[[Request], dict[str, Any]],
-        role_changed: Callable[[str], None],
         on_tick: Callable[[float], None] = lambda now: None,
+        on_files_scarce: Callable[[], None] = lambda: None,
     ) -> None:
         """`on_tick` is called at least once a second, with the monotonic time in seconds."""
         super().__init__("control", context)
         self._file = file
         self._handle = handle
-        self._role_changed = role_changed
+        self._jobs: deque[Callable[[], None]] = deque()
+        self.on_files_scarce = on_files_scarce
         self._on_tick = on_tick
         self._token = secrets.token_hex(16)
         self._address = ""
 
-    def report_change(self, name: str) -> None:
-        """Report that a role has stopped, or that a server has joined or left. May be called from any thread."""
-        self.tell(_CHANGED + name.encode())
+    def submit(self, job: Callable[[], None]) -> None:
+        """Run a job in this thread, even if it has not begun yet. May be called from any thread."""
+        self._jobs.append(job)
+        self.tell(_WAKE)
 
-    def on_message(self, message: bytes) -> None:
-        self._role_changed(message.removeprefix(_CHANGED).decode())
+    def deadline(self, now: float) -> float:
+        return now if self._jobs else super().deadline(now)
 
     def open(self) -> None:
         """Bind to a port that the system chooses."""
@@ -74,7 +77,9 @@ class ControlWorker(Worker):
         write_whole(self._file, content.encode())
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        """Call `on_tick`, and answer the requests that contain the token."""
+        """Run the jobs, call `on_tick`, and answer the requests that contain the token."""
+        while self._jobs and not self._stopping.is_set():
+            self._jobs.popleft()()
         self._on_tick(now)
         for frames in self.receive(self._socket, DRAIN_MAX):
             try:

@@ -131,7 +131,7 @@ class FaultInjector:
     def _wait_for_roles(self) -> None:
         """Wait until all commands to running roles have been carried out."""
         number = next(self._numbers)
-        awake = [name for name in self._roles if self._state(name) == "running"]
+        awake = [name for name in self._roles if self.state(name) == "running"]
         for name in awake:
             self._roles[name].tell(role_commands.write_order(role_commands.Mark(number)))
 
@@ -141,12 +141,12 @@ class FaultInjector:
         with self._marks_changed:
             self._marks_changed.wait_for(is_settled, FOLLOWED_SECONDS)
 
-    # Called by the cluster.
+    # Called by the supervisor.
 
     def judge_end(self, name: str) -> Literal["killed", "cut", "given up", "crashed"]:
         """Return why a role stopped, and update its state. The reason `cut` means that an injected fault stopped the
         role."""
-        old, is_cut = self._state(name), any(fault.harms == "life" for fault in self._faults_of(name))
+        old, is_cut = self.state(name), any(fault.harms == "life" for fault in self._faults_of(name))
         self._set_state(name, "killed" if old == "killed" or is_cut else "down")
         if old == "killed":
             return "killed"
@@ -161,6 +161,12 @@ class FaultInjector:
             self._roles[name].tell(role_commands.write_order(self._put_faults()))
         for fault in self._faults_of(name):
             self._roles[name].tell(role_commands.write_order(fault))
+
+    def forget(self, name: str) -> None:
+        """Drop the state and the faults of a role that the cluster does not have any more."""
+        self._states.pop(name, None)
+        self._faults.pop(name, None)
+        self._put({key: fault for key, fault in self._links.items() if name not in (fault.source, fault.target)})
 
     def _set_state(self, name: str, state: State) -> None:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
@@ -269,7 +275,7 @@ class FaultInjector:
         line = role_commands.write_order(self._put_faults())
         for name, role in self._roles.items():
             # `resume` applies the faults to a paused role.
-            if self._state(name) != "paused":
+            if self.state(name) != "paused":
                 role.tell(line)
 
     def _put_faults(self) -> role_commands.PutFaults:
@@ -302,10 +308,10 @@ class FaultInjector:
     # State.
 
     def _in_force(self) -> FaultsInForce:
-        roles = [RoleState(name, self._state(name), tuple(self._faults_of(name))) for name in self._roles]
+        roles = [RoleState(name, self.state(name), tuple(self._faults_of(name))) for name in self._roles]
         return FaultsInForce(tuple(roles), tuple(self._links.values()))
 
-    def _state(self, name: str) -> State:
+    def state(self, name: str) -> State:
         return self._states.get(name, "running")
 
     def _faults_of(self, name: str) -> list[AnyRoleFault]:

@@ -47,7 +47,7 @@ PAUSE_FACTOR = 3.0
 DRAIN_MAX = 64
 
 
-class Supervisor(Protocol):
+class Listener(Protocol):
     """Receives the reports of joined servers; all methods may be called from any thread."""
 
     def hear(self, event: Event) -> None:
@@ -131,7 +131,7 @@ class JoinedServers(Worker):
         key: ClusterKey | None,
         owner: OwnerSecret | None,
         taken: Collection[str],
-        supervisor: Supervisor,
+        listener: Listener,
     ) -> None:
         """`taken`: names that a joined server cannot have."""
         super().__init__("journal", context)
@@ -139,7 +139,7 @@ class JoinedServers(Worker):
         self._key = key
         self._owner = None if key else owner
         self._taken = taken
-        self._supervisor = supervisor
+        self._listener = listener
         self._contacts: dict[str, _Contact] = {}
         self._numbers: OrderedDict[str, int] = OrderedDict()
         """The number of the latest report of each run. A server may repeat a report much later."""
@@ -211,7 +211,7 @@ class JoinedServers(Worker):
                 self._on_line(contact.server, bytes(line))
             if contact.server.is_alive() != report.is_running:
                 contact.server.set_running(is_running=report.is_running)
-                self._supervisor.changed(report.name)
+                self._listener.changed(report.name)
         if report.ends:
             self._forget(report.name)
 
@@ -230,15 +230,15 @@ class JoinedServers(Worker):
     def _on_line(self, server: JoinedServer, raw: bytes) -> None:
         match read_line(raw):
             case Event(lane=lane) as event if lane == server.name:
-                self._supervisor.hear(event)
+                self._listener.hear(event)
             case ChildMarked(number):
-                self._supervisor.marked(server.name, number)
+                self._listener.marked(server.name, number)
             case _:
                 return
 
     def _forget(self, name: str) -> None:
         self._contacts.pop(name).server.set_running(is_running=False)
-        self._supervisor.changed(name)
+        self._listener.changed(name)
 
     def _on_request(self, socket: Socket, frames: Frames, now: float) -> None:
         try:
@@ -251,7 +251,7 @@ class JoinedServers(Worker):
 
     def _answer_next(self, now: float) -> None:
         socket, route, request = self._requests.popleft()
-        send(socket, (*route, msgspec.msgpack.encode(self._supervisor.answer(request))))
+        send(socket, (*route, msgspec.msgpack.encode(self._listener.answer(request))))
         self._next_answer = now + (1 + PAUSE_FACTOR) * (time.monotonic() - now)
 
 

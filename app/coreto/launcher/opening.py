@@ -37,7 +37,7 @@ class Opening:
         if not self.arrangement.is_replaced:
             first = msgspec.structs.replace(
                 first,
-                host=addresses.far_host,
+                host=addresses.advertised_host,
                 base_port=addresses.base_port,
                 client_rate=float(client_rate),
                 teacher=self._teacher.public.decode(),

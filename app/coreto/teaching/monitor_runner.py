@@ -15,7 +15,6 @@ from coreto.views.monitor import Monitor, describe_violation
 
 if TYPE_CHECKING:
     from coreto.journal.file import Header
-    from coreto.launcher.base import BaseCluster
 
 DUMPS_MAX = 10
 """Maximum dumps of one run."""
@@ -24,19 +23,16 @@ DUMPS_MAX = 10
 class Watch:
     """A sink that passes every event on to another sink, and to the monitor."""
 
-    def __init__(self, sink: Sink, header: Header, alarm: Callable[[str], None]) -> None:
+    def __init__(self, sink: Sink, header: Header, alarm: Callable[[str], None], ring: Ring, folder: Path) -> None:
         """`header` is the first line of each journal that is written after a violation. `alarm` receives descriptions
-        of violations."""
+        of violations. After each one, the events in `ring` are written to `folder`."""
         self._sink = sink
-        self._cluster: BaseCluster | None = None
+        self._ring = ring
+        self._folder = folder
         self._header = header
         self._alarm = alarm
         self._monitor = Monitor(self._violated)
         self._numbers = itertools.count(1)
-
-    def attach(self, cluster: BaseCluster) -> None:
-        """From now on, write the latest events of `cluster` to the cluster's folder after each violation."""
-        self._cluster = cluster
 
     def record(self, event: Event) -> None:
         """Pass an event on to the other sink, and check it; may be called from any thread."""
@@ -47,10 +43,9 @@ class Watch:
         self._sink(violation)
         number = next(self._numbers)
         self._alarm(_("A rule is broken: {what}", what=describe_violation(violation)))
-        if self._cluster is not None:
-            self._cluster.ring.record(violation)
-            if number <= DUMPS_MAX:
-                self._dump(_free_name(self._cluster.folder.path), self._cluster.ring)
+        self._ring.record(violation)
+        if number <= DUMPS_MAX:
+            self._dump(_free_name(self._folder), self._ring)
 
     def _dump(self, path: Path, ring: Ring) -> None:
         try:

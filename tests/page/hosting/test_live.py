@@ -17,9 +17,9 @@ from msgspec.structs import replace
 
 from coreto.client.errors import RefusedError
 from coreto.launcher.addresses import PAGE
-from coreto.launcher.base import RESTARTS_MAX
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.requests import ShowPage
+from coreto.launcher.restarts import RESTARTS_MAX
 from coreto.net.own_address import INTERNET, is_loopback, own_host
 from coreto.page.hosting.live_page import LivePage
 from tests.support.pages import ShownCluster, headers_of
@@ -63,7 +63,7 @@ class Shown(NamedTuple):
 def shown():
     page = LivePage()
     troubles: list[str] = []
-    wanted = replace(plan(), sink=page.record)
+    wanted = replace(plan(), sink=page.record, page=page)
     try:
         with running(wanted) as cluster:
             address = page.open(cluster, wanted.addresses, None, troubles.append)
@@ -73,22 +73,16 @@ def shown():
         page.close()
 
 
-@pytest.fixture(scope="module")
-def bare():
-    with running(plan(servers=1)) as cluster:
-        yield cluster
-
-
-def test_cluster_without_a_page_explains_how_to_get_one(bare):
-    with pytest.raises(RefusedError, match="coreto up"):
+def test_cluster_without_a_page_explains_how_to_get_one():
+    with running(plan(servers=1)) as bare, pytest.raises(RefusedError, match="coreto up"):
         ControlClient(bare.folder.control).ask(ShowPage())
 
 
-def test_page_that_crashes_again_and_again_is_closed(bare, monkeypatch):
+def test_page_that_crashes_again_and_again_is_closed(monkeypatch):
     monkeypatch.setattr("coreto.launcher.spawn.program", lambda: [sys.executable, "-c", "raise SystemExit(3)"])
     page, troubles = LivePage(), list[str]()
-    address = page.open(bare, plan().addresses, None, troubles.append)
-    try:
+    with running(replace(plan(servers=1), page=page)) as bare, closing(page):
+        address = page.open(bare, plan().addresses, None, troubles.append)
         place = urlsplit(address)
         with socket.create_connection((place.hostname, place.port)):
             wait_until(lambda: len(troubles) == 1 + RESTARTS_MAX, "the last attempt")
@@ -96,8 +90,6 @@ def test_page_that_crashes_again_and_again_is_closed(bare, monkeypatch):
         assert "stays closed" in troubles[-1]
         with pytest.raises(RefusedError, match="stays closed"):
             ControlClient(bare.folder.control).ask(ShowPage())
-    finally:
-        page.close()
 
 
 def test_prompt_can_request_the_address_of_the_page(shown, monkeypatch):

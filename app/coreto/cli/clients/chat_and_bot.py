@@ -63,7 +63,7 @@ def run_chat(options: argparse.Namespace) -> int:
         is_reference_guessed=bool(options.broker) != bool(options.reference),
         directory=options.directory,
     )
-    folder, journal = _own_folder(), journal_there(options)
+    folder, journal = _own_folder(), journal_there(options, options.reference)
     return run_prompt(
         chat,
         stdin=sys.stdin,

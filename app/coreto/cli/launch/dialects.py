@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 
+from coreto.cli.launch.options import CommonOptions
 from coreto.cli.printing import fail, show
 from coreto.cli.statuses import DONE, USAGE
 from coreto.launcher.dialects import about, dialect_names, dialect_text, find_dialect, join_dialects
@@ -13,18 +14,9 @@ from coreto.texts import _, choose_language
 from coreto.wire.dialect import Dialect, read_dialect
 
 
-def chosen_dialect(options: argparse.Namespace) -> Dialect | None:
+def chosen_dialect(options: CommonOptions) -> Dialect | None:
     """Return the dialect that the flags select, or None if they select the unchanged protocol."""
-    return join_dialects(_names(options), getattr(options, "publications", None))
-
-
-def dialect_flags(options: argparse.Namespace) -> tuple[str, ...]:
-    """Return the flags that select the same dialect in another process."""
-    return tuple(word for name in _names(options) for word in ("--dialect", name))
-
-
-def _names(options: argparse.Namespace) -> list[str]:
-    return [*(options.dialect or ()), *(["wide"] if options.wide else [])]
+    return join_dialects([*(options.dialect or ()), *(["wide"] if options.wide else [])], options.publications)
 
 
 def run_dialects(options: argparse.Namespace) -> int:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import argparse
 import sys
 from datetime import datetime
 
 import msgspec
 
+from coreto.cli.launch.options import UpOptions
 from coreto.cli.printing import say
 from coreto.journal.event import Event
 from coreto.journal.events import (
@@ -28,7 +28,7 @@ from coreto.views.event_descriptions import say as sentence_for
 TOLD = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
 
 
-def event_log(options: argparse.Namespace) -> Sink:
+def event_log(options: UpOptions) -> Sink:
     """Return the function that prints the events of `coreto up`: as JSON with --events-json, else as sentences.
 
     If `coreto up` opens a prompt, no sentences are printed.

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 from contextlib import suppress
 
+from msgspec.structs import replace
+
+from coreto.cli.launch.options import UpOptions
 from coreto.cli.launch.role_options import cluster_folder
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
+from coreto.launcher.description import EVERYWHERE
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import KEY_FILE, TEACHER_KEY_FILE, read_key
 from coreto.launcher.lab_state import read_lab_state
@@ -19,15 +22,9 @@ from coreto.net.sockets import end_context, make_context
 from coreto.store.database import StoreError
 from coreto.texts import _
 
-EVERYWHERE = "0.0.0.0"
 
-
-def with_lab(given: argparse.Namespace) -> argparse.Namespace:
-    """Return a copy of the options, in which the folder's memory replaces the defaults.
-
-    The copy also has `is_lab`, `preferred` (see `Addresses`) and `seeds` (see `Plan`).
-    """
-    options = argparse.Namespace(**vars(given), is_lab=False, preferred="", seeds=())
+def with_lab(options: UpOptions) -> UpOptions:
+    """Return the options, in which the folder's memory replaces the defaults."""
     folder = DataFolder(cluster_folder(options.data))
     if options.take_over and options.ephemeral:
         raise CommandError(_("A first machine needs a data folder: leave out --ephemeral."), USAGE)
@@ -35,9 +32,9 @@ def with_lab(given: argparse.Namespace) -> argparse.Namespace:
     if (options.take_over or was_open) and folder.take():
         try:
             if options.take_over:
-                _take_over(options, folder)
+                options = replace(options, seeds=_take_over(options, options.take_over, folder))
             with suppress(StoreError):  # the start reports it
-                _recall(options, folder)
+                options = _recall(options, folder)
         finally:
             folder.release()
     elif options.take_over:
@@ -45,25 +42,27 @@ def with_lab(given: argparse.Namespace) -> argparse.Namespace:
     return options
 
 
-def _recall(options: argparse.Namespace, folder: DataFolder) -> None:
+def _recall(options: UpOptions, folder: DataFolder) -> UpOptions:
     """Loopback stays the default, unless the cluster cannot work without other machines."""
     births = folder.births()
     if not births:
-        return
+        return options
     arrangement = read_lab_state(folder.path, births[0].cluster)
     has_far_voters = any(is_open(voter.address) for voter in folder.voters_elsewhere(births))
-    options.is_lab = has_far_voters or bool(options.take_over) or (arrangement is not None and arrangement.has_joined)
-    remembered: dict[str, object] = {"servers": len(births)} if options.is_lab or arrangement else {}
-    if options.is_lab:
+    is_lab = has_far_voters or bool(options.take_over) or (arrangement is not None and arrangement.has_joined)
+    remembered: dict[str, object] = {"servers": len(births)} if is_lab or arrangement else {}
+    if is_lab:
         listened = arrangement.listen if arrangement and arrangement.listen else EVERYWHERE
         remembered["listen"] = listened if has_address(listened) else room_host()
-    if options.is_lab and arrangement is not None:
+    if is_lab and arrangement is not None:
         first = arrangement.first
         remembered |= {"preferred": first.host, "base_port": first.base_port, "client_rate": first.client_rate}
-    vars(options).update({name: value for name, value in remembered.items() if name not in options.chosen})
+    unchosen = {name: value for name, value in remembered.items() if name not in options.chosen}
+    return replace(options, is_lab=is_lab, **unchosen)
 
 
-def _take_over(options: argparse.Namespace, folder: DataFolder) -> None:
+def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, ...]:
+    """Prepare the folder, and return the addresses of the lab's live servers."""
     key = options.lab_key or read_key(folder.path)
     teacher = options.teacher or read_key(folder.path, TEACHER_KEY_FILE)
     if key is None:
@@ -74,10 +73,9 @@ def _take_over(options: argparse.Namespace, folder: DataFolder) -> None:
         raise CommandError(message, USAGE)
     context = make_context()
     try:
-        live = take_over(context, folder, options.take_over, options.base_port, key, teacher)
+        live = take_over(context, folder, host, options.base_port, key, teacher)
     finally:
         end_context(context)
-    options.seeds = tuple(server.address for server in live)
     names = ", ".join(server.name for server in live)
     if teacher is not None:
         say(_("This is the first machine of the lab now. These servers are told to follow it: {names}.", names=names))
@@ -89,3 +87,4 @@ def _take_over(options: argparse.Namespace, folder: DataFolder) -> None:
                 host=options.listen if options.listen not in (LOOPBACK, EVERYWHERE) else room_host(),
             )
         )
+    return tuple(server.address for server in live)

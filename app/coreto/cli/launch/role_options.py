@@ -5,9 +5,11 @@ from __future__ import annotations
 import argparse
 import hashlib
 import json
+import os
 from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
+from typing import TYPE_CHECKING, Protocol
 
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
@@ -28,43 +30,55 @@ from coreto.net.security import PEER_PORT_STEP, PORT_MAX, ClusterKey, is_network
 from coreto.store.files import make_folder
 from coreto.texts import _
 
+if TYPE_CHECKING:
+    from coreto.cli.launch.options import CommonOptions, RoleOptions
+
 FOLDER_DIGITS = 16
 """Digits of the hash in the name of a server's folder."""
 
 
-def there(options: argparse.Namespace, given: str | None, port: int) -> str:
+class Where(Protocol):
+    """The options of any command that has --host and --base-port."""
+
+    @property
+    def host(self) -> str: ...
+    @property
+    def base_port(self) -> int: ...
+
+
+def there(options: Where, given: str | None, port: int) -> str:
     """Return the address of another role: the address given with the role's flag, else the role's default port on the
     host given with --host."""
-    return given or f"tcp://{options.host}:{_base_port(options) + port}"
+    return given or f"tcp://{options.host}:{options.base_port + port}"
 
 
-def journal_there(options: argparse.Namespace) -> str:
+def journal_there(options: Where, reference: str | None) -> str:
     """Return the address of the journal that `coreto up` serves, or an empty string if the cluster does not use the
-    default ports."""
-    return "" if options.reference else there(options, None, ports.JOURNAL)
+    default ports, so that the user has given the address of its `reference`."""
+    return "" if reference else there(options, None, ports.JOURNAL)
 
 
-def here(options: argparse.Namespace, given: Sequence[str] | None, *places: int) -> list[str]:
+def here(options: RoleOptions, given: Sequence[str] | None, *places: int) -> tuple[str, ...]:
     """Return the addresses that a role binds to: those given with the role's flag, else the role's default ports on the
     host given with --listen, or on loopback."""
     host = options.listen or LOOPBACK
-    return list(given or (f"tcp://{host}:{_base_port(options) + port}" for port in places))
+    return tuple(given or (f"tcp://{host}:{options.base_port + port}" for port in places))
 
 
-def server_port(options: argparse.Namespace, rank: int, host: str, claims: ExitStack | None = None) -> str:
+def server_port(options: RoleOptions, rank: int, host: str, claims: ExitStack | None = None) -> str:
     """Return the port for a server that binds to `host`, or `*` if the system should choose one.
 
     `rank` is 0 for a server that joins an existing cluster. With `claims`, its port is reserved.
     """
     if rank:
-        return str(_base_port(options) + ports.FIRST_SERVER + rank)
-    usual = [] if is_loopback(host) else [_base_port(options) + offset for offset in ports.JOINED]
+        return str(options.base_port + ports.FIRST_SERVER + rank)
+    usual = [] if is_loopback(host) else [options.base_port + offset for offset in ports.JOINED]
     pairs = [(port, port + PEER_PORT_STEP) for port in usual if port + PEER_PORT_STEP <= PORT_MAX]
     free = (port for port, inner in pairs if ports.is_free(host, port) and ports.is_free(host, inner))
     return str(next((port for port in free if claims is None or ports.claim(port, claims)), "*"))
 
 
-def known_host(options: argparse.Namespace, bound: str, towards: str) -> str:
+def known_host(options: RoleOptions, bound: str, towards: str) -> str:
     """Return the host at which other programs can reach a role that binds to the address `bound`.
 
     If `bound` means all interfaces, return this computer's address on the route to `towards`.
@@ -75,12 +89,12 @@ def known_host(options: argparse.Namespace, bound: str, towards: str) -> str:
     return own_host(towards) if host in EVERY_INTERFACE else host
 
 
-def known_as(options: argparse.Namespace, bound: str, towards: str) -> str:
+def known_as(options: RoleOptions, bound: str, towards: str) -> str:
     """Return the address at which other programs can reach a bound socket."""
     return f"tcp://{known_host(options, bound, towards)}:{bound.rpartition(':')[2]}"
 
 
-def listening(options: argparse.Namespace, name: str, binds: Sequence[str], towards: str = INTERNET) -> str:
+def listening(options: RoleOptions, name: str, binds: Sequence[str], towards: str = INTERNET) -> str:
     """Return a notice with the address at which a role can be reached."""
     sentence = _("{name} is listening on {addresses}.", name=name, addresses=", ".join(binds))
     open_ones = [bound for bound in binds if not is_loopback(host_of(bound))]
@@ -115,7 +129,7 @@ def unreachable(known: str, others: Sequence[str]) -> str:
     )
 
 
-def unknown_host(options: argparse.Namespace) -> str:
+def unknown_host(options: RoleOptions) -> str:
     """Return an error message if this computer cannot resolve the name given with --host, else an empty string."""
     if is_known(options.host):
         return ""
@@ -126,11 +140,12 @@ def unknown_host(options: argparse.Namespace) -> str:
     )
 
 
-def _base_port(options: argparse.Namespace) -> int:
-    return int(options.base_port)
+def reply_language(options: CommonOptions) -> str:
+    """Error messages in replies are Portuguese by default, as in the course (architecture.md §11)."""
+    return options.lang or os.environ.get("CORETO_LANG") or "pt"
 
 
-def client_rate(options: argparse.Namespace, hosts: Sequence[str]) -> float:
+def client_rate(options: CommonOptions, hosts: Sequence[str]) -> float:
     """Return the maximum requests per second from one client, or 0 for no limit.
 
     Without the flag, there is a limit only if other computers can connect.
@@ -188,17 +203,16 @@ def run_key(options: argparse.Namespace) -> int:
     return 0
 
 
-def role_key(options: argparse.Namespace, folder: Path | None = None) -> ClusterKey | None:
+def role_key(options: RoleOptions, folder: Path | None = None) -> ClusterKey | None:
     """Return the key for a role: from --join, from its parent process, or from its folder; raise `KeyFileError` if the
     key cannot be read. With --no-key there is none, and the process trusts its network from now on."""
-    if getattr(options, "no_key", False):
+    if options.no_key:
         if options.join is not None:
             raise CommandError(_("--no-key and --join exclude each other: leave out one of them."), USAGE)
         trust_network()
         return None
     if options.join is not None:
-        key: ClusterKey = options.join
-        return key
+        return options.join
     if options.key_folder:
         return read_key(Path(options.key_folder))
     return read_key(folder) if folder is not None else None

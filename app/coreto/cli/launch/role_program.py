@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 import signal
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from datetime import datetime
-from pathlib import Path
 
-from coreto.cli.launch.role_options import secret_file
+from msgspec.structs import replace
+
+from coreto.cli.launch.options import RoleOptions
+from coreto.cli.launch.role_options import journal_there, secret_file
 from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, INTERNAL
 from coreto.cli.viewing.journal_output import journal_to
@@ -22,17 +23,28 @@ from coreto.journal.sink import Sink, nowhere
 from coreto.launcher.child import ChildEnded, ChildMarked, ChildReady, Steering
 from coreto.launcher.collector import tune_collector
 from coreto.launcher.first_machine import Following
+from coreto.launcher.host_monitor import HostMonitor
 from coreto.launcher.key_file import own_secret
 from coreto.launcher.notices import notice
 from coreto.launcher.reporting import KILL, START, Reporting
+from coreto.launcher.role_builder import RoleHooks, build_role
+from coreto.launcher.role_config import ReferenceConfig, RoleConfig, ServerConfig
 from coreto.launcher.server_messages import ServerMessages
 from coreto.launcher.signals import ending
-from coreto.launcher.surroundings import Surroundings
 from coreto.net.open_file_limit import files_max
-from coreto.net.own_address import EVERY_INTERFACE, INTERNET, LOOPBACK, host_of, is_loopback, own_host
+from coreto.net.own_address import (
+    EVERY_INTERFACE,
+    INTERNET,
+    LOOPBACK,
+    has_address,
+    host_of,
+    is_loopback,
+    own_host,
+    with_host,
+)
 from coreto.net.role_commands import FirstMachine, Moved, read_order, write_order
-from coreto.net.security import PEER_PORT_STEP, ClusterKey, Gatekeeper
-from coreto.net.sockets import AddressError, Context, end_context, make_context, mark_restarted
+from coreto.net.security import PEER_PORT_STEP, Gatekeeper
+from coreto.net.sockets import AddressError, end_context, make_context, mark_restarted, was_bound
 from coreto.net.worker import STOP, KilledError, Worker
 from coreto.roles.role import HaltError
 from coreto.roles.server import ServerRole
@@ -41,64 +53,69 @@ from coreto.texts import ExplainedError, _
 SLICE_SECONDS = 1.0
 """Longest single wait, in seconds. Some systems do not deliver signals during a wait."""
 
-Maker = Callable[[Context, Sink], Worker]
 Described = Callable[[Worker], str]
 
 
-def run_role(
-    make: Maker,
-    describe: Described,
-    options: argparse.Namespace,
-    binds: Sequence[str],
-    *,
-    folder: Path | None = None,
-    moves: bool = False,
-    key: ClusterKey | None = None,
-    journal: str = "",
-    following: Following | None = None,
-) -> int:
+def run_role(config: RoleConfig, options: RoleOptions, describe: Described, following: Following | None = None) -> int:
     """Run a role until it is stopped, and return the exit status.
 
-    `describe` returns a notice with the role's address. If there is a `key`, the role's internal sockets accept only
-    connections that use it. A server that joined a running `coreto up` sends its events to the address `journal`,
-    and `following` knows where that machine is.
-
-    The program also watches the free space of `folder`. If `moves` is true and this computer's address in `binds`
-    changes, the role binds to the new address.
+    `describe` returns a notice with the role's address. A server that joined a running `coreto up` reports to it, and
+    `following` knows where that machine is.
     """
+    config = replace(config, detailed=options.detailed or options.journal is not None)
+    if options.steered:
+        return run_steered(config, options, Steering())
+    folder = config.folder if isinstance(config, ServerConfig | ReferenceConfig) else None
+    monitor = HostMonitor(options.command, folder, *_address_to_watch(config, options))
+    if following is None:
+        return _run(_OnScreen(config, describe, monitor), options)
+    return _run(_Joined(config, describe, monitor, journal_there(options, None), following), options)
+
+
+def run_steered(config: RoleConfig, options: RoleOptions, steering: Steering) -> int:
+    """Run a role for a parent process until it is stopped, and return the exit status."""
+    return _run(_Steered(config, steering), options)
+
+
+def _run(program: _Running, options: RoleOptions) -> int:
     if options.restarted:
         mark_restarted()
     with journal_to(options.journal, options.command, older_forms=options.older_forms) as sink:
-        detailed = options.detailed or options.journal is not None
-        around = Surroundings(options.command, folder, *_address_to_watch(options, binds, moves=moves))
-        made: _Running = _Steered(make, key) if options.steered else _OnScreen(make, describe, around, key)
-        if journal and following and not options.steered:
-            made = _Joined(make, describe, around, key, options.name, journal, following)
-        return made.run(sink, detailed=detailed)
+        return program.run(sink)
 
 
-def _address_to_watch(options: argparse.Namespace, binds: Sequence[str], *, moves: bool) -> tuple[str, bool]:
+def _address_to_watch(config: RoleConfig, options: RoleOptions) -> tuple[str, bool]:
     """Return which address of this computer to watch for changes, and whether the role can bind to a new address.
 
     If there is nothing to watch, return loopback.
     """
-    host = next((host_of(bound) for bound in binds if not is_loopback(host_of(bound))), LOOPBACK)
-    if options.advertise or options.steered:
+    host = next((host_of(bound) for bound in config.binds if not is_loopback(host_of(bound))), LOOPBACK)
+    if options.advertise:
         return LOOPBACK, False
-    return (own_host(INTERNET), True) if host in EVERY_INTERFACE else (host, moves)
+    return (own_host(INTERNET), True) if host in EVERY_INTERFACE else (host, isinstance(config, ServerConfig))
+
+
+def _at_current_address(config: RoleConfig) -> RoleConfig:
+    """Return the configuration for a restart of a server: this machine's address may have changed since its start."""
+    if not isinstance(config, ServerConfig):
+        return config
+    known = config.addresses.advertise
+    if not was_bound(known) or has_address(host_of(known)):
+        return config
+    address = with_host(known, own_host(host_of(known)))
+    return replace(config, addresses=replace(config.addresses, bind=[address], advertise=address))
 
 
 class _Running:
     """Runs a role until it is stopped. The subclasses decide where the role's events go."""
 
-    def __init__(self, make: Maker, key: ClusterKey | None) -> None:
-        self._make = make
-        self._key = key
+    def __init__(self, config: RoleConfig) -> None:
+        self._config = config
+        self._key = config.key
         self._over = threading.Event()
 
-    def run(self, journal: Sink, *, detailed: bool) -> int:
+    def run(self, journal: Sink) -> int:
         self._context = make_context()
-        self._detailed = detailed
         self._gatekeeper = gatekeeper = Gatekeeper(self._context, self._key) if self._key else None
         if gatekeeper:
             gatekeeper.start()
@@ -117,15 +134,16 @@ class _Running:
                 end_context(self._context)
 
     def _make_role(self) -> Worker:
-        role = self._make(self._context, self._everybody)
-        role.detailed = self._detailed
-        role.on_files_scarce = _once(lambda: self._tell_files_scarce(role))
-        role.on_end = lambda ended: self._over.set()
-        return role
+        hooks = RoleHooks(self._everybody, self._over.set, _once(self._tell_files_scarce))
+        return build_role(_at_current_address(self._config), self._context, self.with_hooks(hooks))
 
-    def _tell_files_scarce(self, role: Worker) -> None:
-        event = FilesScarce(role="cluster", name=role.name, most=files_max())
-        Recorder(role.name, self._everybody).note(event)
+    def _tell_files_scarce(self) -> None:
+        name = self._config.name
+        Recorder(name, self._everybody).note(FilesScarce(role="cluster", name=name, most=files_max()))
+
+    def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
+        """Add what the role must call besides."""
+        return hooks
 
     def sink(self) -> Sink:
         return nowhere
@@ -180,10 +198,10 @@ class _Running:
 class _OnScreen(_Running):
     """A role that the user started directly; it prints its events."""
 
-    def __init__(self, make: Maker, describe: Described, surroundings: Surroundings, key: ClusterKey | None) -> None:
-        super().__init__(make, key)
+    def __init__(self, config: RoleConfig, describe: Described, monitor: HostMonitor) -> None:
+        super().__init__(config)
         self._describe = describe
-        self._surroundings = surroundings
+        self._monitor = monitor
         self._life: ServerMessages | None = None
 
     def sink(self) -> Sink:
@@ -202,7 +220,7 @@ class _OnScreen(_Running):
         if self._life is not None and isinstance(role, ServerRole):
             for sentence in self._life.tell(role.status, time.monotonic(), has_faults=not role.faults.is_empty):
                 _say_with_time(sentence)
-        for event in self._surroundings.look(time.monotonic()):
+        for event in self._monitor.look(time.monotonic()):
             self._recorder.note(event)
             if isinstance(event, AddressChanged) and event.followed and event.host:
                 role.tell(write_order(Moved(event.former, event.host)))
@@ -216,17 +234,10 @@ class _Joined(_OnScreen):
     server."""
 
     def __init__(
-        self,
-        make: Maker,
-        describe: Described,
-        surroundings: Surroundings,
-        key: ClusterKey | None,
-        name: str,
-        journal: str,
-        following: Following,
+        self, config: RoleConfig, describe: Described, monitor: HostMonitor, journal: str, following: Following
     ) -> None:
-        super().__init__(make, describe, surroundings, key)
-        self._name = name
+        super().__init__(config, describe, monitor)
+        self._name = config.name
         self._journal = journal
         self._following = following
         self._host = following.host
@@ -314,12 +325,8 @@ class _Joined(_OnScreen):
     def _failed(self, role: Worker, error: BaseException) -> int:
         return DONE if isinstance(error, KilledError) else super()._failed(role, error)
 
-    def _make_role(self) -> Worker:
-        role = super()._make_role()
-        role.on_mark = self._reporting.marked
-        assert isinstance(role, ServerRole)
-        role.on_teacher = self._following.on_call
-        return role
+    def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
+        return hooks._replace(on_mark=self._reporting.marked, on_teacher=self._following.on_call)
 
     def _obey(self, order: bytes) -> None:
         """Carry out a command. Called in the thread that sends the events."""
@@ -361,14 +368,15 @@ def _say_with_time(sentence: str) -> None:
 class _Steered(_Running):
     """A role that runs as a child process of `coreto up --processes`."""
 
-    def __init__(self, make: Maker, key: ClusterKey | None) -> None:
-        super().__init__(make, key)
-        self._steering = Steering()
+    def __init__(self, config: RoleConfig, steering: Steering) -> None:
+        super().__init__(config)
+        self._steering = steering
+
+    def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
+        return hooks._replace(on_perish=_die, on_mark=lambda number: self._steering.report(ChildMarked(number)))
 
     def begun(self, role: Worker) -> None:
         """Carry out commands from the parent, and stop when the parent closes the pipe."""
-        role.on_perish = _die
-        role.on_mark = lambda number: self._steering.report(ChildMarked(number))
         self._steering.watch(role.tell, self._over.set)
 
     def sink(self) -> Sink:

@@ -1,17 +1,19 @@
-"""The commands that run one role: `reference`, `broker`, `proxy`, `server`."""
+"""The commands that run one role: `reference`, `broker`, `proxy`, `view`, `server`."""
 
 from __future__ import annotations
 
 import argparse
-import os
 import socket
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from coreto.cli.launch.dialects import chosen_dialect
+from coreto.cli.launch.options import RoleOptions, typed_options
 from coreto.cli.launch.role_options import (
     client_rate,
     default_folder,
@@ -20,6 +22,7 @@ from coreto.cli.launch.role_options import (
     known_as,
     lacks_key,
     listening,
+    reply_language,
     role_key,
     secret_file,
     server_folder,
@@ -28,12 +31,14 @@ from coreto.cli.launch.role_options import (
     unknown_host,
     unreachable,
 )
-from coreto.cli.launch.role_program import run_role
-from coreto.cli.operate.find_cluster import follow_host
+from coreto.cli.launch.role_program import run_role, run_steered
+from coreto.cli.operate.find_cluster import first_machine_host
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
+from coreto.client.directory import Directory
 from coreto.core.settings import Settings
 from coreto.launcher import addresses as ports
+from coreto.launcher.child import Steering
 from coreto.launcher.first_machine import Following, roles_at
 from coreto.launcher.folder import FolderLock
 from coreto.launcher.key_file import keep_key, own_secret
@@ -41,115 +46,120 @@ from coreto.launcher.lab_state import read_lab_state
 from coreto.launcher.nats import check_client
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, SERVER_LOCK
 from coreto.launcher.offline.upgrade import upgrade
+from coreto.launcher.role_config import (
+    BrokerConfig,
+    ProxyConfig,
+    ReferenceConfig,
+    ServerConfig,
+    ViewConfig,
+    read_config,
+)
 from coreto.net.connection_limiter import has_open_address
-from coreto.net.own_address import LOOPBACK, has_address, host_of, is_loopback, own_host, with_host
+from coreto.net.own_address import LOOPBACK, host_of, is_loopback, own_host
 from coreto.net.security import ClusterKey
-from coreto.net.sockets import was_bound
 from coreto.net.worker import Worker
-from coreto.roles.broker import BrokerRole
-from coreto.roles.proxy import make_proxy
-from coreto.roles.reference import ReferenceRole
-from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole
-from coreto.roles.view import ViewRole
 from coreto.store.files import make_folder
 from coreto.store.server import Birth, read_birth
-from coreto.texts import N_, Catalogue, _, plural
+from coreto.texts import N_, _, plural
 from coreto.wire.dialect import PLAIN
 from coreto.wire.names import clean_name
 from coreto.wire.refusal import RefusalError
 
-WIRE_LANGUAGE = "pt"
-"""Error messages in replies are Portuguese by default, as in the course (architecture.md §11)."""
+
+def run_role_command(parsed: argparse.Namespace) -> int:
+    """Run the role that the command names, with the configuration from its flags or from its parent process."""
+    options = typed_options(RoleOptions, parsed)
+    if options.from_parent:
+        return _run_for_parent(options)
+    commands = {"reference": _reference, "broker": _broker, "proxy": _proxy, "view": _view, "server": _server}
+    return commands[options.command](options)
 
 
-def run_reference(options: argparse.Namespace) -> int:
+def _run_for_parent(options: RoleOptions) -> int:
+    steering = Steering()
+    try:
+        config = read_config(steering.read_first_line())
+    except msgspec.DecodeError:
+        return USAGE  # the parent has ended
+    run = partial(run_steered, config, options, steering)
+    if isinstance(config, ServerConfig | ReferenceConfig):
+        return _locked(config.folder, SERVER_LOCK if isinstance(config, ServerConfig) else REFERENCE_LOCK, run)
+    return run()
+
+
+def _reference(options: RoleOptions) -> int:
     binds = here(options, options.bind, ports.REFERENCE, ports.REFERENCE_OTHER)
-    folder = Path(options.data) if options.data else default_folder("reference")
-    settings = Settings(
-        dialect=chosen_dialect(options), client_rate=client_rate(options, [host_of(bind) for bind in binds])
+    config = ReferenceConfig(
+        language=reply_language(options),
+        settings=_settings(options, binds),
+        binds=binds,
+        folder=Path(options.data) if options.data else default_folder("reference"),
+        key=role_key(options),
+        cluster=options.cluster,
     )
-    key = role_key(options)
-    return _locked(
-        options,
-        folder,
-        REFERENCE_LOCK,
-        lambda: run_role(
-            lambda context, sink: ReferenceRole(
-                Shared(context, _catalogue(options), sink, settings), binds, folder, key=key, cluster=options.cluster
-            ),
-            lambda role: _reference_bound(options, binds, folder, key),
-            options,
-            binds,
-            folder=folder,
-            key=key,
-        ),
-    )
+    run = partial(run_role, config, options, lambda role: _reference_bound(options, config))
+    return _locked(config.folder, REFERENCE_LOCK, run)
 
 
-def run_broker(options: argparse.Namespace) -> int:
+def _broker(options: RoleOptions) -> int:
     if options.foreign_backend and not options.foreign_servers:
         raise CommandError(
             _("--foreign-backend works only with --foreign-servers: add --foreign-servers, or leave out both."), USAGE
         )
     fronts = here(options, options.frontend, ports.BROKER)
-    foreign = here(options, options.foreign_backend, ports.FOREIGN_BACKEND) if options.foreign_servers else []
-    backs = [] if foreign and not options.backend else here(options, options.backend, ports.BACKEND)
-    rate = client_rate(options, [host_of(front) for front in fronts])
-    settings = Settings(dialect=chosen_dialect(options), client_rate=rate)
-    key = role_key(options)
-    owner = own_secret(secret_file())
-    return run_role(
-        lambda context, sink: BrokerRole(
-            Shared(context, _catalogue(options), sink, settings),
-            fronts,
-            backs,
-            key=key,
-            owner=owner,
-            foreign_backends=foreign,
-            cluster=options.cluster,
-        ),
-        lambda role: listening(options, role.name, [*fronts, *backs, *foreign]),
-        options,
-        [*fronts, *backs, *foreign],
-        key=key,
+    foreign = here(options, options.foreign_backend, ports.FOREIGN_BACKEND) if options.foreign_servers else ()
+    config = BrokerConfig(
+        language=reply_language(options),
+        settings=_settings(options, fronts),
+        frontends=fronts,
+        backends=() if foreign and not options.backend else here(options, options.backend, ports.BACKEND),
+        foreign_backends=foreign,
+        key=role_key(options),
+        owner=own_secret(secret_file()),
+        cluster=options.cluster,
     )
+    return run_role(config, options, lambda role: listening(options, role.name, config.binds))
 
 
-def run_proxy(options: argparse.Namespace) -> int:
-    ins, outs = here(options, options.xsub, ports.XSUB), here(options, options.xpub, ports.XPUB)
-    key = role_key(options)
-    return run_role(
-        lambda context, sink: make_proxy(context, ins, outs, key, sink, chosen_dialect(options)),
-        lambda role: listening(options, role.name, [*ins, *outs]),
-        options,
-        [*ins, *outs],
-        key=key,
+def _proxy(options: RoleOptions) -> int:
+    config = ProxyConfig(
+        xsub=here(options, options.xsub, ports.XSUB),
+        xpub=here(options, options.xpub, ports.XPUB),
+        key=role_key(options),
+        dialect=chosen_dialect(options),
     )
+    return run_role(config, options, lambda role: listening(options, role.name, config.binds))
 
 
-def run_view(options: argparse.Namespace) -> int:
+def _view(options: RoleOptions) -> int:
     dialect = chosen_dialect(options) or PLAIN
-    words = dialect.publications.format
-    binds = here(options, options.bind, ports.VIEWS[words])
-    proxy = there(options, options.proxy_sub, ports.XPUB)
-    return run_role(
-        lambda context, sink: ViewRole(context, f"view-{words}", dialect, binds, proxy, sink),
-        lambda role: listening(options, role.name, binds, host_of(proxy)),
-        options,
-        binds,
+    form = dialect.publications.format
+    config = ViewConfig(
+        name=f"view-{form}",
+        binds=here(options, options.bind, ports.VIEWS[form]),
+        proxy_sub=there(options, options.proxy_sub, ports.XPUB),
+        dialect=dialect,
     )
+    towards = host_of(config.proxy_sub)
+    return run_role(config, options, lambda role: listening(options, role.name, config.binds, towards))
 
 
-def run_server(options: argparse.Namespace) -> int:
-    options.name = options.name or _own_name()
-    folder = Path(options.data) if options.data else server_folder(options.name)
+def _server(options: RoleOptions) -> int:
+    name = options.name or _own_name()
+    folder = Path(options.data) if options.data else server_folder(name)
     key = role_key(options, folder)
     problem = unknown_host(options) or _misplaced(_server_addresses(options, 0, key))
     if problem:
         raise CommandError(problem, USAGE)
     with ExitStack() as claims:
-        return _locked(options, folder, SERVER_LOCK, lambda: _run_server(options, folder, key, claims))
+        return _locked(folder, SERVER_LOCK, lambda: _run_server(options, name, folder, key, claims))
+
+
+def _settings(options: RoleOptions, binds: Sequence[str]) -> Settings:
+    """`binds`: the addresses at which clients reach the role."""
+    rate = client_rate(options, [host_of(bind) for bind in binds])
+    return Settings(dialect=chosen_dialect(options), client_rate=rate, older_forms=options.older_forms)
 
 
 def _own_name() -> str:
@@ -171,13 +181,13 @@ def _misplaced(places: ServerAddresses) -> str:
     return lacks_key(places.key, inner) or unreachable(places.advertise, [address for address in others if address])
 
 
-def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
+def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
     if options.log:
         check_client(options.log)
     birth = read_birth(folder)
     if options.join is not None:
         keep_key(folder, options.join)
-    if birth is not None and birth.name != options.name:
+    if birth is not None and birth.name != name:
         raise CommandError(
             _(
                 "The folder {folder} belongs to the server {name}: start it with --name {name}, or choose "
@@ -196,51 +206,32 @@ def _run_server(options: argparse.Namespace, folder: Path, key: ClusterKey | Non
         )
     if birth is not None:
         upgrade(folder, say)
-    following = _find_first_machine(options, folder, birth if key else None)
+    options, following = _find_first_machine(options, folder, birth if key else None)
     places = _server_addresses(options, birth.rank if birth else 0, key, claims)
-    rate = client_rate(options, [host_of(bind) for bind in places.bind])
-    journal = "" if options.genesis else journal_there(options)
-    of_class = key is not None and (options.steered or bool(journal))
-    settings = Settings(
-        dialect=chosen_dialect(options), client_rate=rate, votes_by_hand=of_class, older_forms=options.older_forms
-    )
-    return run_role(
-        lambda context, sink: ServerRole(
-            options.name,
-            Shared(context, _catalogue(options), sink, settings),
-            _moved(places),
-            folder,
-            genesis=options.genesis,
-        ),
-        lambda role: _server_bound(options, places.bind, role, folder, is_new=birth is None),
-        options,
-        places.bind,
+    reports = not options.genesis and bool(journal_there(options, options.reference))
+    config = ServerConfig(
+        name=name,
+        language=reply_language(options),
+        settings=_settings(options, places.bind),
+        addresses=places,
         folder=folder,
-        moves=True,
-        key=key,
-        journal=journal,
-        following=following,
+        genesis=options.genesis,
+        has_launcher=options.steered or reports,
     )
+    describe = partial(_server_bound, config, is_new=birth is None)
+    return run_role(config, options, describe, following if reports else None)
 
 
-def _find_first_machine(options: argparse.Namespace, folder: Path, birth: Birth | None) -> Following:
-    """Put the lab's first machine into `options.host`, if that names a replaced one or any other with a server."""
-    arrangement = read_lab_state(folder, birth.cluster) if birth else None
-    first = arrangement.first if arrangement else None
-    if first and options.host in first.replaced:
-        options.host = first.host
-    elif not options.genesis:
-        follow_host(options)
-    return Following(folder, options.host, first, options.client_rate)
-
-
-def _moved(places: ServerAddresses) -> ServerAddresses:
-    """Return the addresses for a restart of the server: this machine's address may have changed since its start."""
-    former = host_of(places.advertise)
-    if has_address(former) or not was_bound(places.advertise):
-        return places
-    address = with_host(places.advertise, own_host(former))
-    return msgspec.structs.replace(places, bind=[address], advertise=address)
+def _find_first_machine(options: RoleOptions, folder: Path, birth: Birth | None) -> tuple[RoleOptions, Following]:
+    """Return the options with the lab's first machine as `host`, if that names a replaced one or any other with a
+    server."""
+    lab = read_lab_state(folder, birth.cluster) if birth else None
+    first, host = lab.first if lab else None, options.host
+    if first and host in first.replaced:
+        host = first.host
+    elif not (options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub):
+        host = first_machine_host(options, Directory())
+    return replace(options, host=host), Following(folder, host, first, options.client_rate)
 
 
 def _matches_genesis(birth: Birth, count: int) -> bool:
@@ -250,7 +241,7 @@ def _matches_genesis(birth: Birth, count: int) -> bool:
 
 
 def _server_addresses(
-    options: argparse.Namespace, rank: int, key: ClusterKey | None, claims: ExitStack | None = None
+    options: RoleOptions, rank: int, key: ClusterKey | None, claims: ExitStack | None = None
 ) -> ServerAddresses:
     reference = there(options, options.reference, ports.REFERENCE)
     host = _listens_at(options, reference, key)
@@ -272,7 +263,7 @@ def _server_addresses(
     )
 
 
-def _listens_at(options: argparse.Namespace, reference: str, key: ClusterKey | None) -> str:
+def _listens_at(options: RoleOptions, reference: str, key: ClusterKey | None) -> str:
     """Return the host on which a server listens: the one given by --listen, else loopback.
 
     If the cluster runs on another computer and has a key, the default is an address that the other computer can reach.
@@ -283,7 +274,7 @@ def _listens_at(options: argparse.Namespace, reference: str, key: ClusterKey | N
     return own_host(host_of(reference)) if elsewhere and key is not None else LOOPBACK
 
 
-def _locked(options: argparse.Namespace, folder: Path, lock: str, run: Callable[[], int]) -> int:
+def _locked(folder: Path, lock: str, run: Callable[[], int]) -> int:
     held = FolderLock(folder / lock)
     try:
         make_folder(folder)
@@ -309,13 +300,9 @@ def _locked(options: argparse.Namespace, folder: Path, lock: str, run: Callable[
         held.release()
 
 
-def _catalogue(options: argparse.Namespace) -> Catalogue:
-    return Catalogue(options.lang or os.environ.get("CORETO_LANG") or WIRE_LANGUAGE)
-
-
-def _reference_bound(options: argparse.Namespace, binds: Sequence[str], folder: Path, key: ClusterKey | None) -> str:
-    sentences = [listening(options, "reference", binds), _("Data folder: {folder}.", folder=folder)]
-    if key is None and has_open_address(binds):
+def _reference_bound(options: RoleOptions, config: ReferenceConfig) -> str:
+    sentences = [listening(options, "reference", config.binds), _("Data folder: {folder}.", folder=config.folder)]
+    if config.key is None and has_open_address(config.binds):
         sentences.append(
             _(
                 "Servers that have a key cannot use this reference: start the reference with --join "
@@ -325,17 +312,15 @@ def _reference_bound(options: argparse.Namespace, binds: Sequence[str], folder: 
     return " ".join(sentences)
 
 
-def _server_bound(
-    options: argparse.Namespace, binds: Sequence[str], role: Worker, folder: Path, *, is_new: bool
-) -> str:
+def _server_bound(config: ServerConfig, role: Worker, *, is_new: bool) -> str:
     assert isinstance(role, ServerRole)
     port = role.address.rpartition(":")[2]
-    addresses = [bind.replace("*", port) for bind in binds]
+    addresses = [bind.replace("*", port) for bind in config.binds]
     sentences = [_("{name} is listening on {addresses}.", name=role.name, addresses=", ".join(addresses))]
     if role.address not in addresses:
         sentences.append(_("Address for other programs: {known}.", known=role.address))
-    sentences.append(_("Data folder: {folder}.", folder=folder))
-    others = options.genesis - 1
+    sentences.append(_("Data folder: {folder}.", folder=config.folder))
+    others = config.genesis - 1
     if is_new and others > 0:
         sentences.append(
             plural(

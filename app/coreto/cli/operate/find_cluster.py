@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.cli.launch.role_options import cluster_folder, own_routing_id, running_key, there
+from coreto.cli.launch.role_options import Where, cluster_folder, own_routing_id, running_key, there
 from coreto.cli.statuses import CommandError
 from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory, listening
@@ -61,18 +61,23 @@ def follow_host(options: argparse.Namespace) -> None:
 
     Also set `options.directory`, so that the command reaches the servers while the first machine is down.
     """
-    options.directory = directory = Directory()
-    if is_loopback(options.host) or any(getattr(options, name, None) for name in ADDRESSES):
-        return
-    if listening([there(options, None, BROKER)]):
-        return
+    options.directory = Directory()
+    if not any(getattr(options, name, None) for name in ADDRESSES):
+        options.host = first_machine_host(options, options.directory)
+
+
+def first_machine_host(where: Where, directory: Directory) -> str:
+    """Return the host in `where`, or the lab's first machine if that host runs a server but no broker."""
+    if is_loopback(where.host) or listening([there(where, None, BROKER)]):
+        return where.host
     context = make_context()
     try:
-        directory.ask_servers(context, [there(options, None, port) for port in SERVER_PORTS])
+        directory.ask_servers(context, [there(where, None, port) for port in SERVER_PORTS])
     finally:
         end_context(context)
     if directory.latest and "broker" in directory.latest.roles:
-        options.host = host_of(directory.latest.roles["broker"])
+        return host_of(directory.latest.roles["broker"])
+    return where.host
 
 
 def live_servers(context: Context, options: argparse.Namespace, timestamp: TimestampKind = "float") -> list[Listed]:

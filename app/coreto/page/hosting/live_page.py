@@ -22,9 +22,10 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.launcher.addresses import PAGE, Addresses
-from coreto.launcher.base import BaseCluster, Restarts
+from coreto.launcher.cluster import Cluster
 from coreto.launcher.control_client import PAGE_CLOSED
 from coreto.launcher.requests import RefusalError
+from coreto.launcher.restarts import Restarts
 from coreto.launcher.spawn import STOP_SECONDS, ChildProcess
 from coreto.net.own_address import LOOPBACK
 from coreto.net.security import OwnerSecret
@@ -56,9 +57,11 @@ class LivePage:
         """Whether a browser will connect soon."""
         self._process: ChildProcess | None = None
         self._thread: threading.Thread | None = None
+        self.address = ""
+        """With the key that allows everything; empty until `open`."""
 
     def open(
-        self, cluster: BaseCluster, addresses: Addresses, owner: OwnerSecret | None, say: Callable[[str], None]
+        self, cluster: Cluster, addresses: Addresses, owner: OwnerSecret | None, say: Callable[[str], None]
     ) -> str:
         """Start listening for browsers. Return the address for the user at this computer; its key allows everything.
 
@@ -79,23 +82,22 @@ class LivePage:
         self._setup = Setup(
             (),
             self._keys,
-            others=addresses.far_host if addresses.is_open else "",
+            others=addresses.advertised_host if addresses.is_open else "",
             near=cluster.endpoints(),
             control=str(cluster.folder.control),
             owner=owner.secret if owner else b"",
             names=self._names,
         )
-        self._place = f"{addresses.near_host if addresses.is_open else LOOPBACK}:{port}"
-        self._address = f"http://{self._place}/#k={self._keys.teach}"
+        self._place = f"{addresses.local_host if addresses.is_open else LOOPBACK}:{port}"
         self._thread = threading.Thread(target=self._serve, name="coreto-page", daemon=True)
         self._thread.start()
-        cluster.on_page = self._show
-        return self._address
+        self.address = f"http://{self._place}/#k={self._keys.teach}"
+        return self.address
 
     def show(self) -> None:
         """Open the page in the browser on this computer."""
         self._is_wanted.set()
-        open_browser(self._address)
+        open_browser(self.address)
 
     def close(self) -> None:
         """Stop the page's process, and close the port."""
@@ -112,7 +114,7 @@ class LivePage:
         for listening in self._listening:
             listening.close()
 
-    def _show(self, *, share: bool) -> dict[str, Any]:
+    def offer(self, *, share: bool) -> dict[str, Any]:
         """Open the page in the browser on this computer. With `share`, make it available to other computers instead.
 
         Return the addresses of the page. With `share`, there are more: `phones` and the shorter `typed` allow only
@@ -122,14 +124,14 @@ class LivePage:
             raise RefusalError("page_closed")
         if not share:
             self.show()
-            return {"address": self._address}
+            return {"address": self.address}
         answer = self._ask_to_share()
         if answer.get("error") == "no_network":
             raise RefusalError("no_network")
         if "error" in answer:
             raise RefusalError("page_not_shared", host=answer["host"], reason=answer["error"])
         screens = answer["phone"].partition("phone#")[0] + f"#k={self._keys.watch}"
-        return {"address": self._address, "phones": answer["phone"], "typed": answer["typed"], "screens": screens}
+        return {"address": self.address, "phones": answer["phone"], "typed": answer["typed"], "screens": screens}
 
     def _ask_to_share(self) -> dict[str, str]:
         """Ask the web server to make the page available to other computers."""

@@ -24,10 +24,9 @@ from coreto.journal.events import Violated
 from coreto.journal.sink import Sink
 from coreto.journal.traffic_events import Traffic
 from coreto.launcher.addresses import Addresses, free_base_port
-from coreto.launcher.base import BaseCluster, Plan
-from coreto.launcher.cluster import Cluster
+from coreto.launcher.cluster import Cluster, Outputs
 from coreto.launcher.control_client import ControlClient
-from coreto.launcher.processes import ProcessCluster
+from coreto.launcher.description import ClusterDescription
 from coreto.net.own_address import LOOPBACK
 from coreto.net.sockets import AddressError, Context, make_context
 from coreto.store.server import ServerStore
@@ -95,7 +94,7 @@ class Stage:
         self._log = log
         self._sink = sink
         self._monitor = Monitor(self._violated)
-        self._cluster: BaseCluster | None = None
+        self._cluster: Cluster | None = None
         self._folder = Path()
         self._applied: dict[str, int] = {}
         """The last known applied index of each server."""
@@ -124,7 +123,7 @@ class Stage:
     # State of the cluster.
 
     @property
-    def cluster(self) -> BaseCluster:
+    def cluster(self) -> Cluster:
         assert self._cluster is not None, "started before it is used"
         return self._cluster
 
@@ -186,20 +185,19 @@ class Stage:
                 if not tries_left:
                     raise
 
-    def _make(self) -> BaseCluster:
+    def _make(self) -> Cluster:
         processes = self._part.processes
-        plan = Plan(
+        description = ClusterDescription(
             addresses=Addresses("tcp" if processes else "both", LOOPBACK, free_base_port(LOOPBACK)),
             servers=self._part.servers,
             data=self._folder / "data",
             language=self._language,
-            say=self.said.append,
-            sink=self.record,
+            processes=processes,
             settings=self.settings,
             detailed=True,
             log=self._log,
         )
-        return ProcessCluster(plan, ["--lang", self._language]) if processes else Cluster(plan)
+        return Cluster(description, Outputs(self.said.append, self.record))
 
     def record(self, event: Event) -> None:
         """Pass an event to all sinks; may be called from any thread."""

@@ -24,7 +24,7 @@ ROOM_MARGIN = 1.1
 """The free space must exceed a limit by this factor to count as above it."""
 
 
-class Surroundings:
+class HostMonitor:
     """The latest observed state of the computer."""
 
     def __init__(

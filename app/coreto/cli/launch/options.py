@@ -1,0 +1,119 @@
+"""The options of `up` and of the role commands, typed and frozen.
+
+The parser has merged flags, environment and settings file. Each command turns its result into one of these at once.
+"""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Collection, Sequence
+from typing import TypeVar
+
+import msgspec
+
+from coreto.launcher.addresses import Transport
+from coreto.net.own_address import LOOPBACK
+from coreto.net.security import ClusterKey
+from coreto.wire.dialect import Format
+
+
+class CommonOptions(msgspec.Struct, frozen=True, kw_only=True):
+    """A field has the name of its flag (see `cli.commands`), and a default if some commands lack that flag."""
+
+    command: str
+    lang: str | None
+    base_port: int
+    advertise: str | None
+    journal: str | None
+    older_forms: bool
+    dialect: Sequence[str] | None
+    wide: bool
+    publications: Format | None = None
+    client_rate: float | None = None
+    data: str | None = None
+    foreign_servers: bool = False
+    log: tuple[str, ...] = ()
+
+
+class UpOptions(CommonOptions, frozen=True, kw_only=True):
+    """The options of `coreto up`."""
+
+    servers: int
+    bots: int
+    transport: Transport
+    processes: bool
+    listen: str
+    take_over: str | None
+    lab_key: ClusterKey | None
+    teacher: ClusterKey | None
+    ephemeral: bool
+    json_view: bool
+    no_page: bool
+    open_page: bool
+    page_host: Sequence[str] | None
+    no_repl: bool
+    ready_json: bool
+    events_json: bool
+    user: str | None
+    channel: str | None
+    script: str | None
+    plain: bool
+    json: bool
+    chosen: Collection[str] = ()
+    """The options that the user has set. What the data folder remembers does not replace them."""
+
+    # `with_lab` adds these from the data folder.
+
+    is_lab: bool = False
+    """Whether the cluster cannot work without other machines."""
+    preferred: str = ""
+    """See `Addresses`."""
+    seeds: tuple[str, ...] = ()
+    """See `ClusterDescription`."""
+
+
+class RoleOptions(CommonOptions, frozen=True, kw_only=True):
+    """The options of `reference`, `broker`, `proxy`, `view` and `server`."""
+
+    listen: str | None
+    steered: bool
+    from_parent: bool
+    detailed: bool
+    restarted: bool
+    host: str = LOOPBACK
+    join: ClusterKey | None = None
+    no_key: bool = False
+    key_folder: str | None = None
+    cluster: str = ""
+
+    # Addresses to bind to.
+
+    bind: Sequence[str] | None = None
+    frontend: Sequence[str] | None = None
+    backend: Sequence[str] | None = None
+    foreign_backend: Sequence[str] | None = None
+    xsub: Sequence[str] | None = None
+    xpub: Sequence[str] | None = None
+
+    # Addresses to connect to.
+
+    reference: str | None = None
+    broker: str | None = None
+    broker_rep: str | None = None
+    proxy: str | None = None
+    proxy_sub: str | None = None
+    peer: Sequence[tuple[str, str]] = ()
+
+    # Only for a server.
+
+    name: str | None = None
+    genesis: int = 0
+    no_teacher: bool = False
+
+
+Options = TypeVar("Options", bound=CommonOptions)
+
+
+def typed_options(kind: type[Options], parsed: argparse.Namespace) -> Options:
+    """Return the parser's result as `kind`. The parser has checked and converted each value."""
+    return kind(**{name: value for name, value in vars(parsed).items() if name in kind.__struct_fields__})

@@ -1,0 +1,81 @@
+"""Makes the description of a cluster from the options of `coreto up`."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from coreto.cli.launch.dialects import chosen_dialect
+from coreto.cli.launch.options import UpOptions
+from coreto.cli.launch.role_options import client_rate, cluster_folder, reply_language, secret_file
+from coreto.cli.statuses import USAGE, CommandError
+from coreto.core.settings import Settings
+from coreto.launcher import addresses as ports
+from coreto.launcher.addresses import Addresses, next_base_port
+from coreto.launcher.description import EVERYWHERE, ClusterDescription
+from coreto.launcher.folder import DataFolder
+from coreto.launcher.key_file import own_secret
+from coreto.launcher.nats import end_orphans
+from coreto.net.own_address import EVERY_INTERFACE, LOOPBACK, is_address, is_loopback
+from coreto.texts import _
+
+
+def refuse_contradictions(options: UpOptions) -> None:
+    """Raise `CommandError` if the options describe no cluster that can work."""
+    if options.processes and options.transport == "inproc":
+        raise CommandError(
+            _("Processes cannot reach each other over inproc: leave out --processes, or use --transport tcp."), USAGE
+        )
+    if options.foreign_servers and not is_loopback(options.listen):
+        message = _(
+            "With --listen, only programs that have the cluster key may publish, and external servers do not have "
+            "it: leave out --listen, or start `coreto reference`, `coreto proxy` and `coreto broker "
+            "--foreign-servers`."
+        )
+        raise CommandError(message, USAGE)
+
+
+def with_free_ports(options: UpOptions) -> UpOptions:
+    """Return the options with other ports, if the default ones are in use and nobody relies on them."""
+    if options.is_lab or options.no_repl or options.base_port != ports.BASE_PORT:
+        return options
+    if not options.ephemeral:
+        folder = DataFolder(cluster_folder(options.data))
+        if folder.is_in_use():
+            return options  # they are in use by the cluster that this prompt is about to join
+        if folder.stream.exists() and folder.take():
+            end_orphans(folder.stream)
+            folder.release()
+    return replace(options, base_port=next_base_port(options.listen, ports.BASE_PORT))
+
+
+def describe(options: UpOptions) -> ClusterDescription:
+    return ClusterDescription(
+        addresses=_addresses(options),
+        servers=options.servers,
+        data=None if options.ephemeral else cluster_folder(options.data),
+        language=reply_language(options),
+        processes=options.processes,
+        owner=own_secret(secret_file()),
+        # At the prompt, /why needs the messages to explain an entry. A service records them once its page is open.
+        detailed=options.journal is not None or not options.no_repl,
+        views=("text", "json") if options.json_view else ("text",),
+        with_foreign=options.foreign_servers,
+        log=options.log,
+        open_rate=client_rate(options, [EVERYWHERE]),
+        seeds=options.seeds,
+        settings=Settings(
+            dialect=chosen_dialect(options),
+            client_rate=client_rate(options, [options.listen]),
+            older_forms=options.older_forms,
+        ),
+    )
+
+
+def _addresses(options: UpOptions) -> Addresses:
+    host, base = options.listen, options.base_port
+    transport = "tcp" if options.processes else options.transport
+    has_one_network = (
+        is_address(host) and not is_loopback(host) and host not in EVERY_INTERFACE and transport != "inproc"
+    )
+    with_loopback = has_one_network and all(ports.is_free(LOOPBACK, base + offset) for offset in ports.OFFSETS)
+    return Addresses(transport, host, base, options.advertise or "", options.preferred, with_loopback)

@@ -1,0 +1,158 @@
+"""The side of a cluster that faces other programs and machines: its keys, the journal's port, and the calls to the
+servers of a lab."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from coreto.journal.events import Event
+from coreto.launcher import addresses as ports
+from coreto.launcher.cluster_events import ClusterEvents
+from coreto.launcher.cluster_roles import endpoints, role_configs
+from coreto.launcher.description import ClusterDescription, LabPart
+from coreto.launcher.joined import JoinedServers
+from coreto.launcher.key_file import exposure
+from coreto.launcher.notices import replaced_by
+from coreto.launcher.opening import Opening
+from coreto.launcher.requests import Events, InForce
+from coreto.launcher.supervisor import Supervisor
+from coreto.net.role_commands import write_order
+from coreto.net.security import ClusterKey
+from coreto.net.sockets import Context
+
+
+class OtherMachines:
+    """Follows the description, as the supervisor does: `prepare` comes before the roles change, and `follow` after."""
+
+    def __init__(
+        self,
+        context: Context,
+        supervisor: Supervisor,
+        events: ClusterEvents,
+        submit: Callable[[Callable[[], None]], None],
+    ) -> None:
+        """`submit` runs a job in the control thread."""
+        self._context = context
+        self._supervisor = supervisor
+        self._events = events
+        self._submit = submit
+        self._opening: Opening | None = None
+        self._described: tuple[ports.Addresses, float] | None = None
+        """The addresses and the client rate that `lab.json` has."""
+        self._seeds: list[str] = []
+        """Where the calls begin; empty while nobody calls."""
+        self._successor = ""
+        self._journal: JoinedServers | None = None
+        self._journal_place: tuple[str, ClusterKey | None] | None = None
+
+    def prepare(self, cluster: ClusterDescription) -> ClusterDescription:
+        """Return the description with this machine's part in the lab, if it is open. Raise `ExplainedError` if the keys
+        or the journal's port cannot be used."""
+        cluster = replace(cluster, lab=self._enter_lab(cluster) if cluster.addresses.is_open else None)
+        has_journal = cluster.addresses.transport != "inproc" and not cluster.successor
+        place = (cluster.addresses.tcp(ports.JOURNAL), cluster.key) if has_journal else None
+        if place != self._journal_place:
+            self._close_journal()
+            if place is not None:
+                taken = set(role_configs(cluster))
+                journal = JoinedServers(self._context, [place[0]], cluster.key, cluster.owner, taken, self)
+                journal.start()
+                self._journal, self._journal_place = journal, place
+        return cluster
+
+    def follow(self, cluster: ClusterDescription) -> None:
+        """Tell the other machines about a description that the roles match now."""
+        if cluster.lab is None:
+            self._leave_lab()
+        if self._opening is None:
+            return
+        seeds = [*endpoints(cluster).servers.values(), *cluster.seeds]
+        if seeds != self._seeds:
+            self._seeds = seeds
+            self._opening.stop_calling()
+            self._opening.start_calling(self._supervisor.server_names, seeds)
+        for name in self._supervisor.joined:
+            self._greet(name)
+        if cluster.successor != self._successor:
+            self._successor = cluster.successor
+            self._events.say(replaced_by(cluster.successor))
+            self._events.ready.set()
+
+    def look(self, cluster: ClusterDescription) -> ClusterDescription:
+        """Return the description that fits what the calls have found out: another machine may have taken over."""
+        if self._opening is not None and self._opening.accept_successor():
+            return replace(cluster, lab=_part_of(self._opening))
+        return cluster
+
+    def stop(self) -> None:
+        """Stop calling and listening. Call this before the roles stop."""
+        if self._opening is not None:
+            self._opening.stop_calling()
+        self._close_journal()
+
+    def close(self) -> None:
+        """Stop checking keys. Call this after the roles have stopped."""
+        self._leave_lab()
+
+    def _enter_lab(self, cluster: ClusterDescription) -> LabPart:
+        assert cluster.data is not None
+        if self._opening is None:
+            self._opening = Opening(self._context, cluster.data, cluster.cluster_id)
+            if warning := exposure(cluster.data):
+                self._events.say(warning)
+        if self._described != (cluster.addresses, cluster.settings.client_rate):
+            self._described = cluster.addresses, cluster.settings.client_rate
+            self._opening.describe(*self._described)
+        return _part_of(self._opening)
+
+    def _leave_lab(self) -> None:
+        opening, self._opening, self._described, self._seeds = self._opening, None, None, []
+        if opening is not None:
+            opening.close()
+
+    def _close_journal(self) -> None:
+        journal, self._journal, self._journal_place = self._journal, None, None
+        if journal is not None:
+            journal.stop()
+            journal.join()
+        self._supervisor.joined.clear()
+
+    # The `Listener` of the joined servers.
+
+    def hear(self, event: Event) -> None:
+        self._supervisor.hear(event)
+
+    def marked(self, name: str, number: int) -> None:
+        self._supervisor.marked(name, number)
+
+    def changed(self, name: str) -> None:
+        self._submit(partial(self._joined_changed, name))
+
+    def answer(self, question: Events | InForce) -> dict[str, Any]:
+        # The sender is not authenticated, so the reply must not contain anything private.
+        if isinstance(question, InForce):
+            return self._supervisor.injector.handle(question)
+        return {"events": msgspec.to_builtins(self._events.select(question))}
+
+    def _joined_changed(self, name: str) -> None:
+        server = self._journal.find(name) if self._journal else None
+        self._supervisor.joined_changed(name, server)
+        if server is None and self._opening is not None:
+            self._opening.call_soon()
+        elif server is not None and server.is_alive():
+            self._greet(name)
+
+    def _greet(self, name: str) -> None:
+        if self._opening is not None:
+            self._supervisor.joined[name].tell(write_order(self._opening.arrangement.first))
+
+
+def _part_of(opening: Opening) -> LabPart:
+    known = opening.arrangement
+    successor = known.first.host if known.is_replaced else ""
+    return LabPart(opening.key, opening.order(), successor, known.has_joined, known.is_teachers)

@@ -1,0 +1,146 @@
+"""The configuration of each kind of role: all that `role_builder` needs, whoever starts the role.
+
+`coreto up` derives these from its description (see `cluster_roles`), and a role command from its flags.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from coreto.core.settings import DEFAULTS, Settings
+from coreto.faults.fault import Request
+from coreto.net.own_address import host_of, with_host
+from coreto.net.role_commands import Moved, RecordMessages
+from coreto.net.security import ClusterKey, OwnerSecret
+from coreto.roles.server import ServerAddresses
+from coreto.wire.dialect import Dialect
+
+
+class _Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_field="command"):
+    name: str
+    detailed: bool = False
+    """Whether to record messages, in addition to all other events."""
+
+
+class _AnsweringConfig(_Config, frozen=True, kw_only=True):
+    language: str
+    """The language of the sentences in replies."""
+    settings: Settings = DEFAULTS
+
+
+class ReferenceConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="reference"):
+    """For the fields, see `ReferenceRole`."""
+
+    name: str = "reference"
+    binds: tuple[str, ...]
+    folder: Path
+    key: ClusterKey | None = None
+    cluster: str = ""
+
+
+class BrokerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="broker"):
+    """For the fields, see `BrokerRole`."""
+
+    name: str = "broker"
+    frontends: tuple[str, ...]
+    backends: tuple[str, ...]
+    foreign_backends: tuple[str, ...] = ()
+    key: ClusterKey | None = None
+    owner: OwnerSecret | None = None
+    cluster: str = ""
+
+    @property
+    def binds(self) -> tuple[str, ...]:
+        return (*self.frontends, *self.backends, *self.foreign_backends)
+
+
+class ProxyConfig(_Config, frozen=True, kw_only=True, tag="proxy"):
+    """For the fields, see `make_proxy`."""
+
+    name: str = "proxy"
+    xsub: tuple[str, ...]
+    xpub: tuple[str, ...]
+    key: ClusterKey | None = None
+    dialect: Dialect | None = None
+
+    @property
+    def binds(self) -> tuple[str, ...]:
+        return (*self.xsub, *self.xpub)
+
+
+class ViewConfig(_Config, frozen=True, kw_only=True, tag="view"):
+    """A view sends the publications of the proxy at `proxy_sub` in another dialect, on its own port."""
+
+    binds: tuple[str, ...]
+    proxy_sub: str
+    dialect: Dialect
+
+    @property
+    def key(self) -> None:
+        """A view reads only what everybody may read."""
+
+
+class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
+    """For the fields, see `ServerRole`."""
+
+    addresses: ServerAddresses
+    folder: Path
+    genesis: int = 0
+    has_launcher: bool = False
+    """Whether a `coreto up` runs this server, or gets its reports."""
+
+    @property
+    def binds(self) -> tuple[str, ...]:
+        return tuple(self.addresses.bind)
+
+    @property
+    def key(self) -> ClusterKey | None:
+        return self.addresses.key
+
+    @property
+    def votes_by_hand(self) -> bool:
+        """In a class, the teacher decides who votes: a student's laptop must not become a voter by joining."""
+        return self.settings.votes_by_hand or (self.has_launcher and self.key is not None)
+
+
+RoleConfig = ReferenceConfig | BrokerConfig | ProxyConfig | ViewConfig | ServerConfig
+
+
+def command_of(config: RoleConfig) -> str:
+    """Return the command that runs this kind of role."""
+    return str(config.__struct_config__.tag)
+
+
+def orders_between(old: RoleConfig, new: RoleConfig) -> list[Request] | None:
+    """Return the commands that take a running role from one configuration to another, or None if it must be restarted.
+
+    A role can begin to record messages, and a server that listens on every interface can advertise another one. No
+    socket can change its address or its key.
+    """
+    orders: list[Request] = []
+    if new.detailed and not old.detailed:
+        orders.append(RecordMessages())
+        old = replace(old, detailed=True)
+    if isinstance(old, ServerConfig) and isinstance(new, ServerConfig) and old.addresses != new.addresses:
+        former, host = host_of(old.addresses.advertise), host_of(new.addresses.advertise)
+        orders.append(Moved(former, host))
+        old = replace(old, addresses=replace(old.addresses, advertise=with_host(old.addresses.advertise, host)))
+    return orders if old == new else None
+
+
+def write_config(config: RoleConfig) -> bytes:
+    """Return a configuration as one line of JSON. It contains secrets: never pass it as an argument of a process."""
+    # A path need not be valid Unicode.
+    return msgspec.json.encode(config, enc_hook=lambda path: os.fsencode(path).hex())
+
+
+def read_config(line: bytes) -> RoleConfig:
+    """Parse what `write_config` returned; raise `msgspec.DecodeError` for anything else."""
+    config: RoleConfig = msgspec.json.decode(
+        line, type=RoleConfig, dec_hook=lambda kind, digits: Path(os.fsdecode(bytes.fromhex(digits)))
+    )
+    return config
