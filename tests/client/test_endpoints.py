@@ -62,6 +62,19 @@ def test_killed_broker_in_this_process_is_left_without_waiting_for_its_reply():
         assert client.users() == ["ana"]
 
 
+def test_client_warns_once_when_another_cluster_answers_at_its_address(caplog):
+    first = plan(servers=1)
+    with ExitStack() as stack:
+        with running(first) as cluster:
+            client = stack.enter_context(Client(cluster.broker))
+            client.login("ana")
+        assert not caplog.records
+        with running(first):
+            client.login("bia")
+            assert client.users() == ["bia"]
+    assert [record.message[:26] for record in caplog.records] == ["Another cluster answers at"]
+
+
 def test_guessed_reference_does_not_lead_into_another_cluster():
     with running(plan(servers=1)) as other:
         places = {"broker": free_address(), "proxy": free_address(), "reference": other.reference}

@@ -100,6 +100,12 @@ def test_closed_connection_makes_room_for_another(context, come, address):
         wait_until(lambda: is_answered(client), "who waited at the door is served", SECONDS)
 
 
+@pytest.fixture
+def short_handshake(monkeypatch):
+    monkeypatch.setattr("coreto.net.sockets.HANDSHAKE_MS", 1000)
+
+
+@pytest.mark.usefixtures("short_handshake")
 def test_connection_without_a_handshake_is_closed(come):
     assert is_ended(come()), "the handshake has a limit"
 

@@ -14,7 +14,7 @@ import zmq
 
 from coreto.client.client import SLICE_SECONDS, Client
 from coreto.client.clocks import read_clocks, set_clock_of
-from coreto.client.cluster_state import SHOWN, Look, SurveyedServer, best_status, survey
+from coreto.client.cluster_state import SHOWN, SURVEY_MS, Look, SurveyedServer, best_status, survey
 from coreto.client.coordinator_search import hearing
 from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
@@ -112,7 +112,9 @@ class NetworkChat(Client):
         self._gave_up_at = -math.inf
 
     def serve_person(self) -> None:
-        """From now on, give up on a request before a person would take the prompt for frozen."""
+        """From now on, give up on a request before a person would take the prompt for frozen. The prompt itself
+        reports a move to another cluster."""
+        self.directory.on_other_cluster = lambda sentence: None
         self._is_for_person = True
 
     def _time_limit(self, now: float) -> float:
@@ -152,6 +154,7 @@ class NetworkChat(Client):
 
     def _ask_list(self, patience_ms: int) -> list[dict[str, Any]]:
         reference = self.directory.address_of("reference", self._reference)
+        patience_ms = self.directory.patience_ms(patience_ms)
         return list(ask_reference(self._context, reference, "list", self._timestamp, patience_ms).get("list", []))
 
     def _listed(self) -> list[Listed]:
@@ -194,8 +197,9 @@ class NetworkChat(Client):
 
     def _has_broker(self) -> bool:
         """Whether the broker answers now. A client takes a moment to notice that it is back."""
+        patience_ms = self.directory.patience_ms(LOOK_MS)
         try:
-            ask_direct(self._context, self._broker_now, "status", timestamp=self._timestamp, patience_ms=LOOK_MS)
+            ask_direct(self._context, self._broker_now, "status", timestamp=self._timestamp, patience_ms=patience_ms)
         except ClientError:
             return False
         return True
@@ -205,7 +209,7 @@ class NetworkChat(Client):
         if listed is None:
             listed = [{"name": name, "address": address} for name, address in self.directory.servers.items()]
         asked = [server for server in read_list(listed) if server.name in wanted]
-        return hearing(self._context, asked, LOOK_MS, self._timestamp)
+        return hearing(self._context, asked, self.directory.patience_ms(LOOK_MS), self._timestamp)
 
     def stop_looking(self) -> None:
         """Cancel the current requests of `look`, `names` and `aside`. Later requests fail immediately."""
@@ -219,7 +223,7 @@ class NetworkChat(Client):
 
     def survey(self) -> list[SurveyedServer]:
         """Return the state of every live server."""
-        return survey(self._context, self._listed())
+        return survey(self._context, self._listed(), self.directory.patience_ms(SURVEY_MS))
 
     def members(self) -> Members:
         """Return the voters and learners."""

@@ -44,6 +44,8 @@ CONNECT_SECONDS = 3.0
 """Maximum wait for the connection to the broker."""
 SEARCH_SECONDS = 7.0
 """The same for a client of a cluster that has already answered this process: it may have to try each server in turn."""
+SILENT_SECONDS = 5.0
+"""The same while another computer neither accepts nor refuses the connection, because the network may be slow."""
 PAGES_MAX = 1_000
 """Maximum pages of a list of names."""
 TOPICS_LIMIT = 250
@@ -79,6 +81,9 @@ class Client:
     `through` says where the client enters the cluster. With "either", it goes to the servers themselves while the
     broker is down. With "server", it does so as soon as it knows them, which is faster. With "broker", it never does.
     It learns their addresses from its first reply, or from the cluster's `reference` if the broker is down already.
+
+    If another cluster begins to answer at `address`, such as a restored copy, the client goes on with that one only,
+    and logs a warning to the logger "coreto". With "broker" it learns nothing about the cluster, and cannot notice.
     """
 
     def __init__(
@@ -100,9 +105,10 @@ class Client:
         self._own_context = context is None
         self._context = context or make_context()
         self._settings = settings
-        self._session = Session(new_request_id, settings)
         self._lamport = Lamport()
         way = Way(address, reference, through, timestamp, directory or Directory(), name)
+        self._directory = way.directory
+        self._session = Session(new_request_id, settings, way.directory.trips)
         self._lines = Lines(self._context, way, settings, self._lamport)
         is_known = directory is not None and directory.latest is not None and directory.latest.cluster != ""
         self._connect_seconds = SEARCH_SECONDS if is_known else CONNECT_SECONDS
@@ -285,7 +291,7 @@ class Client:
             for ended in self._session.ended():
                 if ended.number == number:
                     return self._result(ended, is_write=service in WRITES)
-            if not self._lines.was_connected and now - started > self._connect_seconds:
+            if not self._lines.was_connected and now - started > self._connect_limit:
                 self._abandon()
                 raise UnreachableError(self._nobody(), "silence")
             if self._given_up.is_set():
@@ -294,6 +300,11 @@ class Client:
                     _("You stopped waiting for the reply. The servers may still carry out your request."), "unknown"
                 )
             self._wait(started)
+
+    @property
+    def _connect_limit(self) -> float:
+        seconds = max(self._connect_seconds, SILENT_SECONDS if self._lines.is_broker_far_and_silent else 0.0)
+        return seconds + self._directory.trips.allowance
 
     def _time_limit(self, now: float) -> float:
         """Return the seconds that a request which begins now may take."""
@@ -355,7 +366,7 @@ class Client:
     def _wait(self, started: float) -> None:
         until = min(self._session.deadline(), self._lines.deadline())
         if not self._lines.was_connected:
-            until = min(until, started + self._connect_seconds)
+            until = min(until, started + self._connect_limit)
         seconds = min(max(0.0, until - time.monotonic()), SLICE_SECONDS)
         if sockets := self._lines.sockets:
             zmq.zmq_poll([(socket, zmq.POLLIN) for socket in sockets], math.ceil(seconds * 1000))

@@ -64,9 +64,9 @@ def best_status(client: Client) -> Answer:
     return best
 
 
-def survey(context: Context, servers: Sequence[Listed]) -> list[SurveyedServer]:
+def survey(context: Context, servers: Sequence[Listed], patience_ms: int = SURVEY_MS) -> list[SurveyedServer]:
     """Return the state of each of the given servers."""
-    return [_report(told) for told in ask_each(context, servers, "status", patience_ms=SURVEY_MS)]
+    return [_report(told) for told in ask_each(context, servers, "status", patience_ms=patience_ms)]
 
 
 def _report(told: ServerAnswer) -> SurveyedServer:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from math import inf
 from typing import Any, NamedTuple
@@ -12,25 +12,30 @@ import zmq
 
 from coreto.client.directory import Directory
 from coreto.core.client.endpoint_choice import EndpointChoice, Entrance, Through
+from coreto.core.client.round_trips import RoundTrips
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
-from coreto.net.own_address import host_of, is_here, is_loopback
+from coreto.net.own_address import host_of, is_here
 from coreto.net.request_frames import DELIMITER
+from coreto.net.security import is_open
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.server_list import ENTRANCES, ServerList
+from coreto.wire.services import WRITES
 from coreto.wire.timestamps import TimestampKind, as_clock
 
 DRAIN_MAX = 256
 """Maximum messages read from one socket at a time."""
 REOPEN_SECONDS = 0.05
 """Pause before a broken connection to the broker is opened again."""
+TIMED_MAX = 64
+"""Maximum requests of one connection whose round trip is being measured."""
 _GREETING = b"hello"
 """The token of a greeting."""
 _EVENT_BYTES = 2
 _CONNECTED, _HANDSHAKE = int(zmq.EVENT_CONNECTED), int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
-_DISCONNECTED = int(zmq.EVENT_DISCONNECTED)
+_DISCONNECTED, _RETRIED = int(zmq.EVENT_DISCONNECTED), int(zmq.EVENT_CONNECT_RETRIED)
 
 
 class Way(NamedTuple):
@@ -43,10 +48,10 @@ class Way(NamedTuple):
     directory: Directory
     name: Callable[[], bytes] = bytes
 
-    def may_ping(self, address: str) -> bool:
-        """Whether a connection should have heartbeats: it crosses a cable, and the other end is known to be Coreto.
-        Some ZeroMQ libraries of other people's brokers do not answer them."""
-        return self.directory.latest is not None and address.startswith("tcp:") and not is_loopback(host_of(address))
+    @property
+    def has_proof(self) -> bool:
+        """Whether the client's routing id proves who it is to the cluster on this computer."""
+        return self.name is not bytes and not self.directory.successor()
 
 
 class Reply(NamedTuple):
@@ -61,12 +66,15 @@ class Line:
     """A socket with one connection, and the monitor that reports on it."""
 
     def __init__(
-        self, context: Context, kind: int, address: str, events: int, name: bytes = b"", *, pings: bool = False
+        self, context: Context, kind: int, address: str, events: int, name: bytes = b"", *, ping_timeout_ms: int = 0
     ) -> None:
         """Raise `AddressError` if the address cannot be used."""
         self.address = address
-        self.pings = pings
-        self.socket = connected_socket(context, kind, address, patient=True, watch=events, name=name, pings=pings)
+        self.ping_timeout_ms = ping_timeout_ms
+        self.is_remote = is_open(address)
+        self.socket = connected_socket(
+            context, kind, address, patient=True, watch=events, name=name, ping_timeout_ms=ping_timeout_ms
+        )
         self.monitor = self.socket.get_monitor_socket()
         # Nobody reads the monitor of an idle client. A forwarded port whose cluster is down accepts and closes every
         # connection, and once the monitor's queue were full, ZeroMQ's only I/O thread would wait for ever.
@@ -81,6 +89,39 @@ class Line:
         self.monitor.close()
 
 
+class Stopwatch:
+    """Measures the round trips of one connection to another computer."""
+
+    def __init__(self, trips: RoundTrips, now: float) -> None:
+        self._trips = trips
+        self._connecting_since: float | None = now
+        self._is_ready = False
+        self._sent: dict[bytes, tuple[float, bool]] = {}
+        """When each request was sent, and whether it is a write."""
+
+    def on_event(self, event: int, now: float) -> None:
+        if event == _CONNECTED and self._connecting_since is not None:
+            self._trips.add(now - self._connecting_since)
+        self._connecting_since = None
+        if event == _HANDSHAKE:  # the requests have waited for it
+            self._is_ready = True
+            self._sent = {token: (now, is_write) for token, (_sent, is_write) in self._sent.items()}
+
+    def on_sent(self, token: bytes, now: float, *, is_write: bool) -> None:
+        if len(self._sent) >= TIMED_MAX:
+            self._sent.clear()
+        self._sent[token] = now, is_write
+
+    def on_reply(self, token: bytes, now: float) -> None:
+        if (sent := self._sent.pop(token, None)) and self._is_ready:
+            (self._trips.add_upper_bound if sent[1] else self._trips.add)(now - sent[0])
+
+    def reset(self) -> None:
+        """Forget what is being measured, because nobody has read the connection for a while."""
+        self._connecting_since = None
+        self._sent.clear()
+
+
 class Lines:
     """Sends requests to the current entrance. In each iteration, call `replies`, then `steer`, then `send`."""
 
@@ -88,14 +129,20 @@ class Lines:
         self._context = context
         self._way = way
         self._lamport = lamport
-        self.entrances = EndpointChoice(settings, way.through, way.reference, self._may_enter)
+        self._trips = way.directory.trips
+        # A server that has joined on the teacher's computer does not recognise the teacher.
+        own = way.directory.own_servers if way.has_proof else None
+        self.entrances = EndpointChoice(settings, way.through, way.reference, self._may_enter, self._trips, own)
+        self._stopwatches: dict[Entrance, Stopwatch] = {}
         self._shared = self.entrances.known
         self._lines: dict[Entrance, Line] = {}
         self._connections = 0
         self._used: Line | None = None
         self._reopen_at = inf
-        self._followed: ServerList | None = None
-        """The list of servers that the connection to the broker was last compared with."""
+        self._followed: tuple[ServerList, Mapping[str, str]] | None = None
+        """The list of servers and the successor that the connection to the broker was last compared with."""
+        self.is_broker_far_and_silent = False
+        """Whether the broker is on another computer, which has neither accepted nor refused our connection."""
         self.was_connected = False
         """Whether any entrance was reached since `open`."""
         self.on_opened: Callable[[Line], None] = lambda line: None
@@ -112,6 +159,8 @@ class Lines:
 
     def open(self, now: float) -> None:
         """Connect to the broker, unless that has been done; raise `AddressError` if its address cannot be used."""
+        for stopwatch in self._stopwatches.values():
+            stopwatch.reset()
         if "broker" not in self._lines and self._reopen_at == inf:
             self.entrances.on_opening(now)
             self.was_connected = False
@@ -127,9 +176,8 @@ class Lines:
         """Yield the replies that have arrived, and take note of connections that were made or broken."""
         for entrance, line in list(self._lines.items()):
             events = line.events()  # first, so that no reply is closed together with its connection
-            for event in events if entrance == "broker" else ():
-                self.was_connected = True
-                self.entrances.on_handshake() if event == _HANDSHAKE else self.entrances.on_connected()
+            for event in events:
+                self._on_event(entrance, event, now)
             for frames in receive_all(line.socket, DRAIN_MAX):
                 yield from self._read(entrance, frames, now)
             if _DISCONNECTED in events:
@@ -141,9 +189,12 @@ class Lines:
         """Follow the choice of the entrance. Return whether it has changed; then open requests must be sent again."""
         entrances, directory = self.entrances, self._way.directory
         if entrances.known is not self._shared:
-            directory.latest = entrances.known
+            directory.learn(entrances.known, self._broker_address())
+        cluster = self._shared.cluster
         self._shared = entrances.known = directory.latest or entrances.known
-        if entrances.known is not self._followed and (is_idle or not entrances.has_broker):
+        if cluster not in ("", entrances.known.cluster):
+            entrances.on_other_cluster(now)
+        if (entrances.known, directory.successor()) != self._followed and (is_idle or not entrances.has_broker):
             self._follow_broker(now)
         if now >= self._reopen_at:
             self._open_broker(is_again=True)
@@ -156,29 +207,39 @@ class Lines:
                     self._open("server", entrances.address)
         for entrance, service in entrances.greetings():
             if entrance in self._lines:
-                self._send(self._lines[entrance], _GREETING, service, {ENTRANCES: True})
+                self._send(entrance, _GREETING, service, {ENTRANCES: True}, now)
         before, self._used = self._used, self._lines.get(entrances.current) if entrances.current else None
         self.was_connected |= self.can_send
         return self._used is not before
 
     def send(self, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
         """Send a request, if `can_send` is true."""
-        if self._used is not None:
-            self._send(self._used, token, service, data | self.entrances.on_request(now))
+        if self._used is not None and (entrance := self.entrances.current):
+            added = self.entrances.on_request(now, is_remote=self._used.is_remote)
+            self._send(entrance, token, service, data | added, now)
 
     def deadline(self) -> float:
         return min(self.entrances.deadline(), self._reopen_at)
 
+    def _on_event(self, entrance: Entrance, event: int, now: float) -> None:
+        if stopwatch := self._stopwatches.get(entrance):
+            stopwatch.on_event(event, now)
+        if entrance == "broker":
+            self.is_broker_far_and_silent = False
+            if event != _RETRIED:
+                self.was_connected = True
+                self.entrances.on_handshake() if event == _HANDSHAKE else self.entrances.on_connected()
+
     def _follow_broker(self, now: float) -> None:
-        """Connect to the broker anew if the servers say that it has moved, or if heartbeats have become possible."""
+        """Connect to the broker anew if it has moved."""
         way, entrances = self._way, self.entrances
-        self._followed = entrances.known
+        self._followed = entrances.known, way.directory.successor()
         roles = entrances.known.roles
         if "broker" in roles and entrances.address and not entrances.has_broker:
             stays_here = is_here(host_of(way.broker)) and is_here(host_of(roles["broker"]))
             way.directory.moved = {} if stays_here else roles
-        line, address = self._lines.get("broker"), self._broker_address()
-        if line and (line.address, line.pings) != (address, way.may_ping(address)):
+        line = self._lines.get("broker")
+        if line and line.address != self._broker_address():
             self._lose("broker", now, is_back=True)
 
     def _broker_address(self) -> str:
@@ -191,12 +252,14 @@ class Lines:
         way, transport, host = self._way, address.partition(":")[0], host_of(address)
         if transport != way.broker.partition(":")[0]:
             return False
-        is_proof_hidden = way.name is bytes or address == way.reference
+        is_proof_hidden = not way.has_proof or address == way.reference
         return is_proof_hidden or transport != "tcp" or host == host_of(way.broker) or is_here(host)
 
-    def _send(self, line: Line, token: bytes, service: str, data: dict[str, Any]) -> None:
+    def _send(self, entrance: Entrance, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
+        if stopwatch := self._stopwatches.get(entrance):
+            stopwatch.on_sent(token, now, is_write=service in WRITES)
         raw = write_request(service, data, self._lamport.send(), time.time(), self._way.timestamp)
-        send(line.socket, (token, DELIMITER, raw))
+        send(self._lines[entrance].socket, (token, DELIMITER, raw))
 
     def _read(self, entrance: Entrance, frames: list[bytes], now: float) -> Iterator[Reply]:
         try:
@@ -204,6 +267,8 @@ class Lines:
         except UndecodableError:
             return
         self._lamport.receive(as_clock(data.get("clock")))
+        if stopwatch := self._stopwatches.get(entrance):
+            stopwatch.on_reply(frames[0], now)
         if frames[0] == _GREETING:
             self.entrances.on_greeting(entrance, data, now)
         else:
@@ -224,18 +289,22 @@ class Lines:
             self._open("broker", self._broker_address())
         except AddressError:  # a server may have named an address that is none
             self._open("broker", self._way.broker)
-        if self._way.broker.startswith("inproc:"):  # only a reply shows that such a broker is back
+        self.is_broker_far_and_silent = self._lines["broker"].is_remote
+        if self._lines["broker"].address.startswith("inproc:"):  # only a reply shows that such a broker is back
             self.entrances.on_connected() if is_again else self.entrances.on_handshake()
 
     def _open(self, entrance: Entrance, address: str) -> None:
         events = _DISCONNECTED | (_CONNECTED | _HANDSHAKE if entrance == "broker" else 0)
-        name = b"" if address == self._way.reference else self._way.name()
-        self._lines[entrance] = Line(
-            self._context, zmq.DEALER, address, events, name, pings=self._way.may_ping(address)
-        )
+        if is_open(address):
+            events |= _CONNECTED | _HANDSHAKE | _RETRIED
+        name = self._way.name() if self._way.has_proof and address != self._way.reference else b""
+        self._lines[entrance] = Line(self._context, zmq.DEALER, address, events, name)
+        if is_open(address):
+            self._stopwatches[entrance] = Stopwatch(self._trips, time.monotonic())
         self.on_opened(self._lines[entrance])
 
     def _close(self, entrance: Entrance) -> None:
+        self._stopwatches.pop(entrance, None)
         if line := self._lines.pop(entrance, None):
             self.on_closing(line)
             line.close()

@@ -11,8 +11,9 @@ import zmq
 
 from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
 from coreto.client.refusals import sentence_of
+from coreto.core.client.round_trips import TRIPS_TO_CONNECT
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import ClusterKey, inner_address
+from coreto.net.security import ClusterKey, inner_address, is_open
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket
 from coreto.texts import _
 from coreto.wire.codec import UndecodableError
@@ -21,8 +22,8 @@ from coreto.wire.timestamps import TimestampKind
 
 HANDSHAKE_MS = 500
 """Maximum wait for a handshake, in milliseconds. Old versions of ZeroMQ have none."""
-CONNECT_MS = 3000
-"""Maximum wait for a connection, in milliseconds."""
+CONNECT_MS, REMOTE_CONNECT_MS = 3000, 5000
+"""Maximum wait for a connection, in milliseconds: on this computer, and to another one."""
 ANSWER_MS = 5000
 """Maximum wait for a reply, in milliseconds."""
 SUBSCRIPTIONS_MS = 500
@@ -81,10 +82,12 @@ def ask_direct(
     """
     socket, monitor = _connected(context, zmq.DEALER, _inner(address, key), patient=True, key=key)
     try:
+        began = time.perf_counter()
         _wait_connected(monitor, address, patience_ms)
         asked = time.perf_counter()
+        slow_ms = round(1000 * (asked - began)) if is_open(address) else 0  # connecting took some round trips too
         socket.send_multipart((DELIMITER, write_request(service, data, 1, time.time(), timestamp)))
-        if not socket.poll(patience_ms or ANSWER_MS):
+        if not socket.poll((patience_ms or ANSWER_MS) + slow_ms):
             raise TimedOutError(
                 _("{address} received the request, but did not answer in time: try again.", address=address), "unknown"
             )
@@ -154,7 +157,8 @@ def _wait_connected(monitor: Socket, address: str, patience_ms: int = 0, handsha
     """Return whether a handshake has succeeded. If not, a connection is open, and its other end is silent."""
     if address.startswith("inproc:"):
         return True  # inside one process there is no handshake and no event
-    limit = deadline = time.monotonic() + (patience_ms or CONNECT_MS) / 1000
+    began, is_remote = time.monotonic(), is_open(address)
+    limit = deadline = began + (patience_ms or (REMOTE_CONNECT_MS if is_remote else CONNECT_MS)) / 1000
     is_connected = was_closed = False
     while monitor.poll(max(0, int((deadline - time.monotonic()) * 1000))):
         event, value = _EVENT.unpack(monitor.recv_multipart()[0])
@@ -163,7 +167,9 @@ def _wait_connected(monitor: Socket, address: str, patience_ms: int = 0, handsha
         if event == zmq.EVENT_DISCONNECTED:  # the other end may close before it has said that it needs a key
             is_connected, was_closed, deadline = False, True, limit
         elif event == zmq.EVENT_CONNECTED and not was_closed:
-            is_connected, deadline = True, min(limit, time.monotonic() + handshake_ms / 1000)
+            # TCP has needed one round trip, and the handshake needs more.
+            slow = (TRIPS_TO_CONNECT - 1) * (time.monotonic() - began) if is_remote else 0.0
+            is_connected, deadline = True, min(limit, time.monotonic() + handshake_ms / 1000) + slow
         elif event == zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL and value == zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH:
             raise UnreachableError(
                 _(

@@ -21,6 +21,7 @@ from coreto.client.name_codes import Codes
 from coreto.core.client.inbox import LATEST, ChannelChange, Fetch, Inbox
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
+from coreto.net.security import is_open
 from coreto.net.sockets import AddressError, Context, Socket, receive_all
 from coreto.net.worker import Worker
 from coreto.wire.codec import UndecodableError
@@ -35,6 +36,9 @@ RECEIVED_MAX = 100_000
 DRAIN_MAX = 256
 READERS_EACH = 8
 """Maximum readers that share a connection, because the broker limits the requests of each connection."""
+PING_TIMEOUT_MS = 1_200
+"""On a fast network, a proxy on another computer counts as lost after this many milliseconds without an answer. Then
+the history takes its place, so a false alarm loses no message."""
 ASKED_MAX = 10_000
 """Maximum requests that wait for a reply; replies to older ones are ignored."""
 
@@ -114,6 +118,7 @@ class InboxWorker(Worker):
         """The connections for requests."""
         self._proxy: Line | None = None
         self._has_proxy = True
+        self._proxy_lost_at = 0.0
 
     # For other threads.
 
@@ -156,8 +161,8 @@ class InboxWorker(Worker):
 
     @property
     def has_proxy(self) -> bool:
-        """False if the latest attempt to reach the proxy has failed."""
-        return self._has_proxy
+        """False if the proxy cannot be reached, although the network has had time enough for a new connection."""
+        return self._has_proxy or time.monotonic() < self._proxy_lost_at + self.directory.trips.allowance
 
     # The thread.
 
@@ -168,7 +173,7 @@ class InboxWorker(Worker):
         events = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CONNECT_RETRIED
         former, self._proxy = (
             self._proxy,
-            Line(self._context, zmq.SUB, address, events, pings=self._way.may_ping(address)),
+            Line(self._context, zmq.SUB, address, events, ping_timeout_ms=self._ping_timeout_ms(address)),
         )
         if former is not None:
             self._stop_waiting_on(former)
@@ -241,15 +246,27 @@ class InboxWorker(Worker):
         inboxes = (reader.inbox.deadline() for reader in self._readers.values())
         return min((*inboxes, *(lines.deadline() for lines in self._lines)), default=float("inf"))
 
+    def _ping_timeout_ms(self, address: str) -> int:
+        """Return the timeout of heartbeats to the proxy, in steps that double. Return 0, for no heartbeats, unless it
+        is on another computer and known to be Coreto's: some ZeroMQ libraries of other people do not answer them."""
+        if self.directory.latest is None or not is_open(address):
+            return 0
+        timeout_ms = PING_TIMEOUT_MS
+        while timeout_ms < 3000 * self.directory.trips.worst:
+            timeout_ms *= 2
+        return timeout_ms
+
     def _look_at_proxy(self, now: float) -> None:
         assert self._proxy is not None
         address = self.directory.address_of("proxy", self._proxy_address)
-        if (self._proxy.address, self._proxy.pings) != (address, self._way.may_ping(address)):
+        needed, has = self._ping_timeout_ms(address), self._proxy.ping_timeout_ms
+        if self._proxy.address != address or not needed <= has <= 4 * needed:  # a socket's timeout cannot change
             with suppress(AddressError):  # like a proxy that does not answer
                 self._connect_proxy(address)
             for reader in self._readers.values():  # the history has what is published in between
                 reader.inbox.on_proxy(now, is_up=False)
         for event in self._proxy.events():
+            self._proxy_lost_at = now if self._has_proxy else self._proxy_lost_at
             self._has_proxy = event == zmq.EVENT_CONNECTED
             for reader in self._readers.values():
                 reader.inbox.on_proxy(now, is_up=self._has_proxy)

@@ -30,8 +30,9 @@ BIND_PAUSE = 0.01
 REBIND_TRIES = 400
 """Number of attempts if the address was our own before a restart. ZeroMQ closes a socket later, in a thread of its own.
 Windows then keeps the port until every peer has closed its connection too (SO_EXCLUSIVEADDRUSE)."""
-HANDSHAKE_MS = 5_000
-"""A connection is closed if its handshake is not complete after this many milliseconds."""
+HANDSHAKE_MS = 15_000
+"""A connection is closed if its handshake is not complete after this many milliseconds. A handshake takes about two
+round trips, and a congested network may need 3 s for each."""
 CLIENT_HEARTBEAT_MS = 10_000
 CLIENT_TIMEOUT_MS = 30_000
 """Milliseconds between ZeroMQ's heartbeats to a client, and after which the connection is closed if the client does not
@@ -42,9 +43,12 @@ KEEPALIVE_SECONDS = 10
 KEEPALIVE_TRIES = 3
 """Seconds between TCP keepalive probes, and the number of unanswered probes after which a connection is closed."""
 
-CABLE_PING_MS, CABLE_TIMEOUT_MS = 400, 1_200
-"""Milliseconds between a client's heartbeats to another computer, and after which it closes a connection that does not
-answer them. A pulled cable gives no other sign."""
+CABLE_PING_MS = 400
+"""Milliseconds between two heartbeats of a subscriber to another computer. A pulled cable gives no other sign."""
+CONNECT_MS, UNACKNOWLEDGED_MS = 8_000, 20_000
+"""A client begins a connection to another computer anew if TCP has not connected, or has had no acknowledgement, for
+this many milliseconds. TCP's own pauses grow to minutes, so it would notice a mended cable late. These limits are long,
+because no client waits for them to leave a dead computer (see `core.client.endpoint_choice`)."""
 END_SECONDS = 1.0
 """Maximum wait until a context has ended."""
 
@@ -171,15 +175,16 @@ def connected_socket(
     watch: int = 0,
     key: ClusterKey | None = None,
     name: bytes = b"",
-    pings: bool = False,
+    ping_timeout_ms: int = 0,
     teacher: ClusterKey | None = None,
 ) -> Socket:
     """Return a socket connected to one address.
 
     If `patient` is true, the socket keeps messages until it is connected; otherwise it drops them. `watch`: events for
     its monitor socket (`get_monitor_socket`). `key`: the cluster's key, if the address requires it. `name`: the routing
-    id that a ROUTER receives. `pings`: whether to notice a pulled cable quickly; the other end must know ZMTP 3.1.
-    `teacher`: the teacher's key, to prove it in place of the cluster's.
+    id that a ROUTER receives. `ping_timeout_ms`: if given, send heartbeats, and close the connection if they
+    go unanswered for this long; the other end must know ZMTP 3.1. `teacher`: the teacher's key, to prove it in place of
+    the cluster's.
     """
     socket = context.socket(kind)
     _limit(socket, from_clients=False)
@@ -188,9 +193,10 @@ def connected_socket(
     if key is not None:
         show(key, socket, teacher)
     socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not patient and not address.startswith("inproc:")
-    if pings:
-        socket.heartbeat_ivl = CABLE_PING_MS
-        socket.heartbeat_timeout = socket.connect_timeout = CABLE_TIMEOUT_MS
+    if key is None and is_open(address):
+        socket.connect_timeout, socket.tcp_maxrt = CONNECT_MS, UNACKNOWLEDGED_MS
+    if ping_timeout_ms:
+        socket.heartbeat_ivl, socket.heartbeat_timeout = CABLE_PING_MS, ping_timeout_ms
     monitor = socket.get_monitor_socket(watch) if watch else None
     try:
         socket.connect(address)

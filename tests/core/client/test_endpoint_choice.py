@@ -9,9 +9,12 @@ from coreto.core.client.endpoint_choice import (
     LATE,
     PATIENCE,
     PATIENCE_MAX,
+    PROBE_AFTER,
+    PROBE_PATIENCE,
     EndpointChoice,
     Greeting,
 )
+from coreto.core.client.round_trips import RoundTrips
 from coreto.core.settings import DEFAULTS
 
 NOW = 100.0
@@ -129,7 +132,7 @@ def test_silent_servers_are_tried_in_turn_with_growing_patience():
         waits.append(entrances.deadline() - now)
         now = entrances.deadline()
     assert tried == [SERVERS[name] for name in ("s3", "s1", "s2")] * 6
-    assert waits[::3] == [PATIENCE, 2 * PATIENCE, 4 * PATIENCE, PATIENCE_MAX, PATIENCE_MAX, PATIENCE_MAX]
+    assert waits[::3] == [PATIENCE, 2 * PATIENCE, 4 * PATIENCE, 8 * PATIENCE, PATIENCE_MAX, PATIENCE_MAX]
 
 
 def test_server_of_another_cluster_is_never_entered():
@@ -274,11 +277,61 @@ def test_lost_broker_ends_the_wait_for_its_own_reply_only(around):
     assert (around.deadline(), alone.deadline()) == (NOW + SILENT, float("inf"))
 
 
-def test_reply_to_a_greeting_shows_that_the_broker_is_not_silent():
-    entrances = informed()
-    entrances.on_request(NOW)
-    entrances.on_greeting("broker", listed(), NOW)
-    assert entrances.deadline() == float("inf")
+def measured(seconds):
+    trips = RoundTrips()
+    trips.add(seconds)
+    return trips
+
+
+def probed(trip):
+    """A client whose request to another computer is so late that it has just sent a probe. Also return the time."""
+    entrances = informed(trips=measured(trip))
+    entrances.on_request(NOW, is_remote=True)
+    now = entrances.deadline()
+    entrances.tick(now, is_idle=False)
+    assert entrances.greetings() == [Greeting("broker", "status")]
+    return entrances, now
+
+
+@pytest.mark.parametrize("trip", [0.0, 0.3, 3.0])
+def test_unplugged_broker_is_left_after_a_wait_that_follows_the_network(trip):
+    entrances, _now = probed(trip)
+    now = entrances.deadline()
+    assert now == pytest.approx(NOW + PROBE_AFTER + PROBE_PATIENCE + 3 * trip)
+    assert tries(entrances, now, is_idle=False) == SERVERS["s3"]
+    assert entrances.current == "broker", "until a server has answered"
+    answers(entrances, now, is_idle=False)
+    assert entrances.current == "server"
+
+
+def test_network_that_suddenly_gets_slow_keeps_the_client_at_the_broker():
+    entrances, _now = probed(0.0)
+    assert tries(entrances, entrances.deadline(), is_idle=False)
+    entrances.on_reply("broker", {"server": "s1"}, NOW + 3)
+    assert tries(entrances, NOW + 3) is None
+    assert (entrances.current, entrances.address) == ("broker", "")
+
+
+def test_broker_that_answers_probes_but_not_the_request_is_left_at_the_usual_limit():
+    entrances, now = probed(0.0)
+    while now < NOW + SILENT:
+        assert entrances.has_broker
+        entrances.on_greeting("broker", listed(), now)
+        now = entrances.deadline()
+        entrances.tick(now, is_idle=False)
+    assert (now, entrances.has_broker) == (NOW + SILENT, False)
+
+
+def test_teacher_enters_only_at_own_servers_although_another_one_coordinates():
+    entrances = informed(own={"s1": "tcp://old:1"})
+    entrances.on_lost("broker", NOW)
+    assert [tries(entrances, NOW + seconds) for seconds in (0, 10, 20)] == [SERVERS["s1"]] * 3
+
+
+def test_server_of_another_cluster_does_not_replace_the_list(around):
+    around.on_reply("server", listed(cluster="copy"), NOW)
+    assert around.known.cluster == "ours"
+    assert tries(around)
 
 
 def test_server_that_was_cut_off_is_left_although_another_request_succeeds(around):

@@ -68,11 +68,14 @@ def follow_host(options: argparse.Namespace) -> None:
 
 def first_machine_host(where: Where, directory: Directory) -> str:
     """Return the host in `where`, or the lab's first machine if that host runs a server but no broker."""
-    if is_loopback(where.host) or listening([there(where, None, BROKER)]):
+    broker, *servers = (there(where, None, port) for port in (BROKER, *SERVER_PORTS))
+    if is_loopback(where.host) or listening([broker]):
+        return where.host
+    if broker in (up := listening([broker, *servers], is_patient=True)):  # the network is slow
         return where.host
     context = make_context()
     try:
-        directory.ask_servers(context, [there(where, None, port) for port in SERVER_PORTS])
+        directory.ask_servers(context, up)
     finally:
         end_context(context)
     if directory.latest and "broker" in directory.latest.roles:

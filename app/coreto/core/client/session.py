@@ -17,10 +17,12 @@ if this client has seen more there than through the broker.
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from typing import Any
 
 import msgspec
 
+from coreto.core.client.round_trips import RoundTrips
 from coreto.core.settings import Settings
 from coreto.wire.envelope import is_failure
 from coreto.wire.services import READS, WRITES, read_index
@@ -73,7 +75,9 @@ class Session:
     """Retries each request until it has a result. `take` returns the attempts to send, and `ended` returns the
     results."""
 
-    def __init__(self, new_id: Callable[[], str], settings: Settings) -> None:
+    def __init__(self, new_id: Callable[[], str], settings: Settings, trips: RoundTrips | None = None) -> None:
+        """`trips` prolongs the waits for a reply on a slow network."""
+        self._trips = trips or RoundTrips()
         self._new_id = new_id
         self._settings = settings
         self._calls: dict[int, Call] = {}
@@ -136,7 +140,7 @@ class Session:
     def tick(self, now: float) -> None:
         """Retry the requests that are due, and give up on those that have timed out."""
         for call in list(self._calls.values()):
-            if now >= call.deadline:
+            if now >= call.deadline + self._trips.allowance:
                 may_be_stored = call.doubtful or (call.unanswered and call.service in WRITES)
                 self._end(call, "unknown" if may_be_stored and call.code != "silence" else call.code)
             elif now >= call.again_at:
@@ -144,7 +148,8 @@ class Session:
                 self._attempt(call, now)
 
     def deadline(self) -> float:
-        return min((min(call.deadline, call.again_at) for call in self._calls.values()), default=float("inf"))
+        allowance = self._trips.allowance
+        return min((min(call.deadline + allowance, call.again_at) for call in self._calls.values()), default=inf)
 
     def take(self, *, is_direct: bool = False) -> list[Attempt]:
         """Return the attempts to send now. `is_direct`: whether they go to a server, and not to the broker."""
@@ -167,7 +172,7 @@ class Session:
         return ended
 
     def _attempt(self, call: Call, now: float) -> None:
-        call.again_at = now + self._settings.client_attempt
+        call.again_at = now + self._settings.client_attempt + self._trips.worst
         self._unsent[call.number] = call
 
     def _end(self, call: Call, code: str) -> None:

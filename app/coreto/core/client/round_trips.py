@@ -1,0 +1,46 @@
+"""Measures the network between a client and its cluster, so that waits can follow it (replication.md §7).
+
+Theory of operation. Every fixed wait of a client is chosen for a fast network. On a slow one, the client adds some
+round trips to it. There are two estimates, because the two possible mistakes differ in cost. Looking for another
+endpoint too early costs nothing, so that uses the `usual` round trip. Giving up too early loses a message or reports a
+live role as down, so that uses the `worst` recent one, which includes the packets that TCP had to send again.
+"""
+
+from __future__ import annotations
+
+SAMPLES = 16
+"""Number of recent round trips that are kept."""
+USUAL_OF = 3
+"""The usual round trip is the median of this many latest ones, so one held reply does not change it."""
+ROUND_TRIP_MAX = 5.0
+"""Longer round trips count as this many seconds, so that every wait has a limit."""
+TRIPS_TO_CONNECT = 5
+"""Round trips for a request on a new connection: one for TCP, two for ZeroMQ's handshake, the request, and a spare."""
+
+
+class RoundTrips:
+    """The recent round trips to other computers, in seconds. The clients of a process share it, from any thread."""
+
+    def __init__(self) -> None:
+        self._samples: tuple[float, ...] = ()
+
+    def add(self, seconds: float) -> None:
+        self._samples = (*self._samples, min(max(seconds, 0.0), ROUND_TRIP_MAX))[-SAMPLES:]
+
+    def add_upper_bound(self, seconds: float) -> None:
+        """Add the time of a reply that a server may have held, such as a write during an election."""
+        self.add(min(seconds, self.worst))
+
+    @property
+    def usual(self) -> float:
+        latest = sorted(self._samples[-USUAL_OF:])
+        return latest[len(latest) // 2] if latest else 0.0
+
+    @property
+    def worst(self) -> float:
+        return max(self._samples, default=0.0)
+
+    @property
+    def allowance(self) -> float:
+        """Seconds to add to a wait after which the client gives up."""
+        return TRIPS_TO_CONNECT * self.worst
