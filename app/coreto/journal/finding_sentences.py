@@ -93,6 +93,11 @@ _CAUSES = {
         "{reader} subscribed to “{topic}” at {host}, but the SUB socket of {host} subscribed only to other topics. So "
         "the socket of each publisher drops the publications on “{topic}”."
     ),
+    ("unasked_reply", "displaced_reply"): N_(
+        "{peer} timed out and asked {host} again. Its REQ socket took the late reply for the new one, and dropped "
+        "the right one."
+    ),
+    ("unanswered", "gave_up"): N_("{host} gave up on its request “{kind}” to {peer} after {waited} s."),
     ("unanswered", "servers_gone"): N_(
         "{host} got no reply to its request “{kind}”: all servers had disconnected from {peer}."
     ),
@@ -156,8 +161,10 @@ _CURES = {
                         "up to and including that empty frame."),),
     "same_routing_id": (N_("Give each socket its own routing id (ZMQ_IDENTITY), or set none."),),
     "second_peer": (N_("A PAIR socket has only one peer. For several, use ROUTER and DEALER."),),
-    "unasked_reply": (N_("Let {host} send exactly one reply to each request. To receive more, use a DEALER socket in "
-                         "{peer}."),),
+    "unasked_reply": (
+        N_("In {relaxed}, set ZMQ_REQ_CORRELATE together with ZMQ_REQ_RELAXED."),
+        N_("Let {host} send exactly one reply to each request. To receive more, use a DEALER socket in {peer}."),
+    ),
     "unrouted": (N_("Let {peer} pass on all frames of a reply. With ZMQ_ROUTER_MANDATORY, a wrong routing id is an "
                     "error."),),
     "not_a_subscription": (N_("An XSUB socket subscribes by sending the byte 1 and the topic, in one frame."),),
@@ -213,6 +220,8 @@ _CURES = {
     "gone": (N_("If {host} should still run, read the last lines that it printed."),),
     "unanswered": (
         N_("Start a server again: {broker} has nobody to pass requests to."),
+        N_("If {peer} is only slow, let {host} wait longer than {waited} s. Otherwise read what {peer} printed at that "
+           "moment."),
         N_("Read what {router} printed at that moment. If it did answer, its ROUTER socket dropped the reply: the "
            "first frame must be the routing id that came with the request."),
         N_("Read what {peer} printed at that moment. It must answer every request, also one that it cannot handle."),

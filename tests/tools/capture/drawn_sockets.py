@@ -1,10 +1,13 @@
-"""Real sockets with drawn types, envelopes, routing ids and subscriptions, as the judge of the tap's model.
+"""Real sockets with drawn types, envelopes, routing ids, subscriptions and timeouts, as the judge of the tap's model.
 
     python -m tests.tools.capture.drawn_sockets 1000
 
 Each connection goes through a relay that records its bytes. To know that a socket has dropped a message, and is not
 just late, two other sockets exchange messages: one thread of libzmq serves all, so by then it has read the
 earlier bytes.
+
+A REQ socket may time out: it then asks again (ZMQ_REQ_RELAXED), or a new socket takes its place. A REP socket may be
+slow, but it answers every request once, so the tap must never blame it.
 """
 
 import random
@@ -18,6 +21,7 @@ import zmq
 
 from coreto.tools.capture.delivery import Publisher
 from coreto.tools.capture.findings.listing import LOST_REQUESTS
+from coreto.tools.capture.findings.requesting import REPLY_SECONDS
 from coreto.tools.capture.tap import Tap
 from coreto.tools.capture.wire.zmtp import FITTING
 from tests.support.captures import Wire, pcap
@@ -31,7 +35,7 @@ ENVELOPES = ([], [b""], [b""], [b"hop"], [b"hop", b""], [b"four", b""], [b"", b"
 class Program:
     def __init__(self, context, kind, address, chance):
         self.kind, self.address, self.socket = kind, address, context.socket(getattr(zmq, kind))
-        self.routes = []
+        self.is_relaxed, self.routes = False, []
         """The frames before the body of each message that it has received."""
         if kind in ("REQ", "DEALER", "ROUTER") and (routing_id := chance.choice(ROUTING_IDS)):
             self.socket.routing_id = routing_id
@@ -39,12 +43,17 @@ class Program:
             self.socket.router_handover = chance.random() < 0.3
         if kind == "REQ":
             self.socket.req_correlate = chance.random() < 0.3
+            self.socket.req_relaxed = self.is_relaxed = chance.random() < 0.4
+        self.is_slow = kind == "REP" and chance.random() < 0.5
+        self.is_waiting = False
+        """For REQ: whether its last request has no reply yet."""
 
 
 class Relay:
     """One connection."""
 
     def __init__(self, wire, caller, listener, stack):
+        self.caller, self.listener = caller, listener
         if not listener.socket.last_endpoint:
             listener.socket.bind("tcp://127.0.0.1:*")
         port = int(listener.socket.last_endpoint.rpartition(b":")[2])
@@ -94,9 +103,10 @@ class Case:
         self.chance, self.context, self.stack = random.Random(seed), context, stack
         self.wire, self.tap = Wire(), ModelTap()
         self.programs, self.relays, self.bodies = [], [], []
+        self.retries, self.was_cut = Counter(), False
         self.received, self.expected, self.filtered = set(), set(), set()
         """Pairs of an address and a body. The last two are what the model says of each publication."""
-        self.hub = self._start(self.chance.choice([*FITTING, "ROUTER", "ROUTER", "REQ", "DEALER"]))
+        self.hub = self._start(self.chance.choice([*FITTING, "ROUTER", "ROUTER", "REQ", "REP", "DEALER"]))
         self.hub_listens = self.chance.random() < 0.75
         self.ping, self.pong = (stack.enter_context(context.socket(zmq.PAIR)) for _end in range(2))
         self.ping.bind("tcp://127.0.0.1:*")
@@ -111,9 +121,18 @@ class Case:
                 self.relays.append(Relay(self.wire, *ends, self.stack))
             elif draw > 0.96 and connected:
                 self.chance.choice(connected).cut()
+                self.was_cut = True
             else:
                 self._act(self.chance.choice([self.hub, *self.programs]))
             self._settle()
+        for program in self.programs:
+            if program.is_slow and program.socket.events & zmq.POLLOUT:
+                self._send(program, [])
+            program.is_slow = False
+        self._settle()
+        self.wire.wait(2 * REPLY_SECONDS)
+        self.wire.tcp("10.0.1.1", "10.0.1.2", 80)  # the capture goes on, so missing replies are due
+        self._settle()
         self.tap.finish()
 
     def _start(self, kind):
@@ -133,7 +152,29 @@ class Case:
             route = chance.choice(program.routes[-2:] or [[b"x"], [b"y"]])
             self._send(program, route if chance.random() < 0.6 else [route[0], *chance.choice(ENVELOPES)])
         elif program.socket.events & zmq.POLLOUT:
-            self._send(program, chance.choice(ENVELOPES) if program.kind != "XSUB" else [])
+            self.retries["retry on the same socket"] += program.is_waiting and program.is_relaxed
+            program.is_waiting = program.kind == "REQ"
+            self._send(program, chance.choice(ENVELOPES) if program.kind not in ("XSUB", "REP") else [])
+        elif program.is_waiting and chance.random() < 0.5:
+            self._retry_with_a_new_socket(program)
+
+    def _retry_with_a_new_socket(self, old):
+        own = [relay for relay in self.relays if relay.ways and old in (relay.caller, relay.listener)]
+        if not own or any(relay.listener is old for relay in own):
+            return
+        old.socket.close()
+        new = Program(self.context, "REQ", old.address, self.chance)
+        new.socket.routing_id = b"retry %d" % len(self.bodies)
+        self.stack.enter_context(new.socket)
+        self.programs[self.programs.index(old)] = new
+        self.hub = new if old is self.hub else self.hub
+        while any(relay.ways for relay in own):
+            self._settle()
+        for relay in own:
+            self.relays[self.relays.index(relay)] = Relay(self.wire, new, relay.listener, self.stack)
+        self._settle()
+        self.retries["retry on a new socket"] += 1
+        self._act(new)
 
     def _send(self, program, frames):
         self.bodies.append(b"body %d" % len(self.bodies))
@@ -172,8 +213,9 @@ class Case:
                 *route, body = program.socket.recv_multipart(zmq.DONTWAIT)
                 count += 1
                 program.routes.append(route)
+                program.is_waiting = False
                 self.received.add((program.address, body))
-                if program.kind == "REP":
+                if program.kind == "REP" and not program.is_slow:
                     self._send(program, [])
         return count
 
@@ -194,14 +236,29 @@ class Case:
         counts["never sent"] = len(set(self.bodies) - {body for _address, body in fates})
         findings = [one for one in self.tap.summary().findings if one.code in (*LOST_REQUESTS, "not_a_subscription")]
         reported = sum(one.count for one in findings if "HANDOVER" not in one.text)
-        lost = len(carried.keys() - self.received)
+        lost = len(carried.keys() - self.received) - counts["late_reply"]  # the asker drops that on purpose
         if reported > lost or (reported < lost and not counts["cannot tell"]):
             wrong.append(f"{lost} lost, and {reported} in the findings")
-        return counts, wrong
+        return counts, wrong + self._blames()
+
+    def _blames(self):
+        """Return the findings that accuse a REP socket of answering twice, or never, when its client had timed out."""
+        correct = {one.address for one in self.programs if one.kind == "REP"}
+        askers = {one.address for one in self.programs if one.kind == "REQ"}
+        addresses = {host.name: host.address for host in self.tap.hosts()}
+        found = []
+        for one in self.tap.summary().findings:
+            ends = [addresses[name] for name in one.names]
+            is_twice = one.code == "unasked_reply" and ends[0] in correct and "exactly one reply" in one.cure
+            is_never = one.code == "unanswered" and ends[0] in askers and ends[1] in correct
+            if is_twice or (is_never and "must answer" in one.cure and not self.was_cut):
+                found.append(one.text)
+        return found
 
 
 def judge(seeds):
-    counts, disagreements = Counter(), []
+    """Return the fates of the messages, the numbers of retries, and the disagreements."""
+    counts, retries, disagreements = Counter(), Counter(), []
     with zmq.Context() as context:
         context.linger, context.reconnect_ivl, context.rcvtimeo = 0, -1, 1000 * SECONDS_MAX
         for seed in seeds:
@@ -210,14 +267,16 @@ def judge(seeds):
                 case.run()
             fates, wrong = case.compare()
             counts += fates
+            retries += case.retries
             kinds = " ".join(program.kind for program in case.programs)
             disagreements += [f"seed {seed} ({kinds}): {one}" for one in wrong]
-    return counts, disagreements
+    return counts, retries, disagreements
 
 
 if __name__ == "__main__":
-    counts, disagreements = judge(range(int(sys.argv[1])))
+    counts, retries, disagreements = judge(range(int(sys.argv[1])))
     for fate, count in counts.most_common():
         print(f"{fate}: {count} ({count / counts.total():.1%})")
+    print(*(f"{how}: {count}" for how, count in retries.items()), sep="\n")
     print(*disagreements, f"disagreements: {len(disagreements)}", sep="\n")
     sys.exit(bool(disagreements))

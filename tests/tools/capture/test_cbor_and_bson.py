@@ -48,6 +48,25 @@ def test_type_of_mongodb_becomes_a_plain_value(value, shown):
     assert FORMATS["bson"].decode(bson.encode({"a": value, "b": 1})) == {"a": shown, "b": 1}
 
 
+@pytest.mark.parametrize(
+    ("value", "right", "broken"),
+    [
+        (True, b"\0\1", b"\0\2"),
+        ("ab", b"ab", b"a\xe9"),
+        ({"ab": 1}, b"ab", b"a\xe9"),
+        (bson.Regex("ab"), b"ab", b"a\xe9"),
+        (bson.Binary(b"ab", 2), b"\2\0\0\0ab", b"\3\0\0\0ab"),
+        (bson.Code("f", {"x": True}), b"x\0\1", b"x\0\2"),
+    ],
+    ids=["boolean", "string", "key", "regex", "old binary", "scope"],
+)
+def test_bson_with_an_invalid_value_is_refused(value, right, broken):
+    body = bson.encode({"k": value})
+    assert body.count(right) == 1
+    with pytest.raises(UndecodableError):
+        FORMATS["bson"].decode(body.replace(right, broken))
+
+
 def test_cbor_string_in_chunks_is_joined():
     assert FORMATS["cbor"].decode(b"\x81\x7f\x61o\x61i\xff") == ["oi"]
 

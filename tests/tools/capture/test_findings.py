@@ -70,7 +70,7 @@ def test_asker_that_gives_up_does_not_blame_the_connection_on_the_server():
     wire.wait(5)
     wire.connect(CLIENTS["ana"], "REQ", SERVERS["alfa"], "REP")
     (found,) = tapped(wire, names=NAMES).summary().findings
-    assert found.text == "ana got no reply from alfa to its request “list”."
+    assert found.text == "ana gave up on its request “list” to alfa after 0.0 s."
 
 
 @pytest.mark.parametrize(("seconds", "codes"), [(6, []), (25, ["unanswered"])])

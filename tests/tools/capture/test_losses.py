@@ -176,7 +176,7 @@ def test_publisher_that_closes_before_the_subscription_arrives(sockets, expected
 
 
 @pytest.mark.parametrize(
-    ("topic", "bodies", "count"), [(b"rain", [], 1), (b"", [b'{"mm": 3}'], 1), (b"", [], 0), (b"ra", [], 0)]
+    ("topic", "bodies", "count"), [(b"rain", [], 0), (b"", [b'{"mm": 3}'], 1), (b"", [], 0), (b"ra", [], 0)]
 )
 def test_topic_and_body_as_two_messages(topic, bodies, count):
     wire = Wire()
@@ -184,6 +184,19 @@ def test_topic_and_body_as_two_messages(topic, bodies, count):
     for frame in [b"rain", *bodies] * 4:
         outlet.send(frame)
     assert brief(wire) == [("no_body", "alfa", 4)] * count
+
+
+@pytest.mark.parametrize("is_channel", [True, False])
+def test_bare_topic_is_a_mistake_for_a_channel_and_else_may_be_a_signal(is_channel):
+    wire = Wire()
+    outlet = subscriber(wire, b"rain")
+    near, far = wire.connect(BIA, "REQ", ALFA, "REP")
+    for _message in range(4):
+        near.send(b"", msgpack.packb({"op": "publish", "channel": "rain" if is_channel else "wind"}))
+        far.send(b"", msgpack.packb({"status": "OK"}))
+        outlet.send(b"rain")
+    assert brief(wire) == [("no_body", "alfa", 4)] * is_channel
+    assert any("right for a signal" in line for line in tapped(wire).summary().unexamined) != is_channel
 
 
 @pytest.mark.parametrize(
@@ -224,12 +237,20 @@ def test_publications_that_cross_a_subscription_or_its_end_are_no_loss():
 
 
 @pytest.mark.parametrize("encode", [lambda number: b"item %d" % number, lambda number: msgpack.packb({"n": number})])
-@pytest.mark.parametrize(("run", "expected"), [(500, [("queue_full", "alfa", "ana", 500)]), (10, [])])
+@pytest.mark.parametrize(("run", "expected"), [(500, [("queue_full", "alfa", "ana", 500)]), (1, [])])
 def test_gap_after_a_long_run_of_numbers_is_a_full_queue(encode, run, expected):
     wire = Wire()
     numbers = [number for number in range(1500) if number // run % 2 == 0]
-    subscriber(wire, b"news").write(b"".join(message(b"news", encode(number)) for number in numbers))
+    subscriber(wire, b"").write(b"".join(message(b"news", encode(number)) for number in numbers))
     assert brief(wire) == expected
+
+
+def test_gap_in_the_numbers_of_one_topic_may_be_the_share_of_another():
+    wire = Wire()
+    numbers = [*range(500), *range(1000, 1500)]
+    subscriber(wire, b"news").write(b"".join(message(b"news", b"item %d" % number) for number in numbers))
+    assert brief(wire) == []
+    assert any("skip 500 numbers" in line for line in tapped(wire).summary().unexamined)
 
 
 def test_slow_subscriber_without_numbers_is_a_possible_loss():
@@ -317,14 +338,14 @@ def test_proxy_whose_own_subscriptions_lack_the_topic_is_the_one_cause(topics, c
     assert [one.code for one in findings(idle(wire, 6))] == [code]
 
 
-@pytest.mark.parametrize(("frames", "blamed"), [([b"rain", b"3 mm"], "proxy"), ([b"rain"], "alfa")])
-def test_topic_without_a_body_names_who_left_the_body_out(frames, blamed):
+@pytest.mark.parametrize(("frames", "blamed"), [([b"rain", b"3 mm"], ["proxy"]), ([b"rain"], [])])
+def test_proxy_is_blamed_for_a_missing_body_only_if_it_got_one(frames, blamed):
     wire = Wire()
     inlet, outlet = plain_proxy(wire, [b"rain"])
     for _message in range(4):
         inlet.send(*frames)
         outlet.send(b"rain")
-    assert brief(wire) == [("no_body", blamed, 4)]
+    assert brief(wire) == [("no_body", name, 4) for name in blamed]
 
 
 @pytest.mark.parametrize(("topic", "count"), [(b"WIND", 1), (b"wind\n", 1), (b"wind2", 0)])

@@ -53,25 +53,40 @@ class Posts:
     def deliver(self, hop: WireMessage, *, is_request: bool) -> tuple[str, ...]:
         """Note the request, a copy or a publication that reaches a server. Return the posts that are new to it."""
         way = f"{hop.pattern} {hop.kind} {hop.port}"
-        own = self._by_id.get(first_hop(hop).id)
-        carried = [own] if own else [] if is_request else list(self._carried(hop, way))
+        if own := self._by_id.get(first_hop(hop).id):  # the client's own request, perhaps through a broker
+            carried = [own]
+        else:  # any other request of a client brings no post, even if it has the same text
+            carried = [] if is_request else list(self._carried(hop, way))
         new = tuple(post.id for post in carried if hop.receiver not in post.ways)
         for post in carried:
             post.ways.setdefault(hop.receiver, set()).add(way)
         return new
 
     def _carried(self, hop: WireMessage, way: str) -> Iterator[_Post]:
-        by_key = Counter(pair for part in hop.parts for pair in _texts(fields_of(part), "", 0))
-        counts = {text: count for (_key, text), count in reversed(by_key.most_common())}
-        known = {text: count for text, count in counts.items() if text in self._by_text}
-        for post in () if known else islice(reversed(self._by_id.values()), SEARCHED_MAX):
-            if not known and post.text and any(text.endswith(f" {post.text}") for text in counts):
-                known[post.text] = 1
-        for text, count in known.items():
+        """Yield the posts that a copy or a publication brings. If bots sent "oi" as the posts 1, 2 and 3, and a server
+        has got 1 in this way, a snapshot with two "oi" brings it 2 and 3."""
+        counts = _text_counts(hop)
+        for text, count in self._posted_texts(counts).items():
             alike = list(self._by_text[text]) if text else []
-            alike = [post for post in alike if post.channel in counts or post.channel == hop.topic] or alike
-            alike = [post for post in alike if hop.author in post.ways] or alike
-            yield from [post for post in alike if way not in post.ways.get(hop.receiver, ())][-count:]
+            in_named_channel = [post for post in alike if post.channel in counts or post.channel == hop.topic] or alike
+            known_to_author = [post for post in in_named_channel if hop.author in post.ways] or in_named_channel
+            not_yet_received = [post for post in known_to_author if way not in post.ways.get(hop.receiver, ())]
+            yield from not_yet_received[-count:]
+
+    def _posted_texts(self, counts: dict[str, int]) -> dict[str, int]:
+        """Return the texts that are those of posts. If none is, a recent post may end a longer text: `ana: oi`."""
+        if exact := {text: count for text, count in counts.items() if text in self._by_text}:
+            return exact
+        for post in islice(reversed(self._by_id.values()), SEARCHED_MAX):
+            if post.text and any(text.endswith(f" {post.text}") for text in counts):
+                return {post.text: 1}
+        return {}
+
+
+def _text_counts(hop: WireMessage) -> dict[str, int]:
+    """Return how often each text occurs under one key: `{"text": "oi", "last": "oi"}` is one post, and not two."""
+    by_key = Counter(pair for part in hop.parts for pair in _texts(fields_of(part), "", 0))
+    return {text: count for (_key, text), count in reversed(by_key.most_common())}
 
 
 def _texts(value: object, key: str, depth: int) -> Iterator[tuple[str, str]]:

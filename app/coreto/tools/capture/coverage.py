@@ -78,6 +78,16 @@ def _undecided_losses(watch: Watch) -> Iterator[str]:
             "The subscription of {host} to “{topic}” brought nothing. Either nothing was published for it, or the "
             "publisher's socket dropped messages that do not begin with that topic.", host=host.name, topic=topic
         )  # fmt: skip
+    for host, bare in list(watch.publishing.signals.items())[:NAMES_SHOWN]:
+        yield _(
+            "{host} published the topic “{topic}” without a body. That is right for a signal. If a body followed as "
+            "a second message, the socket dropped it.", host=host.name, topic=bare.topic
+        )  # fmt: skip
+    for host, missing in list(watch.publishing.gaps.items())[:NAMES_SHOWN]:
+        yield _(
+            "The publications that {host} received skip {count} numbers. Either these went to other topics, or a full "
+            "queue dropped them.", host=host.name, count=missing.count
+        )  # fmt: skip
     for host in watch.requesting.mute_routers()[:NAMES_SHOWN]:
         yield _(
             "{host} received messages and sent none. If it did answer, its ROUTER socket dropped the reply: the first "

@@ -8,6 +8,7 @@ send. The RFCs leave open what becomes of a wrong envelope and of a second peer;
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
 from dataclasses import dataclass, field
 from typing import AnyStr
 
@@ -17,6 +18,8 @@ from coreto.tools.capture.wire.zmtp import FITTING
 
 TOPICS_MAX, TOPIC_BYTES_MAX = 256, 256
 """With more or longer subscriptions on one connection, the model no longer knows what it carries."""
+GIVEN_UP_MAX = 1000
+"""Maximum requests of one connection whose late reply is recognised."""
 UNKNOWN = "unknown"
 """In place of a cause: the capture does not show whether the socket accepted the message."""
 
@@ -49,34 +52,54 @@ class Unseen(Socket):
         return UNKNOWN
 
 
+@dataclass(slots=True)
+class Askers:
+    """The REQ sockets of one program. A capture does not show which of its connections belong to one socket."""
+
+    has_abandoned: bool = False
+    """Whether one lost its connection while it waited. That socket then takes a reply from any of its peers."""
+    latest: Req | None = None
+    """The connection of the program's last request."""
+
+
 class Req(Socket):
     """Accepts one reply to its latest request. The reply must begin with the envelope of that request: an empty frame,
-    after a request id if ZMQ_REQ_CORRELATE is set."""
+    after a request id if ZMQ_REQ_CORRELATE is set.
 
-    def __init__(self, host: Host, abandoned: set[Host]) -> None:
-        """`abandoned` are the programs in which a REQ lost its connection while it waited. That socket then takes a
-        reply from any of its peers, and a capture does not show which connections are its own."""
-        self._host, self._abandoned = host, abandoned
+    With ZMQ_REQ_RELAXED, it may time out and ask again. After the requests 1 and 2, it drops the reply to 1 by its id
+    (`late_reply`). Without ids it takes that reply for the one to 2, and drops the right one (`displaced_reply`).
+    """
+
+    def __init__(self, askers: Askers) -> None:
+        self._askers = askers
         self._awaited: tuple[bytes, ...] | None = None
+        self._given_up: deque[tuple[bytes, ...]] = deque(maxlen=GIVEN_UP_MAX)
+        """The envelopes of earlier requests whose replies may still come."""
 
     def send(self, message: WireMessage) -> None:
-        self._awaited = message.envelope
+        if self._awaited is not None:
+            self._given_up.append(self._awaited)
+        self._awaited, self._askers.latest = message.envelope, self
 
     def receive(self, message: WireMessage) -> str:
         if message.envelope == self._awaited:
             self._awaited = None
-            return ""
+            # If the socket has since asked another peer, it has timed out on this one.
+            return "" if self._askers.latest is self else UNKNOWN
         if b"" not in message.frames[:-1]:
             return "no_delimiter"
-        if self._awaited is None and self._host in self._abandoned:
+        if self._awaited is None and self._askers.has_abandoned:
             return UNKNOWN
+        if message.envelope in self._given_up:
+            self._given_up.remove(message.envelope)
+            return "late_reply" if len(message.envelope) > 1 else "displaced_reply"
         if self._awaited is None or len(message.envelope) == len(self._awaited):
             return "unasked_reply"
         return "wrong_envelope"
 
     def close(self) -> None:
         if self._awaited is not None:
-            self._abandoned.add(self._host)
+            self._askers.has_abandoned = True
 
 
 class Rep(Socket):
@@ -187,14 +210,14 @@ class Models:
 
     def __init__(self) -> None:
         self._peers: dict[tuple[Host, str, int], Peers] = {}
-        self._abandoned: set[Host] = set()
+        self._askers: dict[Host, Askers] = defaultdict(Askers)
 
     def open(self, stream: Stream, host: Host, peer: Host, *, listens: bool) -> Socket:
         """Return a model of the socket of `host` that sends on `stream`."""
         kind, other = stream.zmtp.socket, stream.back.zmtp
         if stream.is_late or other.socket not in FITTING.get(kind, ()):
             return Unseen()
-        model = Req(host, self._abandoned) if kind == "REQ" else _MODELS.get(kind, Socket)()
+        model = Req(self._askers[host]) if kind == "REQ" else _MODELS.get(kind, Socket)()
         if (kind == "PAIR" or (kind in ("ROUTER", "REP") and other.routing_id)) and not stream.is_ended:
             new = Peers(hands_over=None if kind == "ROUTER" else False, is_one_socket=listens and bool(host.address))
             peers = self._peers.setdefault((host, kind, stream.way[1] if listens else 0), new)

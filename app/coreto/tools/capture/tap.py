@@ -13,8 +13,9 @@ from coreto.texts import _
 from coreto.tools.capture.conversations import Conversations, Side
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.coverage import describe_unexamined, examined
+from coreto.tools.capture.crash_logs import SEARCHED_LINES, with_error
 from coreto.tools.capture.findings.dispatcher import Watch
-from coreto.tools.capture.findings.listing import Findings
+from coreto.tools.capture.findings.listing import Findings, Key
 from coreto.tools.capture.findings.lookups import Lookups
 from coreto.tools.capture.formats.census import Census
 from coreto.tools.capture.formats.protobuf import Protobuf
@@ -83,7 +84,7 @@ class Tap:
         self._findings = Findings(self._on_finding)
         self._watch = Watch(self._findings, self._hosts, self._has_unread, self.meaning)
         self._formats = Census()
-        self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=LAST_LINES))
+        self._lines: dict[Host, deque[str]] = defaultdict(lambda: deque(maxlen=SEARCHED_LINES))
         self._starts: dict[str, float] = {}
         self._lookups = Lookups(self._findings, self._hosts)
         self.sharing = Sharing()
@@ -141,7 +142,9 @@ class Tap:
         self._note(RoleEnded(role=OUTSIDE, name=name, reason=reason, detail=detail), OUTSIDE, time)
         if not killed:
             self._now = max(self._now, time)
-            self._findings.add(("exited", (host,), str(status)), time, lines=tuple(self._lines[host]), status=status)
+            log = list(self._lines[host])
+            lines = with_error(log, LAST_LINES) if status else log[-LAST_LINES:]
+            self._findings.add(Key("exited", (host,), str(status)), time, lines=tuple(lines), status=status)
             self._findings.report()
 
     def finish(self) -> None:
@@ -175,7 +178,7 @@ class Tap:
         began = self._network.began or self._first_start
         counts = examined(self._watch, self._stamped, len(announcements))
         unanswered = self._conversations.waiting.values() if self._is_over else ()
-        waiting = [request for request, side in unanswered if not self._watch.requesting.is_explained(request, side)]
+        waiting = [request for request, side in unanswered if self._watch.requesting.is_awaited(request, side)]
         return Summary(
             messages=self.messages,
             packets=sum(packets.count for packets in self._sources.values()),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from coreto.tools.capture.conversations import Side
@@ -105,10 +105,11 @@ class Connecting:
 
     def look(self, now: float, calling: Iterable[Stream]) -> None:
         """`calling` are the connections whose first packet has no answer."""
-        cases = self._unfit_cases() | self._refused_cases()
+        cases = [*self._unfit_cases(), *self._refused_cases()]
         for (host, port), time in self._foreign.items():
             peer = self._at(port[0])
-            cases["not_zeromq", (host, peer), str(port[1])] = time, "", self._fields(port)
+            cases.append(Case(Key("not_zeromq", (host, peer), str(port[1])), time, fields=self._fields(port)))
+        unreachable: dict[Key, Case] = {}
         for stream in () if self._findings.is_live or not self.made else calling:
             known, port = self._hosts.known(write_address(stream.way[0])), self._port(stream.way)
             is_ours = any(number == port[1] for _address, number in self._listening) or (
@@ -121,8 +122,9 @@ class Connecting:
                 and port not in self._listening
             ):
                 ends = self._at(write_address(stream.way[0]), stream.began), self._at(port[0])
-                cases.setdefault(("unreachable", ends, str(port[1])), (stream.began, "", self._fields(port)))
-        self._findings.hold(("wrong_socket", "refused", "not_zeromq", "unreachable"), cases)
+                key = Key("unreachable", ends, str(port[1]))
+                unreachable.setdefault(key, Case(key, stream.began, fields=self._fields(port)))
+        self._findings.hold(("wrong_socket", "refused", "not_zeromq", "unreachable"), [*cases, *unreachable.values()])
 
     def undecided(self, now: float) -> list[tuple[str, int]]:
         """Return the ports that refuse connections at the end of the capture, but not yet for long."""
@@ -132,8 +134,7 @@ class Connecting:
             and port not in self._listening
         })  # fmt: skip
 
-    def _unfit_cases(self) -> dict[Key, Case]:
-        cases: dict[Key, Case] = {}
+    def _unfit_cases(self) -> Iterator[Case]:
         placed = {port for host, port in self._unfit if host.address}
         for (host, port), (time, socket) in self._unfit.items():
             peer, other = self._listening[port]
@@ -154,11 +155,9 @@ class Connecting:
             if better:
                 _is_other, number, name = min(better)
                 fields |= {"better_port": str(number), "better": name}
-            cases["wrong_socket", (host, peer), str(port[1])] = time, "", fields
-        return cases
+            yield Case(Key("wrong_socket", (host, peer), str(port[1])), time, fields=fields)
 
-    def _refused_cases(self) -> dict[Key, Case]:
-        cases: dict[Key, Case] = {}
+    def _refused_cases(self) -> Iterator[Case]:
         for (source, port), refusals in self._refused.items():
             if refusals.last - refusals.first < REFUSED_SECONDS or port in self._listening:
                 continue
@@ -171,8 +170,7 @@ class Connecting:
                 ends = self._at(source, refusals.first), self._at(port[0])
                 if ends[1] in self._findings.named(0, "exited"):
                     fields["cause"] = "exited"
-                cases["refused", ends, str(port[1])] = refusals.first, "", fields
-        return cases
+                yield Case(Key("refused", ends, str(port[1])), refusals.first, fields=fields)
 
     def _fields(self, port: Port) -> dict[str, str]:
         own = sorted(

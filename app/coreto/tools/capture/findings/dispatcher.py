@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable
 
 from coreto.tools.capture.conversations import Side
 from coreto.tools.capture.findings.connecting import Connecting
-from coreto.tools.capture.findings.listing import Findings
+from coreto.tools.capture.findings.listing import Findings, Key
 from coreto.tools.capture.findings.programs import Programs
 from coreto.tools.capture.findings.publishing import Publishing
 from coreto.tools.capture.findings.requesting import Requesting
@@ -78,7 +78,7 @@ class Watch:
         """Note a Lamport value below the last one on its connection, or below one that its sender had read."""
         if message.sender_socket in ("ROUTER", "XPUB") and message.sender.has_one_port:
             return  # it may be a broker or a proxy, of which the capture shows one side
-        key = (code, (message.sender, message.receiver), "")
+        key = Key(code, (message.sender, message.receiver))
         self._findings.add(key, message.time, message.id, before=before, after=after)
 
     def on_connection(self, side: Side) -> None:
@@ -150,7 +150,7 @@ class Watch:
                 link.peer is not reference for link in server.links
             ):
                 continue
-            key = ("no_heartbeat", (server, reference or server), "")
+            key = Key("no_heartbeat", (server, reference or server))
             if self._beats[server]:
                 self._findings.withdraw(key)
             elif not self._findings.has(key) and self._is_due(server, servers) and not self._has_unread(server):

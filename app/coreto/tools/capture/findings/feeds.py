@@ -46,6 +46,8 @@ class Subscription:
     heard: int = 0
     bare: Tally = field(default_factory=Tally)
     """Publications that are only a topic."""
+    is_body_due: bool = False
+    """Whether something has shown that they should have had a body."""
     longer: Tally = field(default_factory=Tally)
     """Publications whose topic continues the last word of this one."""
     requests: int = 0

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from coreto.journal.tapped_events import Found
 from coreto.tools.capture.message import VISITOR, Host
@@ -25,18 +26,36 @@ ORDER = (
 _GUESSED = frozenset({"clock_fell", "clock_ignored", "two_coordinators", "no_heartbeat", "mixed_formats", "same_name",
                       "no_publisher", "wrong_topic", "silent", "slow_joiner", "no_body", "queue_full"})  # fmt: skip
 
-Key = tuple[str, tuple[Host, ...], str]
-"""The code, the hosts, and what else sets a finding apart."""
-Case = tuple[float, str, dict[str, str]]
-"""The time, the id of the message that shows it, and the values for the sentence; `count` is the number of cases."""
+
+class Key(NamedTuple):
+    """Identifies a finding: all cases with one key are reported together."""
+
+    code: str
+    """One of `ORDER`."""
+    hosts: tuple[Host, ...]
+    """The `host` of its sentence, and its `peer` if it has one."""
+    detail: str = ""
+    """What else sets it apart, such as a port or a topic."""
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """One occurrence of a finding."""
+
+    key: Key
+    time: float
+    message: str = ""
+    """The id of the message that shows it, if one does."""
+    fields: dict[str, str] = field(default_factory=dict)
+    """The values for the sentence. `cause` chooses among its wordings, and `count` replaces the number of cases."""
 
 
 @dataclass(slots=True)
 class _Finding:
     number: int
     count: int = 0
-    cases: dict[str, tuple[float, dict[str, str]]] = field(default_factory=dict)
-    """The time and the fields of its first cases, by the id of the message."""
+    cases: dict[str, Case] = field(default_factory=dict)
+    """Its first cases, by the id of the message."""
     lines: tuple[str, ...] = ()
 
 
@@ -54,7 +73,7 @@ class Findings:
 
     def add(self, key: Key, time: float, message: str = "", lines: tuple[str, ...] = (), **fields: object) -> None:
         if key not in self._all:
-            if self.is_live and any(host.name == VISITOR for host in key[1]):
+            if self.is_live and any(host.name == VISITOR for host in key.hosts):
                 return
             if len(self._all) >= FINDINGS_MAX:
                 if len(self.left_out) < LEFT_OUT_MAX:
@@ -66,7 +85,9 @@ class Findings:
         finding.count += 1
         finding.lines = lines
         if len(finding.cases) < CASES_MAX:
-            finding.cases.setdefault(message, (time, {name: str(value) for name, value in fields.items()}))
+            finding.cases.setdefault(
+                message, Case(key, time, message, {name: str(value) for name, value in fields.items()})
+            )
         self._changed[key] = None
 
     def has(self, key: Key) -> bool:
@@ -74,18 +95,19 @@ class Findings:
 
     def named(self, place: int, *codes: str) -> set[Host]:
         """Return the hosts that the findings with these codes name first (0) or last (-1)."""
-        return {hosts[place] for code, hosts, _detail in self._all if code in codes}
+        return {key.hosts[place] for key in self._all if key.code in codes}
 
-    def hold(self, codes: tuple[str, ...], cases: Mapping[Key, Case]) -> None:
-        """Let `cases` be all findings with these codes."""
-        for key in [key for key in self._all if key[0] in codes and key not in cases]:
+    def hold(self, codes: tuple[str, ...], cases: Iterable[Case]) -> None:
+        """Let `cases` be all findings with these codes. Of several with one key, the last counts."""
+        held = {case.key: case for case in cases}
+        for key in [key for key in self._all if key.code in codes and key not in held]:
             self.withdraw(key)
-        for key, (time, message, fields) in cases.items():
+        for key, case in held.items():
             finding = self._all.get(key)
             if finding is None:
-                self.add(key, time, message, (), **fields)
-            elif next(iter(finding.cases.values()))[1] != fields:
-                finding.cases, self._changed[key] = {message: (time, fields)}, None
+                self.add(key, case.time, case.message, (), **case.fields)
+            elif next(iter(finding.cases.values())).fields != case.fields:
+                finding.cases, self._changed[key] = {case.message: case}, None
 
     def withdraw(self, key: Key, message: str | None = None) -> None:
         """Withdraw the case that a message shows, or else the whole finding."""
@@ -113,12 +135,12 @@ class Findings:
 
 
 def _found(key: Key, finding: _Finding) -> Found:
-    code, hosts, _detail = key
-    message, (time, fields) = next(iter(finding.cases.items()))
+    code, hosts, first = key.code, key.hosts, next(iter(finding.cases.values()))
+    fields = first.fields
     return Found(
         role="cluster", finding=code, key=f"{code}-{finding.number}", on=finding.count > 0,
         names=tuple(host.name for host in hosts), fields=fields, count=int(fields.get("count", finding.count or 1)),
-        at=time, message=message, inferred=code in _GUESSED, lines=finding.lines,
+        at=first.time, message=first.message, inferred=code in _GUESSED, lines=finding.lines,
     )  # fmt: skip
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from coreto.tools.capture.findings.listing import Findings
+from coreto.tools.capture.findings.listing import Findings, Key
 from coreto.tools.capture.hosts import NAMES_MAX, Hosts, names_of
 from coreto.tools.capture.message import Host
 from coreto.tools.capture.wire.dns import Lookup
@@ -40,7 +40,7 @@ class Lookups:
             if len(self._resolved) < NAMES_MAX:
                 self._resolved.add(label)
             for host in self._failed.pop(label, ()):
-                self._findings.withdraw(("unresolved", (host,), label))
+                self._findings.withdraw(Key("unresolved", (host,), label))
             return
         is_short = "." not in lookup.name
         # In a network without a way out, no answer comes at all.
@@ -71,7 +71,7 @@ class Lookups:
         names = self._failed.setdefault(label, {})
         if host not in names or len(wanted) < len(names[host]):
             names[host] = wanted
-            key = ("unresolved", (host,), label)
+            key = Key("unresolved", (host,), label)
             self._findings.withdraw(key)
             self._findings.add(key, time, wanted=wanted[:NAME_CHARACTERS_MAX])
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 
 from coreto.tools.capture.conversations import Side
 from coreto.tools.capture.findings.listing import FINDINGS_MAX, Case, Findings, Key
@@ -60,17 +60,18 @@ class Programs:
     def look(self, now: float, waiting: Iterable[tuple[WireMessage, Side]]) -> None:
         hosts = self._hosts
         seen = [host for host in hosts.all if not host.is_socket and (not hosts.is_partial or host is hosts.vantage)]
-        cases = self._same_names() | self._mixed_formats() | self._idle_brokers(now)
+        cases = [*self._same_names(), *self._mixed_formats(), *self._idle_brokers(now)]
         for host in () if self._findings.is_live else seen:
             if self._is_gone(host, now) and host not in self._findings.named(
                 -1, "unanswered", "mixed_formats", "no_delimiter"
             ):
-                cases["gone", (host,), ""] = self._closed[host], "", {}
+                cases.append(Case(Key("gone", (host,)), self._closed[host]))
         if silent := [host for host in seen if self._is_silent(host, now)]:
             blocked = {end for request, _side in waiting for end in (request.author, request.receiver)}
+            gone = {case.key.hosts[0] for case in cases if case.key.code == "gone"}
             for host in silent:
-                if host not in blocked and ("gone", (host,), "") not in cases and not self._has_unread(host):
-                    cases["silent", (host,), ""] = host.last_time, "", {"sent": str(host.sent)}
+                if host not in blocked and host not in gone and not self._has_unread(host):
+                    cases.append(Case(Key("silent", (host,)), host.last_time, fields={"sent": str(host.sent)}))
         self._findings.hold(("same_name", "mixed_formats", "no_client", "gone", "silent"), cases)
 
     def _is_gone(self, host: Host, now: float) -> bool:
@@ -95,9 +96,8 @@ class Programs:
             return any(other.role == "server" and other.last_time >= due and other.replies for other in self._hosts.all)
         return host.role == "client"
 
-    def _idle_brokers(self, now: float) -> dict[Key, Case]:
+    def _idle_brokers(self, now: float) -> Iterator[Case]:
         """A client that connects to localhost inside its container leaves no trace in the capture."""
-        cases: dict[Key, Case] = {}
         for host in () if self._hosts.is_partial else self._hosts.all:
             is_unused = (
                 host.role == "broker" and not host.sent and host.first_time and now - host.first_time >= IDLE_SECONDS
@@ -106,11 +106,9 @@ class Programs:
             if peers and all(peer.role == "server" for peer in peers) and not self._has_unread(host):
                 idle = [one.name for one in self._hosts.all if one.role not in _SERVING and one.name != VISITOR]
                 fields = {"cause": "idle", "idle": ", ".join(idle[:NAMES_SHOWN])} if idle else {}
-                cases["no_client", (host,), ""] = host.first_time, "", fields
-        return cases
+                yield Case(Key("no_client", (host,)), host.first_time, fields=fields)
 
-    def _same_names(self) -> dict[Key, Case]:
-        cases: dict[Key, Case] = {}
+    def _same_names(self) -> Iterator[Case]:
         first: dict[str, Host] = {}
         for host in self._hosts.all:
             if host.role == "server" and not host.is_socket and (name := host.alias or _only_word(host)):
@@ -118,13 +116,11 @@ class Programs:
                 # Otherwise it is the same server, which has come back with another address.
                 if other is not host and (other.connections or other.ended > host.first_time + CRASH_SECONDS):
                     if other.last_time > host.first_time or other.first_time > host.first_time - SILENT_SECONDS:
-                        cases["same_name", (other, host), ""] = host.first_time, "", {"name": name}
+                        yield Case(Key("same_name", (other, host)), host.first_time, fields={"name": name})
                 else:
                     first[name] = host
-        return cases
 
-    def _mixed_formats(self) -> dict[Key, Case]:
-        cases: dict[Key, Case] = {}
+    def _mixed_formats(self) -> Iterator[Case]:
         for (host, peer, form), message in self._strange.items():
             own = _usual_format(peer)
             if form in peer.formats or not _is_structured(own) or message.passed or not _is_written(host, form):
@@ -134,15 +130,11 @@ class Programs:
                 message.pattern == "request" and not message.answered and peer in self._findings.named(-1, "unanswered")
             )
             if (has_ended and not message.answered) or is_stuck:
-                cases["mixed_formats", (host, peer), ""] = message.time, message.id, _titles(form, own)
+                yield Case(Key("mixed_formats", (host, peer)), message.time, message.id, _titles(form, own))
         for (host, peer), (request, reply) in self._crossed.items():
             if _is_written(host, request.format) and _is_written(peer, reply.format):
-                cases["mixed_formats", (host, peer), ""] = (
-                    request.time,
-                    request.id,
-                    _titles(request.format, reply.format),
-                )
-        return cases
+                titles = _titles(request.format, reply.format)
+                yield Case(Key("mixed_formats", (host, peer)), request.time, request.id, titles)
 
 
 def _only_word(server: Host) -> str:

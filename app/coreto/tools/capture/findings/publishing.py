@@ -37,6 +37,10 @@ class Publishing:
     def __init__(self, findings: Findings, hosts: Hosts, has_unread: Callable[[Host], bool], election: str) -> None:
         self._stations: dict[Host, Station] = defaultdict(Station)
         self.subscribing = Subscribing(findings, hosts, self._stations, election)
+        self.signals: dict[Host, Tally] = {}
+        """Each publisher's bare topics that may be meant as signals."""
+        self.gaps: dict[Host, Tally] = {}
+        """The numbers that a subscriber to some topics did not get. They may be those of the other topics."""
         self._findings = findings
         self._hosts = hosts
         self._has_unread = has_unread
@@ -61,7 +65,7 @@ class Publishing:
     def on_closed(self, side: Side, now: float) -> None:
         if feed := self._feeds.pop(side, None) or self._feeds.pop(side.back, None):
             if len(self._of_closed) < FINDINGS_MAX:
-                self._of_closed.update(self._judge(feed, now, is_last=True))
+                self._of_closed |= {case.key: case for case in self._judge(feed, now, is_last=True)}
             self._stations[feed.side.sender].outlets.remove(feed)
             self.subscribing.on_closed(feed)
 
@@ -96,6 +100,8 @@ class Publishing:
             subscription.heard += 1
             if not message.body or message.topic != subscription.topic or not topic:
                 _note_shape(subscription, message, last)
+            if not message.body and not subscription.is_body_due:
+                subscription.is_body_due = self._is_body_due(message)
         if feed.numberings or (feed.numberings is None and last and last.time == message.time):
             feed.follow_numbers(message)
         if message.receiver.role == "proxy":
@@ -125,12 +131,12 @@ class Publishing:
             # An XSUB may have subscribed for a reader that the capture does not show.
             is_for_unseen = message.receiver_socket == "XSUB" and topic is not None and topic not in self._wanted
             if not (message.passed or is_for_unseen) and (socket := self._outlet_of(message.receiver)):
-                key = ("unheard", (message.sender, message.receiver), message.topic)
+                key = Key("unheard", (message.sender, message.receiver), message.topic)
                 self._findings.add(key, message.time, message.id, topic=message.topic, socket=socket)
         self.subscribing.count_unused(self._feeds.values())
-        cases = dict(self._of_closed)
+        cases = list(self._of_closed.values())
         for feed in self._feeds.values():
-            cases.update(self._judge(feed, now, is_last=is_over))
+            cases += self._judge(feed, now, is_last=is_over)
         self._findings.hold(_HELD, self.subscribing.revised(cases))
 
     def _outlet_of(self, proxy: Host) -> str:
@@ -144,37 +150,55 @@ class Publishing:
         socket, _port, is_inferred = outlets.pop()
         return "" if is_inferred else socket
 
-    def _judge(self, feed: Feed, now: float, *, is_last: bool) -> list[tuple[Key, Case]]:
-        found = [
+    def _judge(self, feed: Feed, now: float, *, is_last: bool) -> list[Case]:
+        if not (feed.side.is_whole and feed.socket.is_complete):
+            return []
+        return [
             *self._full_queue(feed, now),
-            *_wrong_shapes(feed),
+            *self._without_body(feed),
+            *_longer_topics(feed),
             *self.subscribing.judge(feed, now, is_last=is_last),
         ]
-        return found if found and feed.side.is_whole and feed.socket.is_complete else []
 
-    def _full_queue(self, feed: Feed, now: float) -> Iterator[tuple[Key, Case]]:
+    def _full_queue(self, feed: Feed, now: float) -> Iterator[Case]:
         side = feed.side
-        key = ("queue_full", (side.sender, side.receiver), "")
-        is_slow = side.stream.stalls >= HABIT_MIN
+        key = Key("queue_full", (side.sender, side.receiver))
         if first := feed.behind_since:
             unsent = feed.due - feed.sent
-            if (
-                unsent > feed.excused
-                and (lost := unsent - feed.under_way(now)) > feed.excused
-                and self._outlet_of(side.sender)
-            ):
-                yield (
-                    key,
-                    _case(Tally(lost, first.time, first.id, first.topic), feed, cause="proxy", total=str(feed.due)),
-                )
-        elif feed.numberings is not None or is_slow:
-            run = STEPS_PER_JUMP if is_slow or b"" in feed.subscriptions else STEPS_PER_JUMP_FILTERED
-            counters = [one for one in (feed.numberings or {}).values() if one.steps >= max(STEPS_MIN, run * one.jumps)]
-            missing = min((one.missing for one in counters), key=lambda tally: tally.count, default=Tally())
-            if missing.count:
-                yield key, _case(missing, feed, cause="numbers", total=str(feed.sent + missing.count))
-            elif is_slow:
-                yield key, (side.stream.began, "", {"socket": side.socket})
+            lost = unsent - feed.under_way(now) if unsent > feed.excused else 0
+            if lost > feed.excused and self._outlet_of(side.sender):
+                tally = Tally(lost, first.time, first.id, first.topic)
+                yield _case(key, tally, feed, cause="proxy", total=str(feed.due))
+            return
+        is_slow = side.stream.stalls >= HABIT_MIN
+        run = STEPS_PER_JUMP if is_slow or b"" in feed.subscriptions else STEPS_PER_JUMP_FILTERED
+        counters = [one for one in (feed.numberings or {}).values() if one.steps >= max(STEPS_MIN, run * one.jumps)]
+        missing = min((one.missing for one in counters), key=lambda tally: tally.count, default=Tally())
+        if missing.count and b"" in feed.subscriptions:
+            yield _case(key, missing, feed, cause="numbers", total=str(feed.sent + missing.count))
+        elif is_slow:
+            yield Case(key, side.stream.began, fields={"socket": side.socket})
+        elif missing.count and len(self.gaps) < FINDINGS_MAX:
+            self.gaps[side.receiver] = missing
+
+    def _without_body(self, feed: Feed) -> Iterator[Case]:
+        """A topic alone may be a signal, such as `reload`. It is a mistake only if a body was due."""
+        publisher = feed.side.sender
+        for one in feed.subscriptions.values():
+            # If topic and body are two messages, every second message is a bare topic.
+            is_usual = one.bare.count >= HABIT_MIN and 2 * one.bare.count + 1 >= one.heard
+            if not is_usual or publisher.passed or says("heartbeat", one.bare.topic):
+                continue
+            if one.is_body_due or not one.topic:
+                yield _case(Key("no_body", (publisher,)), one.bare, feed, cause="" if one.topic else "apart")
+            elif len(self.signals) < FINDINGS_MAX:
+                self.signals[publisher] = one.bare
+
+    def _is_body_due(self, message: WireMessage) -> bool:
+        """Whether a bare topic reached its sender with a body, or is a channel that a request has just named."""
+        arrived = (feed.last for feed in self._stations[message.sender].inlets)
+        had_body = any(one is not None and one.topic == message.topic and one.body for one in arrived)
+        return had_body or self.subscribing.expects_content(message.topic)
 
 
 def _note_shape(subscription: Subscription, message: WireMessage, last: WireMessage | None) -> None:
@@ -189,17 +213,14 @@ def _note_shape(subscription: Subscription, message: WireMessage, last: WireMess
         subscription.bare.add(message)
 
 
-def _wrong_shapes(feed: Feed) -> Iterator[tuple[Key, Case]]:
+def _longer_topics(feed: Feed) -> Iterator[Case]:
+    """A subscription that is never a whole topic is meant as a prefix."""
     publisher, reader = feed.side.sender, feed.side.receiver
     for one in feed.subscriptions.values():
-        is_split = one.bare.count >= HABIT_MIN and 2 * one.bare.count + 1 >= one.heard
-        if is_split and not publisher.passed and not says("heartbeat", one.bare.topic):
-            yield ("no_body", (publisher,), ""), _case(one.bare, feed, cause="" if one.topic else "apart")
-        # A subscription that is never a whole topic is meant as a prefix.
         if one.longer.count and reader.role != "proxy" and one.topic in feed.topics and b"" not in feed.subscriptions:
-            yield ("prefix_topic", (reader, publisher), one.topic), _case(one.longer, feed, wanted=one.topic)
+            yield _case(Key("prefix_topic", (reader, publisher), one.topic), one.longer, feed, wanted=one.topic)
 
 
-def _case(tally: Tally, feed: Feed, **fields: str) -> Case:
+def _case(key: Key, tally: Tally, feed: Feed, **fields: str) -> Case:
     usual = {"socket": feed.side.socket, "topic": tally.topic, "count": str(tally.count)}
-    return tally.time, tally.message, usual | fields
+    return Case(key, tally.time, tally.message, usual | fields)

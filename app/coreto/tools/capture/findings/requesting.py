@@ -27,9 +27,11 @@ _CODES = {
     "no_delimiter": "no_delimiter",
     "wrong_envelope": "no_delimiter",
     "unasked_reply": "unasked_reply",
+    "displaced_reply": "unasked_reply",
     "not_a_subscription": "not_a_subscription",
 }
-"""The finding for each cause of the model that is a mistake in the message itself."""
+"""The finding for each cause of the model that is a mistake in the message itself. A `late_reply` is none: its
+asker has timed out and asked again, and drops it on purpose."""
 
 
 @dataclass(slots=True)
@@ -68,8 +70,11 @@ class Requesting:
         elif code := _CODES.get(message.dropped):
             # A broker passes on the envelope that it gets.
             sender = message.author if message.origin and not message.origin.envelope else message.sender
-            key = (code, (sender, message.receiver), message.dropped)
-            self._findings.add(key, message.time, message.id, socket=message.receiver_socket, cause=message.dropped)
+            key = Key(code, (sender, message.receiver), message.dropped)
+            fields = {"socket": message.receiver_socket, "cause": message.dropped}
+            if message.dropped == "displaced_reply":
+                fields["relaxed"] = message.receiver.name
+            self._findings.add(key, message.time, message.id, (), **fields)
             if code == "no_delimiter" and side.back.open:
                 request = next(reversed(side.back.open.values()))[-1]
                 request.is_reply_dropped = True
@@ -95,6 +100,11 @@ class Requesting:
         socket = side.back.model
         is_ignored = isinstance(socket, Exclusive) and self._ignored(socket) > 0
         return is_ignored or request.dropped in _CODES or request.is_reply_dropped or request.number in self.reported
+
+    def is_awaited(self, request: WireMessage, side: Side) -> bool:
+        """Whether a request still holds up its asker, for no known reason. One that timed out and went on is not."""
+        has_gone_on = bool(_timeout(request, side)) and request.author.last_time > request.time
+        return not has_gone_on and not self.is_explained(request, side)
 
     def mute_routers(self) -> list[Host]:
         """Return the programs that only read from DEALER sockets. They owe no reply, but may have tried to send one."""
@@ -128,9 +138,11 @@ class Requesting:
                 fields["cause"] = "closed"
             elif _has_lost_its_servers(request.receiver, request.time):
                 fields |= {"cause": "servers_gone", "broker": request.receiver.name}
-            elif request.receiver_socket == "ROUTER":
-                fields["router"] = request.receiver.name
-            key = (code, (request.author, request.receiver), request.kind)
+            else:
+                fields |= _timeout(request, side)
+                if request.receiver_socket == "ROUTER":
+                    fields["router"] = request.receiver.name
+            key = Key(code, (request.author, request.receiver), request.kind)
             self._findings.add(key, request.time, request.id, (), **fields)
             if len(self.reported) < REPORTED_MAX:
                 self.reported[request.number] = key
@@ -158,21 +170,32 @@ class Requesting:
         return contested.as_replaced if socket.peers.hands_over else contested.as_second
 
     def _look_at_contested(self, now: float, *, is_over: bool) -> None:
-        cases: dict[Key, Case] = {}
+        cases: list[Case] = []
         counts: Counter[Key] = Counter()
         for socket, contested in self._contested.items():
             first, count = contested.first, self._ignored(socket)
             if count and socket.rival and (is_over or now - first.time >= LAST_REPLY_SECONDS):
                 name = write_name(socket.routing_id)
-                key = ("same_routing_id" if name else "second_peer", (first.sender, first.receiver), name)
+                key = Key("same_routing_id" if name else "second_peer", (first.sender, first.receiver), name)
                 counts[key] += count
                 fields = {"id": name, "other": socket.rival.name, "port": str(first.port), "count": str(counts[key])}
                 fields |= {
                     "socket": first.receiver_socket,
                     "cause": "either" if socket.peers.hands_over is None else "",
                 }
-                cases[key] = first.time, first.id, fields
+                cases.append(Case(key, first.time, first.id, fields))
         self._findings.hold(("same_routing_id", "second_peer"), cases)
+
+
+def _timeout(request: WireMessage, side: Side) -> dict[str, str]:
+    """Return the fields of a finding if the asker stopped waiting early: it closed its socket, or asked again on the
+    same REQ socket. The other program may then be correct, and only slow."""
+    ends = [side.stream.ended] if side.stream.closes else []
+    if request.sender_socket == "REQ":
+        ends += [one.time for own in side.open.values() for one in own if one.number > request.number]
+    if not ends or request.origin is not None or min(ends) - request.time >= REPLY_SECONDS:
+        return {}
+    return {"cause": "gave_up", "waited": f"{min(ends) - request.time:.1f}"}
 
 
 def _has_lost_its_servers(broker: Host, time: float) -> bool:

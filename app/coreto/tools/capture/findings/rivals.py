@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from coreto.tools.capture.findings.listing import Findings
+from coreto.tools.capture.findings.listing import Findings, Key
 from coreto.tools.capture.hosts import Hosts
 from coreto.tools.capture.meaning.coordinator import Announcement
 from coreto.tools.capture.meaning.message_kinds import Shape
@@ -81,7 +81,7 @@ class Rivals:
                 for both, pair in list(self._pairs.items()):
                     if pair.earlier not in kept or pair.later not in kept:
                         del self._pairs[both]
-                        self._findings.withdraw(("two_coordinators", both, ""))
+                        self._findings.withdraw(Key("two_coordinators", both))
 
     def _on_announcement(self, announcement: Announcement) -> None:
         sender = announcement.sender
@@ -98,7 +98,7 @@ class Rivals:
                     known.later = announcement  # it may have heard the first announcement, and miss this one
             elif announcement.time - earlier.time > OBJECTION_SECONDS or pair.objections >= OBJECTIONS_MAX:
                 pair.is_contested = True
-            elif not pair.is_contested and not self._findings.has(("two_coordinators", (sender, other), "")):
+            elif not pair.is_contested and not self._findings.has(Key("two_coordinators", (sender, other))):
                 del self._pairs[sender, other]
                 self._pairs[other, sender] = _Pair(earlier, announcement, pair.objections + 1)
         self.claims[sender] = announcement
@@ -109,7 +109,7 @@ class Rivals:
 
     def look(self, now: float, *, is_over: bool) -> None:
         for both, pair in self._pairs.items():
-            key, later = ("two_coordinators", both, ""), pair.later
+            key, later = Key("two_coordinators", both), pair.later
             is_due = now - later.time >= YIELD_SECONDS or (is_over and pair.is_contested)
             if is_due and self._is_running(pair) and self._is_proven(pair) and not self._findings.has(key):
                 self._findings.add(key, later.time, later.message)
@@ -119,7 +119,7 @@ class Rivals:
         latest = {
             both[0]: both[1]
             for both, pair in self._pairs.items()
-            if self._is_running(pair) and not self._findings.has(("two_coordinators", both, ""))
+            if self._is_running(pair) and not self._findings.has(Key("two_coordinators", both))
         }
         return [(earlier.name, later.name) for earlier, later in latest.items()]
 
@@ -153,4 +153,4 @@ class Rivals:
             for both in [both for both in self._pairs if host in both]:
                 del self._pairs[both]
                 if both[0] is host:
-                    self._findings.withdraw(("two_coordinators", both, ""))
+                    self._findings.withdraw(Key("two_coordinators", both))

@@ -11,6 +11,7 @@ import re
 from collections import defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from difflib import SequenceMatcher
+from functools import partial
 from itertools import pairwise
 
 from coreto.tools.capture.delivery import matches
@@ -18,6 +19,7 @@ from coreto.tools.capture.findings.feeds import Feed, Station, Subscription, Tal
 from coreto.tools.capture.findings.listing import Case, Findings, Key
 from coreto.tools.capture.formats.payloads import WORD_MAX, leaves
 from coreto.tools.capture.hosts import Hosts
+from coreto.tools.capture.meaning.content import content_of
 from coreto.tools.capture.meaning.replies import status_of
 from coreto.tools.capture.message import Host, WireMessage
 from coreto.tools.capture.wire.network import write_address
@@ -61,6 +63,11 @@ class Subscribing:
             self._counting = [*self._counting[-COUNTING_MAX:], subscription]
         return subscription
 
+    def expects_content(self, topic: str) -> bool:
+        """Whether a topic is that of elections, or a channel: a recent request has it, other than as its kind."""
+        requests = (one.request for one in self._latest if one.request and one.request.kind != topic)
+        return topic == self._election_topic or any(topic in content_of(request).texts for request in requests)
+
     def on_reply(self, message: WireMessage, request: WireMessage) -> None:
         if message.size < WORDS_MAX * WORD_MAX:
             self._latest.append(message)
@@ -88,7 +95,8 @@ class Subscribing:
         """Look among the open feeds for a publisher that opens socket after socket, and closes none."""
         starts = defaultdict(list)
         for feed in feeds:
-            if not (feed.sent or feed.side.listens) and feed.subscriptions and feed.side.is_whole:
+            could_have_sent = feed.subscriptions and feed.side.is_whole
+            if could_have_sent and not feed.sent and not feed.side.listens:
                 starts[self._ends_of(feed)].append(feed.side.stream.began)
         for ends, times in starts.items():
             if sum(later - time > BRIEF_SECONDS for time, later in pairwise(times)) >= UNUSED_MIN:
@@ -100,59 +108,74 @@ class Subscribing:
         address = write_address(side.stream.way[0])
         return self._hosts.somebody_at(address) if side.sender.is_socket else side.sender, side.receiver
 
-    def judge(self, feed: Feed, now: float, *, is_last: bool) -> Iterator[tuple[Key, Case]]:
+    def judge(self, feed: Feed, now: float, *, is_last: bool) -> Iterator[Case]:
+        """Yield the place at which the first quiet subscription of a connection ends, if the capture shows one."""
         side = feed.side
         reader, peer = side.receiver, side.sender
         if not feed.subscriptions:
-            if side.back.socket == "SUB" and now - side.stream.began >= PATIENCE_SECONDS and self._has_worked(feed):
-                yield ("no_subscription", (reader, peer), ""), (side.stream.began, "", {"socket": side.socket})
-            elif _was_closed_at_once(feed) and reader.role != "proxy" and self._is_mute(peer):
-                fields = {"socket": side.socket, "cause": "closed"}
-                yield ("no_publication", (reader, peer), ""), (side.stream.began, "", fields)
+            yield from self._without_subscription(feed, now)
             return
         quiet = [one for one in feed.subscriptions.values() if not one.heard][:COMPARED_MAX]
         if not quiet or reader.role == "proxy":
             return
         first = quiet[0]
         inlets = self._stations[peer].inlets if peer.role == "proxy" else ()
+        only_passes_on = peer.sent == peer.passed
+        is_due = is_last or now - first.time >= PATIENCE_SECONDS
         if _is_withheld(first, inlets, now):
-            yield ("not_forwarded", (peer,), ""), self._case(feed, first)
-        elif _is_filtered(first, inlets, now) and peer.sent == peer.passed:
+            yield self._case("not_forwarded", (peer,), feed, first)
+        elif _is_filtered(first, inlets, now) and only_passes_on:
             if any(one.subscriptions for one in inlets):  # or else the proxy gets `no_subscription`
-                yield ("not_forwarded", (peer,), ""), self._case(feed, first, cause="filtered", reader=reader.name)
+                yield self._case("not_forwarded", (peer,), feed, first, cause="filtered", reader=reader.name)
         elif found := self._wrong_topic(feed, quiet, now):
-            yield ("wrong_topic" if self._has_source(peer) else "no_publisher", (reader, peer), ""), found
-        elif not peer.sent and (is_last or now - first.time >= PATIENCE_SECONDS) and self._is_mute(peer):
-            yield ("no_publication", (reader, peer), ""), self._case(feed, first, cause="" if first.topic else "all")
-        elif is_last and not feed.sent and self._has_waited(feed, first, now) and side.is_whole:
+            yield found
+        elif not peer.sent and is_due and self._is_mute(peer):
+            yield self._case("no_publication", (reader, peer), feed, first, cause="" if first.topic else "all")
+        elif is_last and not feed.sent and self._has_waited(feed, first, now):
             self.undecided.setdefault(reader, first.topic)
 
-    def revised(self, cases: dict[Key, Case]) -> dict[Key, Case]:
-        """Return the cases without those that other connections disprove or explain."""
-        unused = {ends: tally for ends, tally in self._unused.items() if tally.count >= BRIEF_MIN}
-        explained = {host for ends in unused for host in ends}
-        kept: dict[Key, Case] = {
-            ("slow_joiner", ends, ""): (tally.time, "", {"count": str(tally.count)}) for ends, tally in unused.items()
-        }
-        for key, case in cases.items():
-            code, hosts, _detail = key
-            if not (
-                (code == "no_subscription" and hosts in self._subscribed)
-                or (code == "no_publication" and (hosts[0] in explained or not self._is_mute(hosts[1])))
-                or (code in ("wrong_topic", "no_publisher", "no_publication") and hosts[1] in explained)
-            ):
-                kept[key] = case
-        return kept
+    def _without_subscription(self, feed: Feed, now: float) -> Iterator[Case]:
+        """Either the subscriber never subscribed, or the publisher closed before the subscription could arrive."""
+        side = feed.side
+        ends, began = (side.receiver, side.sender), side.stream.began
+        had_time = side.back.socket == "SUB" and now - began >= PATIENCE_SECONDS
+        if had_time and self._has_worked(feed):
+            yield Case(Key("no_subscription", ends), began, fields={"socket": side.socket})
+        elif _was_closed_at_once(feed) and side.receiver.role != "proxy" and self._is_mute(side.sender):
+            yield Case(Key("no_publication", ends), began, fields={"socket": side.socket, "cause": "closed"})
 
-    def _case(self, feed: Feed, subscription: Subscription, **fields: str) -> Case:
+    def revised(self, cases: Iterable[Case]) -> list[Case]:
+        """Return the cases without those that other connections disprove or explain."""
+        slow_joiners = [
+            Case(Key("slow_joiner", ends), tally.time, fields={"count": str(tally.count)})
+            for ends, tally in self._unused.items()
+            if tally.count >= BRIEF_MIN
+        ]
+        explained = {host for case in slow_joiners for host in case.key.hosts}
+        return [*slow_joiners, *(case for case in cases if self._still_holds(case.key, explained))]
+
+    def _still_holds(self, key: Key, explained: set[Host]) -> bool:
+        """`explained` are the ends of the connections that a publisher opens for a single message."""
+        reader, publisher = key.hosts[0], key.hosts[-1]
+        match key.code:
+            case "no_subscription":  # it may have subscribed on another connection
+                return key.hosts not in self._subscribed
+            case "no_publication":
+                return explained.isdisjoint((reader, publisher)) and self._is_mute(publisher)
+            case "wrong_topic" | "no_publisher":
+                return publisher not in explained
+        return True
+
+    def _case(self, code: str, hosts: tuple[Host, ...], feed: Feed, quiet: Subscription, **fields: str) -> Case:
         """Name the socket that filters: behind an XSUB, that is the socket of the publisher."""
         inlets = self._stations[feed.side.sender].inlets if feed.side.sender.role == "proxy" else ()
         sources = [one.side for one in inlets if one.side.back.socket == "XSUB" and b"" not in one.subscriptions]
         sources = sources or [feed.side]
         place = {"socket": sources[0].socket, "publisher": ", ".join(sorted({one.sender.name for one in sources}))}
-        return subscription.time, subscription.message, {"topic": subscription.topic} | place | fields
+        return Case(Key(code, hosts), quiet.time, quiet.message, {"topic": quiet.topic} | place | fields)
 
     def _has_source(self, peer: Host) -> bool:
+        """Whether it publishes itself, or is a proxy to which a publisher is connected, perhaps outside the capture."""
         is_unknown = self._hosts.is_partial and self._hosts.vantage is not peer
         return peer.role != "proxy" or is_unknown or any("SUB" in one.socket and one.peer_socket for one in peer.links)
 
@@ -164,6 +187,7 @@ class Subscribing:
         return not any(host.sent for host in hosts) and sockets <= {"PUB", "SUB"}
 
     def _has_worked(self, feed: Feed) -> bool:
+        """Whether the subscriber has got far enough to have subscribed: a bot does so only after its login."""
         host = feed.side.receiver
         if host.role != "proxy" and any(link.socket != "SUB" for link in host.links):
             return host.sent - feed.work_before[0] >= WORK_MIN
@@ -172,27 +196,37 @@ class Subscribing:
         return host not in failed and not (host.addresses and failed)
 
     def _wrong_topic(self, feed: Feed, quiet: list[Subscription], now: float) -> Case | None:
-        reader = feed.side.receiver
-        if reader.role == "server" or feed.side.back.socket != "SUB" or feed.due > feed.sent + feed.excused + NAMED_MIN:
+        """Look for a subscription that misses what it is meant for. Examples, in the order in which they are tried:
+
+        subscribed to `geral`, or `gerall`; accepted requests name `geral`, and nothing arrives    same, alike
+        subscribed to `Geral`; the publisher has sent `geral` to others                             spelling
+        subscribed to `news`; no message ever has that word, although the system is busy           no cause
+        """
+        reader, peer = feed.side.receiver, feed.side.sender
+        is_lost_in_proxy = feed.due > feed.sent + feed.excused + NAMED_MIN  # that is `queue_full`
+        if reader.role == "server" or feed.side.back.socket != "SUB" or is_lost_in_proxy:
             return None
         waiting = [one for one in quiet if self._has_waited(feed, one, now)]
         if not waiting:
             return None
+        case = partial(self._case, "wrong_topic" if self._has_source(peer) else "no_publisher", (reader, peer), feed)
         names = {word for one in self._hosts.all for words in one.first_words.values() for _key, word in words}
         for one in waiting:
             if word := _meant_channel(feed, one, names):
                 cause = "same" if word == one.topic else "alike"
-                return self._case(feed, one, word=word, cause=cause, requests=str(one.words[word]))
-            published = self._stations[feed.side.sender].topics.get(folded(one.topic), one.topic)
-            if published != one.topic.removesuffix(" ") and published not in feed.topics and not _is_named(one, names):
-                return self._case(feed, one, word=published, cause="spelling")
+                return case(one, word=word, cause=cause, requests=str(one.words[word]))
+            published = self._stations[peer].topics.get(folded(one.topic), one.topic)
+            is_spelled_otherwise = published != one.topic.removesuffix(" ") and published not in feed.topics
+            if is_spelled_otherwise and not _is_named(one, names):
+                return case(one, word=published, cause="spelling")
         sent_before, delivered_before = feed.work_before
         is_busy = max(reader.sent - sent_before, self.deliveries - delivered_before) >= WORK_MIN
-        if is_busy and reader.role == "client" and not feed.sent and not any(_is_named(one, names) for one in waiting):
-            return self._case(feed, waiting[0])
-        return None
+        is_never_named = not any(_is_named(one, names) for one in waiting)
+        return case(waiting[0]) if is_busy and reader.role == "client" and not feed.sent and is_never_named else None
 
     def _has_waited(self, feed: Feed, one: Subscription, now: float) -> bool:
+        """Whether a subscription has long brought nothing. Elections are rare, and a longer subscription of the same
+        socket may have been credited with the publications."""
         if one.topic in ("", self._election_topic) or any(matches(one.topic, topic) for topic in feed.topics):
             return False
         return min(now, one.ended) - one.time >= PATIENCE_SECONDS
@@ -206,12 +240,13 @@ def _was_closed_at_once(feed: Feed) -> bool:
 
 def _is_withheld(subscription: Subscription, inlets: Collection[Feed], now: float) -> bool:
     """Whether a proxy has had the time to pass a subscription on to a publisher, and has never passed any."""
-    if any(one.subscriptions or one.sent or one.side.back.socket != "XSUB" for one in inlets):
-        return False
-    return _has_met_a_publisher(subscription, inlets, now)
+    has_passed_some = any(one.subscriptions or one.sent for one in inlets)
+    reads_with_xsub = all(one.side.back.socket == "XSUB" for one in inlets)
+    return reads_with_xsub and not has_passed_some and _has_met_a_publisher(subscription, inlets, now)
 
 
 def _has_met_a_publisher(subscription: Subscription, inlets: Collection[Feed], now: float) -> bool:
+    """Whether the subscription and a publisher's connection to the proxy have existed together for long."""
     return any(
         min(one.side.open_until(now), subscription.ended) - max(one.side.stream.began, subscription.time)
         >= PATIENCE_SECONDS
@@ -234,13 +269,16 @@ def _meant_channel(feed: Feed, subscription: Subscription, names: set[str]) -> s
     text = subscription.topic
     is_known = subscription.was_named or text in subscription.words
     for word, count in subscription.words.most_common(COMPARED_MAX):
-        is_due = count >= NAMED_MIN and word not in names and not any(_has_word(one, word) for one in feed.topics)
-        if is_due and (_has_word(text, word) or (not is_known and _is_alike(text, word))):
+        has_arrived = any(_has_word(one, word) for one in feed.topics)
+        is_due = count >= NAMED_MIN and word not in names and not has_arrived  # `names` are users, and no channels
+        is_mistyped = is_due and not is_known and _is_alike(text, word)  # `gerall`; but `sala2` may be another channel
+        if is_mistyped or (is_due and _has_word(text, word)):
             return word
     return ""
 
 
 def _is_named(subscription: Subscription, names: set[str]) -> bool:
+    """Whether the topic occurs in other messages, as a channel or a user. Then it is no typing error."""
     return subscription.was_named or any(_has_word(subscription.topic, word) for word in (*subscription.words, *names))
 
 

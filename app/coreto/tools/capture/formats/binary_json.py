@@ -90,17 +90,31 @@ def _decode(value: _Value, depth: int = 0) -> object:
         raise ValueError("nested too deeply")
     kind, data = value
     if kind == _DOCUMENT:
-        return {name.decode("utf-8", "replace"): _decode(inner, depth + 1) for name, inner in _elements(data)}
+        return {name.decode(): _decode(inner, depth + 1) for name, inner in _elements(data)}
     if kind == _ARRAY:
         return [_decode(inner, depth + 1) for _name, inner in _elements(data)]
+    if kind == _BOOLEAN and data[0] > 1:
+        raise ValueError("a boolean is neither 0 nor 1")
     if kind in _NUMBERS:
         (number,) = struct.unpack(_NUMBERS[kind], data)
         if kind == _DATETIME:
             return number / 1000
         return float(number) if kind == _TIMESTAMP else number
     if kind == _BINARY:
-        return data[9:] if data[4] == _OLD_BINARY else data[5:]
+        return _binary(data)
+    if kind == _SCOPED_CODE:  # its size, a string, and a document with the variables
+        end = 8 + _size(data, 4)
+        _decode(_Value(_DOCUMENT, data[end:]), depth + 1)
+        return _string(data[4:end])
     return _CONSTANTS[kind] if kind in _CONSTANTS else _text(kind, data)
+
+
+def _binary(data: bytes) -> bytes:
+    if data[4] != _OLD_BINARY:
+        return data[5:]
+    if _size(data, 5) != len(data) - 9:
+        raise ValueError("binary data has two different sizes")
+    return data[9:]
 
 
 def _text(kind: int, data: bytes) -> str:
@@ -109,13 +123,15 @@ def _text(kind: int, data: bytes) -> str:
     if kind == _DECIMAL:
         return _decimal(int.from_bytes(data, "little"))
     if kind == _REGEX:
-        return "/" + data[:-1].replace(b"\0", b"/").decode("utf-8", "replace")
-    if kind == _SCOPED_CODE:
-        data = data[4:]
+        return "/" + data[:-1].replace(b"\0", b"/").decode()
+    return _string(data)
+
+
+def _string(data: bytes) -> str:
     string = data[4 : 4 + _size(data)]
     if not string.endswith(b"\0"):
         raise ValueError("a string has a wrong size")
-    return string[:-1].decode("utf-8", "replace")
+    return string[:-1].decode()
 
 
 def _decimal(bits: int) -> str:

@@ -1,0 +1,39 @@
+"""A client that times out and asks again makes no correct server guilty."""
+
+import pytest
+
+from tests.support.captures import Wire, tapped
+from tests.tools.capture.test_losses import findings, idle
+from tests.tools.capture.test_mistakes import ALFA, ANA
+
+
+def test_client_that_retries_on_a_new_socket_has_given_up():
+    wire = Wire()
+    near, _far = wire.connect(ANA, "REQ", ALFA, "REP")
+    near.send(b"", b"price")
+    wire.wait(1)
+    near.close()
+    near, far = wire.connect(ANA, "REQ", ALFA, "REP")
+    near.send(b"", b"price")
+    far.send(b"", b"nine")
+    (found,) = findings(idle(wire, 6))
+    assert found.text == "ana gave up on its request “price” to alfa after 1.0 s."
+    assert found.cure.startswith("If alfa is only slow, let ana wait longer than 1.0 s.")
+    assert [line for line in tapped(wire).summary().unexamined if "stuck" in line] == []
+
+
+@pytest.mark.parametrize(
+    ("ids", "cures"),
+    [
+        ([[b"\1\0\0\0"], [b"\2\0\0\0"]], []),
+        ([[], []], ["In ana, set ZMQ_REQ_CORRELATE together with ZMQ_REQ_RELAXED."]),
+    ],
+)
+def test_relaxed_client_that_asks_again_needs_request_ids(ids, cures):
+    wire = Wire()
+    near, far = wire.connect(ANA, "REQ", ALFA, "REP")
+    for end, body in ((near, b"price"), (far, b"nine")):
+        for request_id in ids:
+            end.send(*request_id, b"", body)
+            wire.wait(1)
+    assert [found.cure for found in findings(idle(wire, 6))] == cures
