@@ -14,7 +14,8 @@ from tests.tools.check.system.measure.seeds import OPEN, case_of, named, outcome
 def results_of(case):
     report = report_of(recording_of(case))
     print(case, *(f"{one.rule} {one.result}: {one.cause}" for one in report.verdicts if one.result != "ok"), sep="\n")
-    assert [one.rule for one in report.verdicts if one.result in OPEN and not one.messages + one.lines] == []
+    asked = [one for one in report.verdicts if one.result in OPEN and one.needs != ("P1",)]  # P1 shows a crash
+    assert [one.rule for one in asked if not one.messages + one.lines] == []
     return report.results()
 
 
@@ -43,10 +44,11 @@ def test_missing_announcement_is_not_blamed_while_the_reference_lists_the_dead_c
     assert (results["P25"], results["P29"]) == ("wrong", "not reached")
 
 
-@pytest.mark.parametrize("seed", [196, 264])
-def test_number_of_a_request_is_not_taken_for_its_clock(seed):
+@pytest.mark.parametrize(("seed", "field"), [(196, "differs"), (264, "ok")])
+def test_number_of_a_request_is_not_taken_for_its_clock(seed, field):
+    """In seed 196, the reference has no clock."""
     results = results_of(case_of(seed))
-    assert {results[rule] for rule in ("P21", "P22", "P23")} == {"ok"}
+    assert [results[rule] for rule in ("P21", "P22", "P23")] == [field, "ok", "ok"]
 
 
 def test_values_of_an_uncertain_clock_field_accuse_nobody():

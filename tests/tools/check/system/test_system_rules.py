@@ -103,7 +103,7 @@ def test_servers_that_leave_everything_to_the_reference_neither_ask_nor_elect_no
         ("no-catch-up one-volume", {}, {"P32": "fragile"}),
         ("no-volume", {"part": 1}, {"P11": "fragile"}),
         ("encrypts", {"part": 2}, dict.fromkeys(("P11", "P12", "P20"), "no verdict")),
-        ("prints-no-mark", {"part": 2}, {"P17": "no verdict"}),
+        ("prints-no-mark", {"part": 2}, {"P17": "no verdict", "P19": "differs"}),  # its bots keep one channel
     ],
 )
 def test_what_the_assignment_leaves_open_or_cannot_be_seen_is_not_wrong(habits, how, expected):

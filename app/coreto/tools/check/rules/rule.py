@@ -75,6 +75,8 @@ class Rule(msgspec.Struct, Generic[J_co], frozen=True, kw_only=True):
     """Limits the rule to clients that a person uses, to bots, or to several copies of a server."""
 
     # For systems.
+    unexamined: str = ""
+    """The part of the demand that an `ok` says nothing about, so that the teacher must read it in the code."""
     reads: tuple[str, ...] = ()
     """The purposes of the messages that the rule is about. A question shows an example of each."""
     contradicted_by: tuple[str, ...] = ()

@@ -140,6 +140,25 @@ def setbacks(facts: Facts) -> list[Pair]:
     ]
 
 
+def against_highest(facts: Facts, messages: list[Message]) -> list[Pair]:
+    """Pair each message with the one that had its author's highest value until then. A restart begins a new count, and
+    a message that goes to several servers, or is sent again, counts once."""
+    starts = {name: facts.starts_of(name) for name in {message.sender for message in messages}}
+    highest: dict[tuple[str, int], Message] = {}
+    seen: set[tuple[str, bytes]] = set()
+    pairs = []
+    for message in sorted(messages, key=lambda message: message.number):
+        if facts.clock_of(message) is None or (message.sender, message.body) in seen:
+            continue
+        seen.add((message.sender, message.body))
+        life = message.sender, bisect(starts[message.sender], message.time)
+        if before := highest.get(life):
+            pairs.append((before, message))
+        if before is None or rises(facts, (before, message)):
+            highest[life] = message
+    return pairs
+
+
 def in_turn(facts: Facts) -> Iterator[Pair]:
     """Yield each two replies in a row to different connections, if the second was asked for after the first had left.
     Many programs open a connection for each request."""

@@ -6,7 +6,7 @@ heartbeats, requests for the time, and announcements.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -28,14 +28,33 @@ class Naming(NamedTuple):
     server: str
 
 
+class Chain(NamedTuple):
+    """C asks B for the time, and B asks A: C and B disagree on who coordinates."""
+
+    to_middle: Message
+    from_middle: Message
+
+    @property
+    def middle(self) -> str:
+        return self.to_middle.receiver
+
+
 def participants(messages: Iterable[Message]) -> set[str]:
     return {name for message in messages for name in (message.sender, message.receiver)}
 
 
-def hubs_of(exchanges: Iterable[Message]) -> set[str]:
+def hubs_of(exchanges: Sequence[Message]) -> set[str]:
     """Return the servers that are at one end of every exchange. With two servers, both are."""
     ends = [{message.sender, message.receiver} for message in exchanges]
-    return set.intersection(*ends) if ends else set()
+    return set.intersection(*ends) - {chain.middle for chain in chains_in(exchanges)} if ends else set()
+
+
+def chains_in(exchanges: Sequence[Message]) -> list[Chain]:
+    """Return the servers that are asked for the time by one server, and ask another. A coordinator that reads the
+    others' clocks also asks those who ask it, and is no such middle."""
+    last = {(message.sender, message.receiver): message for message in exchanges}
+    one_way = [message for (sender, receiver), message in last.items() if (receiver, sender) not in last]
+    return [Chain(first, second) for first in one_way for second in one_way if first.receiver == second.sender]
 
 
 class Facts(Requests):
@@ -148,11 +167,11 @@ class Facts(Requests):
 
     @cached_property
     def peer_requests(self) -> list[Message]:
-        """The requests between servers that the assignment names."""
+        """The requests by which servers coordinate."""
         return [
             message
             for message in self.peer_messages
-            if message.pattern == "request" and self.purpose(message) in ("time", "election")
+            if message.pattern == "request" and self.purpose(message) in ("time", "election", "heartbeat")
         ]
 
     @cached_property
@@ -178,16 +197,11 @@ class Facts(Requests):
 
     @cached_property
     def specified(self) -> list[Message]:
-        """The messages whose form the assignment fixes. That leaves out replication, whose format is free, what a
-        broker sends by itself, and the refusal of a request that the check had to make up."""
+        """The messages whose form the assignment clearly fixes: those between clients and servers, those with the
+        reference, and those by which servers coordinate. `message_scope` sorts the others."""
         of_bots = [call.request for calls in self.bots.values() for call in calls]
         of_servers = [*self.peer_requests, *self.reference_requests]
-        replies = [
-            one.reply
-            for served in self.served.values()
-            for one in served
-            if one.reply and (one.call.request.sender != VISITOR or one.call.is_accepted or self.has_fixed_names)
-        ]
+        replies = [one.reply for served in self.served.values() for one in served if one.reply]
         announced = [naming.message for naming in self.announcements]
         found = {*of_bots, *replies, *of_servers, *self.replies_to(of_servers), *announced, *self.posts}
         return sorted(found, key=lambda message: message.number)

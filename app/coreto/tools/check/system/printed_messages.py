@@ -7,6 +7,7 @@ had in its buffer when the check killed it is not held against it.
 from __future__ import annotations
 
 import re
+from bisect import bisect
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -26,6 +27,8 @@ ENTRY_LETTERS = 120
 
 _PLAIN = re.compile(r"[A-Za-z0-9 _-]+")
 """No way of printing a text changes these letters."""
+_WHOLE_NUMBER = re.compile(r"(?<!\d)(?<!\d[.:])(\d+)(?:\.0)?(?!\d|[.:]\d)")
+"""No part of a time of day, or of a decimal fraction."""
 
 
 class Printed(NamedTuple):
@@ -78,6 +81,36 @@ def exchanges(facts: Facts) -> Iterator[Printed]:
             cases = {one.request: _plain({one.call.user, one.call.channel, one.call.text}) for one in alike}
             yield _printed(facts, name, cases, together=False)
         yield _printed(facts, name, _lists(facts, name, served), together=True)
+
+
+def handled_by(facts: Facts, name: str) -> list[Message]:
+    """Return what a program sent or received, except the publications that reach a bot: `publications` has those."""
+    is_bot = name in facts.bots
+    return [
+        message
+        for message in facts.messages
+        if message.sender == name or (message.receiver == name and not (is_bot and message.pattern == "publication"))
+    ]
+
+
+def clock_values(facts: Facts) -> Iterator[Printed]:
+    """Judge each kind of message that a bot or a server sent or received, by its logical clock. Every message has
+    another value, and a number looks the same however it is printed."""
+    for name in (name for name in (*facts.bots, *facts.servers) if is_whole(facts, name)):
+        log = facts.log(name)
+        numbers = {number for entry in log for number in _WHOLE_NUMBER.findall(entry.text)}
+        times = [entry.time for entry in log]
+        kinds: dict[object, Printed] = {}
+        for message in handled_by(facts, name):
+            if (clock := facts.clock_of(message)) is None:
+                continue
+            kind = message.sender == name, message.pattern, facts.meaning.shape(message.wire)
+            printed = kinds.setdefault(kind, Printed(name, [], [], []))
+            if str(clock) in numbers:
+                printed.shown.append(message)
+            elif bisect(times, message.time + LAG_SECONDS) < bisect(times, _life_of(facts, name, message.time)[1]):
+                printed.missing.append(message)  # a later line has come out, so this one waits in no buffer
+        yield from kinds.values()
 
 
 def _lists(facts: Facts, name: str, served: list[Served]) -> dict[Message, frozenset[str]]:

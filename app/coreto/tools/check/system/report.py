@@ -124,7 +124,11 @@ def judge(
     during_run = record.corrections.updated(record.teacher).by_row()
     new = {meaning for _key, meaning in facts.corrections.by_row().items() - during_run.items()}
     unmatched = unmatched_corrections(facts, reading)
-    found = conclusions(facts, reading)
+    uncorrected = None
+    if own != NO_CORRECTIONS:
+        plain = msgspec.structs.replace(record, corrections=NO_CORRECTIONS, teacher=teacher)
+        uncorrected = Facts(Recording.replay(plain), edition)
+    found = conclusions(facts, reading, uncorrected)
     rules = sorted(found, key=lambda rule: edition.demands[rule.demands[0]].part if rule.demands else PARTS_MAX)
     return msgspec.structs.replace(
         report,
@@ -178,7 +182,7 @@ def _verdict(rule: SystemRule, found: Conclusion, facts: Facts) -> SystemVerdict
         demand=facts.edition.cite(rule.demands[0]) if rule.demands else "",
         fix=found.fix,
         rows=tuple(found.rows),
-        cause=printable(found.sentence, 2 * LINE_MAX),
+        cause=printable(found.sentence, 3 * LINE_MAX),
         time=time if found.time is None else round(found.time - facts.began, 1),
         messages=shown,
         lines=tuple(printable(line, LINE_MAX) for line in found.lines[:LINES_MAX]),

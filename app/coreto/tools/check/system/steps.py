@@ -80,19 +80,16 @@ class SystemSteps(Visitor):
         """Whether every container has a role, or those without one have had their time."""
         facts = self._facts
         talkers = [calls for calls in facts.bots.values() if len(calls) > 2]
-        if (
-            facts.servers
-            and talkers
-            and not facts.unexplained
-            and len(talkers) >= len(set(facts.clients) - facts.persons)
-        ):
+        all_bots_talk = bool(talkers) and len(talkers) >= len(set(facts.clients) - facts.persons)
+        if facts.servers and all_bots_talk and not facts.unexplained:
             return True
         firsts = {message.sender: message.time for message in reversed(facts.messages)}
+        # No program has sent its first message for a while.
         is_quiet = self._stage.now() - max(firsts.values(), default=facts.began) > QUIET_SECONDS
         is_all_gone = {one.name for one in self._record.members} <= facts.gone
-        return is_quiet and bool(
-            (facts.servers and (facts.calls or set(facts.unexplained) <= facts.gone)) or is_all_gone
-        )
+        # Without any request so far, a silent container that still runs may be a bot that waits before it begins.
+        awaits_no_bot = bool(facts.calls) or set(facts.unexplained) <= facts.gone
+        return is_quiet and (is_all_gone or (bool(facts.servers) and awaits_no_bot))
 
     def _listen(self) -> None:
         facts = self._facts
@@ -152,11 +149,10 @@ class SystemSteps(Visitor):
         wanted = (intervals["heartbeat"] or 0) * ("heartbeat" in self._demands)
         own = {server: facts.heartbeats(server) for server in facts.servers if wanted}
         gaps = [gap for server, beats in own.items() for gap in facts.gaps(server, beats, facts.fault_free_spans[0])]
-        is_rare = any(0 < len(beats) < 3 for beats in own.values()) or max(gaps, default=0) > wanted + 1
-        is_rare = is_rare or (
-            "clock-sync" in self._demands and 0 < len(facts.time_requests) < 3 * (len(facts.servers) - 1)
-        )
-        return (longest + 1) * (6 if is_rare else 3)
+        beats_rarely = any(0 < len(beats) < 3 for beats in own.values()) or max(gaps, default=0) > wanted + 1
+        followers = len(facts.servers) - 1
+        asks_rarely = "clock-sync" in self._demands and 0 < len(facts.time_requests) < 3 * followers
+        return (longest + 1) * (6 if beats_rarely or asks_rarely else 3)
 
     def _create_channels(self) -> None:
         """Create one on each server, and no more than that takes: a program may not expect a long list."""
@@ -173,8 +169,11 @@ class SystemSteps(Visitor):
         for purpose in purposes:
             calls = [call for call in self._facts.calls if call.purpose == purpose and call.reply and not call.mark]
             model = next((call for call in calls if call.is_accepted), next(iter(calls), None))
-            for _turn in range(count if model and (purpose == "list" or model.user or model.channel) else 0):
-                if model and not (self._repeat(model) if purpose == "list" else self._repeat_with_name(model)):
+            if model is None or not (purpose == "list" or model.user or model.channel):
+                continue  # no bot has sent such a request, or the name in it was not found
+            repeat = self._repeat if purpose == "list" else self._repeat_with_name
+            for _turn in range(count):
+                if not repeat(model):
                     break
                 self._stage.sleep(POLL_SECONDS / 20)
         self._catch_up()
@@ -187,7 +186,8 @@ class SystemSteps(Visitor):
             return coordinator
         alive.sort(key=lambda server: facts.ranks.get(server, 0))
         tried = {one.name for one in (facts.kills if facts.knows_a_coordinator else facts.kills[:1])}
-        return next((one for one in (*alive[-1:], *alive[:-1]) if one not in tried), "")
+        highest_then_lowest = (*alive[-1:], *alive[:-1])  # groups let one of these two ranks win
+        return next((one for one in highest_then_lowest if one not in tried), "")
 
     def _kill_and_restart(self, victim: str, *, at_once: bool = False) -> None:
         self._tell(_("killing {name}", name=victim))
@@ -217,13 +217,16 @@ class SystemSteps(Visitor):
         That takes seconds, so it is tried before a long outage."""
         for _try in range(min(len(self._facts.servers), 3) + 1 if "election" in self._demands else 0):
             facts = self._facts
+            # A coordinator has died that the others obeyed, or that they replaced with one whom they now obey.
             is_judged = facts.election and (
                 facts.is_coordinated(facts.election.since)
                 or (facts.successor(facts.election) and facts.is_coordinated())
             )
+            # The highest and the lowest rank have died, and still nothing hints at a coordinator.
             is_both_ends = not facts.knows_a_coordinator and len(facts.kills) > 2
             victim = self._victim()
-            if is_judged or is_both_ends or not victim or len(facts.servers) < 2 or self._left() < SETTLE_SECONDS:
+            can_try = victim and len(facts.servers) > 1 and self._left() >= SETTLE_SECONDS
+            if is_judged or is_both_ends or not can_try:
                 return
             is_spared = all(one.name != victim for one in facts.kills)
             self._kill_and_restart(victim, at_once=is_spared and not facts.is_coordinated())
@@ -349,7 +352,10 @@ class SystemSteps(Visitor):
         firsts = [served[0].request.time for server in facts.servers if (served := facts.answered(server))]
         is_late = not firsts or self._stage.now() - max(firsts) > HEARTBEAT_SECONDS * count + REPLY_SECONDS
         counts = [len(facts.heartbeats(server)) for server in facts.servers if server not in facts.gone]
-        return is_late or all(found >= count or found < count - 1 for found in counts)
+        # The first wait is for heartbeat 1, and the second for heartbeat 2. In the second, a server with 0 has already
+        # missed its time in the first, so only a server that is exactly one short is worth waiting for.
+        is_one_short = count - 1 in counts
+        return is_late or not is_one_short
 
     def _showed_slow_pace(self, since: float) -> bool:
         """Whether each server has shown, at the bots' slow pace, if its heartbeats go by the messages or by a timer:
@@ -360,8 +366,11 @@ class SystemSteps(Visitor):
             times = [heartbeat.time for heartbeat in self._facts.heartbeats(server)]
             quick = [time for time in times if time < since]
             pauses = [after - before for before, after in pairwise([*times, self._stage.now()])]
-            has_slowed = len(quick) > 1 and max(pauses[len(quick) - 1 :]) > 2 * min(pauses[: len(quick) - 1])
-            if times and len(times) < len(quick) + 2 and not has_slowed:
+            # Heartbeats at 0, 1 and 2 s, `since` 2.5 s, now 7 s: the quick pauses are 1 and 1, and the slow one is 5.
+            quick_pauses, slow_pauses = pauses[: len(quick) - 1], pauses[len(quick) - 1 :]
+            has_slowed = len(quick) > 1 and max(slow_pauses) > 2 * min(quick_pauses)
+            has_sent_two_more = len(times) >= len(quick) + 2
+            if times and not has_sent_two_more and not has_slowed:
                 return False
         return True
 
@@ -379,7 +388,9 @@ class SystemSteps(Visitor):
             found += [printed_messages.publications(facts, name) for name in facts.bots]
         if "printing" in self._demands:
             found += printed_messages.exchanges(facts)
-        return not any(one.waiting and len(one.missing) < min(3, len(one.waiting) + len(one.missing)) for one in found)
+        # Three missing messages of one kind decide the rule, whatever becomes of those that still wait.
+        is_undecided = any(one.waiting and len(one.missing) < 3 for one in found)
+        return not is_undecided
 
     def _all_is_stored(self) -> bool:
         facts = self._facts
@@ -398,6 +409,8 @@ class SystemSteps(Visitor):
         return not any(lacks(self._facts, server, self._facts.marks(since)) for server in servers)
 
     def _outage_is_understood(self) -> bool:
+        """Whether the dead server can be restarted: the survivors have worked, and the election, the reference's list
+        and the bots have each shown their reaction."""
         facts = self._facts
         outage = facts.kills[-1]
         if not self._have_answered(facts.survivors_of(outage), 3, outage.since):
@@ -411,11 +424,10 @@ class SystemSteps(Visitor):
             return False
         active = [calls for name, calls in facts.bots.items() if calls[-1].time > outage.since - QUIET_SECONDS]
         going_on = [sum(call.time > outage.died and call.is_accepted for call in calls) > 2 for calls in active]
-        return (
-            outage.seconds > SETTLE_SECONDS
-            or "availability" not in self._demands
-            or (all(going_on) and facts.standstill(outage)[0] < outage.seconds / 2)
-        )
+        if outage.seconds > SETTLE_SECONDS or "availability" not in self._demands:
+            return True
+        has_mostly_served = facts.standstill(outage)[0] < outage.seconds / 2
+        return all(going_on) and has_mostly_served
 
     def _election_is_understood(self, outage: Outage) -> bool:
         facts = self._facts
@@ -427,10 +439,12 @@ class SystemSteps(Visitor):
         if successor not in facts.announcements:
             return outage.until - successor.message.time > QUIET_SECONDS
         survivors = facts.survivors_of(outage)
+        # Each survivor must reach its next request for the time. Two that announced themselves get a second round.
         rounds = 2 if len(facts.rivals(outage.until).keys() & survivors) > 1 else 1
         return self._have_answered(survivors, rounds * (self._numbers.sync_messages or 0) + 1, successor.message.time)
 
     def _has_caught_up(self) -> bool:
+        """Whether the restarted server's files have what they had before, and what was sent while it was down."""
         facts = self._facts
         if not facts.kills:
             return True

@@ -33,7 +33,7 @@ def stops_in(facts: Requests) -> tuple[Stop, ...]:
     first: dict[str, Stop] = {}
     for time, name, text in sorted(_stopped(facts)):
         if name not in first:
-            lines = tuple(printable(entry.text, LINE_MAX) for entry in facts.log(name, time + 1)[-LINES_SHOWN:])
+            lines = tuple(printable(line, LINE_MAX) for line in facts.last_output(name, time, LINES_SHOWN))
             lines = () if any(stop.lines == lines for stop in first.values()) else lines
             first[name] = Stop(round(time - facts.began, 1), name, f"{text} {_context(facts, time)}".strip(), lines)
     return tuple(first.values())[:STOPS_MAX]

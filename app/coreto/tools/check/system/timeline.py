@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import NamedTuple, Self, TypeVar
 
 from coreto.tools.capture.corrections import Act as Purpose
+from coreto.tools.capture.crash_logs import with_error
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
 from coreto.tools.capture.summary import Summary
@@ -65,6 +66,8 @@ class Timeline:
         self.messages, self.subscriptions = self._judged(traffic.messages), self._judged(traffic.subscriptions)
         self.publications, self.deliveries = self._judged(traffic.publications), self._judged(traffic.deliveries)
         self.direct, self.replies = self._judged(traffic.direct), dict(traffic.replies)
+        self.recorded = list(traffic.messages)
+        """All messages, also those after `end`. Their form is the group's doing at any time."""
         self._traffic = traffic
         self._events, self._acts = self._judged(recording.events), self._judged(acts)
 
@@ -101,7 +104,12 @@ class Timeline:
 
     @cached_property
     def servers(self) -> list[str]:
-        return self.having("server")
+        """A server that crashed before it answered anybody is none, as long as another is left."""
+        every = self.having("server")
+        if not self.crashed.intersection(every):
+            return every
+        answering = {one.sender for one in self.messages if one.pattern == "reply" and one.receiver not in every}
+        return [name for name in every if name in answering or name not in self.crashed] or every
 
     @cached_property
     def clients(self) -> list[str]:
@@ -146,6 +154,14 @@ class Timeline:
         """The exits with an error that came before the check broke anything, and not from one of its requests."""
         return [one for one in self.exits if one.number and one.time < self.first_fault_time and not self.died_of(one)]
 
+    @cached_property
+    def crashed(self) -> set[str]:
+        """The containers that crashed, and were not started again."""
+        return {entry.name for entry in self.crashes} & self.gone
+
+    def starts_of(self, name: str) -> list[float]:
+        return [entry.time for entry in self._events if entry.what == "started" and entry.name == name]
+
     def died_of(self, entry: Entry) -> Message | None:
         """Return the request of the check that a program did not survive."""
         own = (
@@ -158,6 +174,15 @@ class Timeline:
 
     def log(self, name: str, until: float = NEVER) -> list[Entry]:
         return [one for one in self._recording.logs.get(name, ())[:] if one.time <= until]
+
+    def last_output(self, name: str, until: float, count: int) -> list[str]:
+        """Return the last lines that a container printed by this time; with its error, if it crashed then."""
+        lines = [entry.text for entry in self.log(name, until + 1)]
+        has_crashed = any(
+            one.name == name and one.number and (one.time == until or (name in self.gone and one.time <= until))
+            for one in self.exits
+        )
+        return with_error(lines, count) if has_crashed else lines[-count:]
 
     def port_of(self, socket: str) -> tuple[str, int] | None:
         """Return the host and the port at which a socket of this type listens."""

@@ -40,7 +40,7 @@ def stays_available(facts: Facts) -> Conclusion:
     if not facts.answered(outage.name, outage.until):
         return _stays_away(facts, outage)
     sentence = _("Requests answered while {name} was down: {count}.", name=outage.name, count=len(accepted))
-    return ok(sentence, accepted[0].reply)
+    return ok(sentence, accepted[0].reply, cases=len(accepted))
 
 
 def _was_always_mute(facts: Facts, server: str, outage: Outage) -> bool:

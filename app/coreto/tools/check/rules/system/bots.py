@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import groupby, pairwise
+from math import prod
 from statistics import median
 
 from coreto.texts import _
@@ -30,6 +31,8 @@ from coreto.tools.compose.plan import VISITOR
 PAUSE_SHARES = 0.5, 1.8
 """A pause counts as another one if it is outside these multiples of the demanded pause."""
 LOST_SHARE = 0.25
+CHANCE_MAX = 0.01
+"""What a bot that draws its channel does less often than this is no coincidence."""
 QUIET_SECONDS = 4.0
 """A bot that reads publications until none comes is not held up by the check if it gets none for this long."""
 
@@ -51,7 +54,11 @@ def has_proxy(facts: Facts) -> Conclusion:
         sentence = ", ".join(f"{socket} {place[0]}:{place[1]}" for socket, (place, _w) in found.items() if place) + "."
         if is_plain:
             return differs(sentence + " " + _("It has SUB and PUB sockets."))
-        return ok(sentence) if proxies else differs(sentence + " " + _("The proxy has no container of its own."))
+        return (
+            ok(sentence, cases=len(found))
+            if proxies
+            else differs(sentence + " " + _("The proxy has no container of its own."))
+        )
     return _without_proxy(facts)
 
 
@@ -143,7 +150,12 @@ def delivers_directly(facts: Facts) -> Conclusion:
         return wrong(sentence, accepted[0].request, accepted[0].reply, fix=_("refuse a message to an unknown user"))
     if not any(call.is_refused for call in unknown):
         return question(_("Direct messages are published. One to an unknown user was not tried."), posts[0])
-    return ok(_("A direct message is published, and one to an unknown user is refused."), posts[0], unknown[0].reply)
+    return ok(
+        _("A direct message is published, and one to an unknown user is refused."),
+        posts[0],
+        unknown[0].reply,
+        cases=len(known) + len(unknown),
+    )
 
 
 def _direct_messages(facts: Facts, recipient: str) -> list[Call]:
@@ -262,8 +274,30 @@ def _cycle(facts: Facts, name: str) -> Conclusion:
         or _sends_too_few(facts, name, burst)
         or _is_always_refused(facts, name, calls)
         or _has_unclear_cycles(facts, name, burst)
-        or checked([call.request for bot in facts.bots for call in _publishing(facts, bot)])
+        or _keeps_its_channel(facts, name, burst)
+        or checked([call.request for call in calls])
     )
+
+
+def _keeps_its_channel(facts: Facts, name: str, burst: int) -> Conclusion | None:
+    """Conclude if a bot sent all its cycles to one channel. One that draws among 5 channels does so in 4 cycles with a
+    chance of (1/5)³. If that chance is not small, the run was too short to tell."""
+    calls = facts.sent_by(name, "publish")
+    if len({call.channel for call in calls}) > 1:
+        return None
+    lists = facts.sent_by(name, "list")
+    choices = [
+        max((len(facts.listed(one)) for one in lists if one.time < first.time), default=1)
+        for first in calls[burst::burst]
+    ]
+    if prod(1 / max(count, 1) for count in choices) > CHANCE_MAX:
+        left_out = [_("whether a bot ever picks another channel")]
+        return checked([call.request for call in _publishing(facts, name)])._replace(left_out=left_out)
+    sentence = _(
+        "{name} sent all its {count} messages to {channel}, although its list had {listed} channels.",
+        name=name, count=len(calls), channel=calls[0].channel, listed=max(choices),
+    )  # fmt: skip
+    return differs(sentence, calls[0].request, calls[-1].request, fix=_("draw a channel anew for each cycle"))
 
 
 def _sends_too_few(facts: Facts, name: str, burst: int) -> Conclusion | None:

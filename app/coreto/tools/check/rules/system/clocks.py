@@ -6,12 +6,15 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 
-from coreto.texts import _
-from coreto.tools.check.rules.system.messages import examples, lacking
-from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, checked, names, question, wrong
+from coreto.texts import N_, _
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.capture.meaning.lamport import OVERTAKEN_MAX
+from coreto.tools.check.rules.system.every_message import decoded, examples, has_field
+from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, checked, differs, names, question, wrong
 from coreto.tools.check.system.causality import (
     Pair,
     after_publications,
+    against_highest,
     asked_and_published,
     echoed_clock,
     have_clocks,
@@ -26,21 +29,29 @@ from coreto.tools.check.system.causality import (
     with_unclear_clock,
 )
 from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.message_scope import scope_of
 
 HABIT_SHARE = 0.25
 """Share of a program's messages of one kind that must break a rule."""
+ORDER_SHARE = 0.75
+"""Threads swap two messages now and then. Above this share, the code itself sends them in that order."""
 
 
 def has_clock(facts: Facts) -> Conclusion:
-    messages = [message for message in facts.clocked if message.is_transparent]
-    if without := lacking(messages, lambda one: facts.clock_of(one) is None and not may_have_clock(facts, one)):
-        sentence = _("Messages without a logical clock: {count} of {total}, from {names}.", count=len(without),
-                     total=len(messages), names=names(message.author for message in without))  # fmt: skip
-        return wrong(sentence, *examples(facts, without))
-    if unclear := with_unclear_clock(facts):
+    def lacks(message: Message) -> bool:
+        return facts.clock_of(message) is None and not may_have_clock(facts, message)
+
+    scope = scope_of(facts, facts.clocked)
+    found = has_field(facts, scope, lacks, N_("Messages without a logical clock: {count} of {total}, from {names}."))
+    if found.result != "wrong" and (unclear := with_unclear_clock(facts)):
         found = question(_("It is not certain which field is the logical clock."), *examples(facts, unclear))
         return found._replace(rows=["lamport/"])
-    return checked([message for message in messages if facts.clock_of(message) is not None], needs="P9")
+    if found.result != "ok":
+        return found
+    certain = [one for one in decoded([*scope.demanded, *scope.further]) if facts.clock_of(one) is not None]
+    count = found.cases - len(certain)
+    left_out = [_("messages in which no number is certainly the clock ({count})", count=count)] if count else []
+    return checked(certain, needs="P9")._replace(left_out=[*left_out, *found.left_out])
 
 
 def ticks(facts: Facts) -> Conclusion:
@@ -54,14 +65,7 @@ def ticks(facts: Facts) -> Conclusion:
         return _accusation(sentence, habit)
     pairs = [pair for pair in (*in_sequence(facts), *in_turn(facts), *posts_in_turn(facts)) if have_clocks(facts, pair)]
     if habit := _habit(facts, pairs, [pair for pair in pairs if not rises(facts, pair)]) or _falls(facts):
-        sentence = _(
-            "{name} sent the clock value {second} after {first}. Such cases: {count}.",
-            name=habit[0][1].sender,
-            first=facts.clock_of(habit[0][0]),
-            second=facts.clock_of(habit[0][1]),
-            count=_count(habit),
-        )
-        return _accusation(sentence, habit)
+        return _accusation(_fell(facts, habit), habit)
     twins = [pair for pair in published_and_answered(facts) if have_clocks(facts, pair)]
     if habit := _habit(
         facts, twins, [(one, other) for one, other in twins if facts.clock_of(one) == facts.clock_of(other)]
@@ -69,7 +73,47 @@ def ticks(facts: Facts) -> Conclusion:
         sentence = _("{name} sent two messages with the clock value {value}. Such cases: {count}.",
                      name=habit[0][1].sender, value=facts.clock_of(habit[0][0]), count=_count(habit))  # fmt: skip
         return _accusation(sentence, habit)
-    return checked([second for _first, second in pairs], CASES_MIN, needs="P21")
+    if len(pairs) < CASES_MIN:
+        return checked([second for _first, second in pairs], CASES_MIN, needs="P21")
+    return _rises_on_all_sockets(facts)
+
+
+def _rises_on_all_sockets(facts: Facts) -> Conclusion:
+    """Compare each message with the highest value that its author had sent before, on any socket. The order on the
+    wire need not be that of the code, so this accuses nobody:
+
+    post 8, reply 7; post 11, reply 10       each message got its own value, but they left in another order: differs
+    reply 7, heartbeat 7; reply 9, heartbeat 9    a value is used again, or lags far behind: a question
+    """
+    scope = scope_of(facts, facts.clocked)
+    judged = [one for one in (*scope.demanded, *scope.further) if one.time <= facts.end]
+    copies = {one for one in judged if facts.purpose(one) == "copy" and facts.clock_of(one) is not None}
+    cases = against_highest(facts, [message for message in judged if message not in copies])
+    falls = [pair for pair in cases if not rises(facts, pair)]
+    stale = [pair for pair in falls if not _may_be_overtaken(facts, pair) and facts.is_fault_free(pair[1].time)]
+    is_stale = bool(habit := _habit(facts, cases, stale))
+    if habit := habit or _habit(facts, cases, falls, ORDER_SHARE):
+        sentence = _fell(facts, habit)
+        if not is_stale:
+            return differs(sentence + " " + _("Its messages leave in another order than they get their values."),
+                           *habit[0], fix=_("add 1 just before each message is sent"))  # fmt: skip
+        sentence += " " + _("Does it add 1 to the same counter before each of these messages?")
+        return (question if habit[0][1] in scope.demanded else differs)(sentence, *habit[0])
+    left_out = [_("replication, whose clock values may be data ({count})", count=len(copies))] if copies else []
+    if falls:
+        left_out.append(_("single values that did not rise, as when threads race ({count})", count=len(falls)))
+    return checked([second for _first, second in cases], needs="P21")._replace(left_out=left_out)
+
+
+def _may_be_overtaken(facts: Facts, pair: Pair) -> bool:
+    """Whether the second message has a value of its own, a little below that of the first."""
+    return 0 < (facts.clock_of(pair[0]) or 0) - (facts.clock_of(pair[1]) or 0) < OVERTAKEN_MAX
+
+
+def _fell(facts: Facts, habit: list[Pair]) -> str:
+    first, second = habit[0]
+    return _("{name} sent the clock value {second} after {first}. Such cases: {count}.", name=second.sender,
+             first=facts.clock_of(first), second=facts.clock_of(second), count=_count(habit))  # fmt: skip
 
 
 def _falls(facts: Facts) -> list[Pair]:
@@ -134,7 +178,7 @@ def _accusation(sentence: str, habit: list[Pair]) -> Conclusion:
     return wrong(sentence, *habit[0], *(others[0] if others else ()))
 
 
-def _habit(facts: Facts, cases: list[Pair], broken: list[Pair]) -> list[Pair]:
+def _habit(facts: Facts, cases: list[Pair], broken: list[Pair], share: float = HABIT_SHARE) -> list[Pair]:
     """Return the broken cases of each program and kind of message for which they are a habit."""
 
     def grouped(pairs: Iterable[Pair]) -> dict[object, list[Pair]]:
@@ -145,5 +189,5 @@ def _habit(facts: Facts, cases: list[Pair], broken: list[Pair]) -> list[Pair]:
         return found
 
     totals = grouped(cases)
-    habits = (own for key, own in grouped(broken).items() if len(own) >= max(CASES_MIN, HABIT_SHARE * len(totals[key])))
+    habits = (own for key, own in grouped(broken).items() if len(own) >= max(CASES_MIN, share * len(totals[key])))
     return [pair for own in habits for pair in own]

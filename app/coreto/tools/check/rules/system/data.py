@@ -3,7 +3,7 @@ no look found it."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from coreto.texts import _
 from coreto.tools.capture.corrections import Act as Purpose
@@ -71,26 +71,32 @@ def _nowhere(facts: Facts, sentence: str, call: Call, *, is_overtaken: bool = Fa
             )
             return question(sentence, call.request, lines=last_lines(facts, entry.name, entry.time))
     every, changed = looks(facts), changed_files(facts)
-    is_hidden = any(
-        file.is_opaque and not file.holds and (file.path in changed or not file.is_mounted or not changed)
-        for look in every
-        for file in look.files
-    )
+    is_hidden = any(_may_hide_data(file, changed) for look in every for file in look.files)
     has_database = any(facts.presumed_role(name) == "unknown" for name in facts.unexplained)
     has_waited = facts.act("stop") is not None and every and every[-1].time - call.time > SETTLE_SECONDS / 2
-    if is_hidden or has_database or not (has_waited or is_overtaken) or not all(look.is_complete for look in every):
+    may_be_buffered = not has_waited and not is_overtaken
+    has_read_all = all(look.is_complete for look in every)
+    if is_hidden or has_database or may_be_buffered or not has_read_all:
         sentence += " " + _("It may be in a database, or in a file that Coreto cannot read.")
         return question(sentence, call.request, lines=_file_lines(facts))
     return wrong(sentence, call.request, call.reply, lines=_file_lines(facts))
+
+
+def _may_hide_data(file: Stored, changed: Collection[str]) -> bool:
+    """Whether a file is unreadable, and may have been written in this run. One that lay unchanged in a volume while
+    others changed, such as a picture, hides nothing."""
+    may_be_written = file.path in changed or not file.is_mounted or not changed
+    return file.is_opaque and not file.holds and may_be_written
 
 
 def _by_server(facts: Facts, calls: Iterable[Call]) -> dict[str, list[Call]]:
     """Return the calls that each server took. If servers write only when they are asked to stop, the one that the check
     killed had no chance."""
     wanted = set(calls)
-    is_buffered = facts.kills and {call.mark for call in wanted if call.time < facts.first_fault_time} & (
-        held(looks(facts, since=facts.time_of("stop"))) - held(looks(facts, until=facts.time_of("stop")))
-    )
+    early = {call.mark for call in wanted if call.time < facts.first_fault_time}
+    stop = facts.time_of("stop")
+    written_at_stop = held(looks(facts, since=stop)) - held(looks(facts, until=stop))
+    is_buffered = facts.kills and early & written_at_stop
     killed = {outage.name for outage in facts.outages} if is_buffered else set()
     found = {server: [one.call for one in facts.answered(server) if one.call in wanted] for server in facts.servers}
     return {server: calls for server, calls in found.items() if calls and server not in killed}
@@ -107,7 +113,8 @@ def stores_names(facts: Facts) -> Conclusion:
         return question(_("No accepted login was recognised."), needs="P4 P5")
     kept = worst(_loses_its_last_login(facts, rerun) for rerun in facts.reruns) or _is_kept(files)
     covered = " ".join(one.sentence for one in reloads) or _("Whether a server reads its files was not tested.")
-    return kept._replace(sentence=f"{kept.sentence} {covered}")
+    cases = len(probes(facts, "login")) + len(probes(facts, "create")) or len(facts.bots)
+    return kept._replace(sentence=f"{kept.sentence} {covered}", cases=cases)
 
 
 def _stores_channels(facts: Facts, reloads: list[Conclusion]) -> Conclusion | list[Stored]:
@@ -138,7 +145,11 @@ def _reloads(facts: Facts, rerun: Outage) -> Conclusion | None:
 
 def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
     """Return the files that have the logins, or the channels; or why there are none. A name in a stored message does
-    not count."""
+    not count, so only the looks before a name's first use in a message do.
+
+    create qz01, login qz02, look: {qz02}, publish to qz01, look: {qz01, qz02}
+    The later login has overtaken the channel. So the channel waited in no buffer, and only the message stored it.
+    """
     calls = probes(facts, purpose)
     if not calls:
         return _stores_the_bots(facts, purpose)
@@ -147,12 +158,9 @@ def _stores(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored]:
         unused = {call: first_used(facts, call) for call in taken}
         kept = [call.mark for call in taken if call.mark in held(looks(facts, until=unused[call]))]
         files += holders(facts, kept)
-        logins = [
-            call for call in _by_server(facts, probes(facts, "login")).get(server, ()) if call.time > taken[-1].time
-        ]
-        overtaken = [
-            call for call in taken if any(one.mark in held(looks(facts, until=unused[call])) for one in logins)
-        ]
+        logins = _by_server(facts, probes(facts, "login")).get(server, ())
+        later = [call for call in logins if call.time > taken[-1].time]
+        overtaken = [call for call in taken if any(one.mark in held(looks(facts, until=unused[call])) for one in later)]
         if not kept and (missing := [call for call in taken if call.mark not in everywhere or call in overtaken]):
             return _unstored(facts, server, missing[0], is_overtaken=missing[0] in overtaken)
     return files or _only_in_messages(facts, calls[0])
@@ -175,7 +183,8 @@ def _loses_its_last_login(facts: Facts, rerun: Outage) -> Conclusion | None:
     file only along with something else. A server that saves by a timer has neither."""
     server, found = rerun.name, held(looks(facts))
     calls = [one.call for one in facts.answered(server) if one.call.mark and one.call.is_accepted][-2:]
-    if [(call.purpose, call.mark in found) for call in calls] != [("create", True), ("login", False)]:
+    saved = [(call.purpose, call.mark in found) for call in calls]
+    if saved != [("create", True), ("login", False)]:
         return None
     login = calls[-1]
     sentence = _(
@@ -199,12 +208,9 @@ def _stores_the_bots(facts: Facts, purpose: Purpose) -> Conclusion | list[Stored
         return _nowhere(facts, _("The name {name} is in no file of any server.", name=min(wanted)), calls[0])
     posts = facts.calls_for("publish")
     with_messages = {file.place for file in holders(facts, {call.mark or call.text for call in posts})}
-    unused = wanted - {text for call in posts for text in call.request.texts}
-    return (
-        holders(facts, unused)
-        or [file for file in files if file.place not in with_messages]
-        or _only_in_messages(facts, calls[0])
-    )
+    in_no_message = wanted - {text for call in posts for text in call.request.texts}
+    files_without_messages = [file for file in files if file.place not in with_messages]
+    return holders(facts, in_no_message) or files_without_messages or _only_in_messages(facts, calls[0])
 
 
 def _only_in_messages(facts: Facts, call: Call) -> Conclusion:
@@ -227,12 +233,13 @@ def stores_messages(facts: Facts) -> Conclusion:
     files = holders(facts, (call.mark for call in facts.marks()))
     if files:
         found = [_loses(facts, server, calls) for server, calls in _by_server(facts, sent).items()]
-        return worst([*found, _overwrites(facts, sent), _forgets(facts, "publish")]) or _is_kept(files)
+        return worst([*found, _overwrites(facts, sent), _forgets(facts, "publish")]) or _is_kept(files, len(sent))
     # If the check's copies were neither published nor stored, the servers took them for repetitions.
     files = [file for file in holders(facts, own_texts) if file.path in changed]
-    if files and not any(map(facts.carriers, sent)):
-        return _is_kept(files)
-    if len(sent) < CASES_MIN or (not any(map(facts.carriers, sent)) and len(own_texts) < CASES_MIN):
+    were_ignored = not any(map(facts.carriers, sent))
+    if files and were_ignored:
+        return _is_kept(files, len(own_texts))
+    if len(sent) < CASES_MIN or (were_ignored and len(own_texts) < CASES_MIN):
         return question(_("No accepted request to publish was recognised."), needs="P4 P14 P19")
     return _nowhere(
         facts, _("None of {count} published messages is in a file of any server.", count=len(sent)), sent[0]
@@ -247,7 +254,8 @@ def _loses(facts: Facts, server: str, sent: Sequence[Call]) -> Conclusion | None
         return None
     sentence = _("{count} of the {total} messages that {name} took are in no file of any server.", count=len(lost),
                  total=len(sent), name=server)  # fmt: skip
-    if len(lost) < len(sent) and lost == list(sent[: len(lost)]):
+    lacks_only_the_oldest = len(lost) < len(sent) and lost == list(sent[: len(lost)])
+    if lacks_only_the_oldest:
         return Conclusion("fragile", sentence, (lost[0].request,), _file_lines(facts))
     return _nowhere(facts, sentence, lost[0])
 
@@ -256,14 +264,9 @@ def _overwrites(facts: Facts, sent: Sequence[Call]) -> Conclusion | None:
     """Conclude if a shared file never has the messages of all its writers at once."""
     shared = {file.place for file in shared_files(facts)}
     every = [look for look in looks(facts) if shared & {file.place for file in look.files if not file.is_torn}]
-    lost = min(
-        (
-            [call for call in sent if call.mark not in held(looks(facts, since=look.time, until=look.time + 1e-6))]
-            for look in every
-        ),
-        key=len,
-        default=[],
-    )
+    contents = (held(looks(facts, since=look.time, until=look.time + 1e-6)) for look in every)
+    lacking_at_each_look = ([call for call in sent if call.mark not in content] for content in contents)
+    lost = min(lacking_at_each_look, key=len, default=[])
     if len(lost) < max(CASES_MIN, LOST_SHARE * len(sent)) or len({look.time for look in every}) < 2:
         return None
     sentence = _("The servers write over each other's messages: at every look, their file lacked at least "
@@ -271,19 +274,20 @@ def _overwrites(facts: Facts, sent: Sequence[Call]) -> Conclusion | None:
     return wrong(sentence, lost[0].request, lines=_file_lines(facts), fix=_("give each server a file of its own"))
 
 
-def _is_kept(files: Sequence[Stored]) -> Conclusion:
+def _is_kept(files: Sequence[Stored], cases: int = 0) -> Conclusion:
     paths = names(file.path for file in files)
     if not any(file.is_mounted for file in files):
         return fragile(
             _("{files} is in no volume: `docker compose down` deletes it.", files=paths),
             fix=_("mount a volume on the folder of this file"),
         )
-    return ok(_("Found in {files}.", files=paths))
+    return ok(_("Found in {files}.", files=paths), cases=cases)
 
 
 def _forgets(facts: Facts, purpose: Purpose) -> Conclusion | None:
     """Conclude if a restarted server has lost all that it had written."""
     calls = [call for call in written(facts) if call.purpose == purpose]
+    # A channel that a message names returns to the file with the next such message, so it shows nothing.
     marks = {call.mark for call in calls if call.purpose != "create" or first_used(facts, call) == NEVER}
     marks = marks or {call.user for call in facts.calls if call.purpose == purpose}
     found = [_forgot(facts, one, own(facts, one.name, until=one.since) & marks, purpose) for one in facts.kills[:1]]
@@ -294,12 +298,9 @@ def _forgets(facts: Facts, purpose: Purpose) -> Conclusion | None:
 
 def _forgot(facts: Facts, outage: Outage, before: frozenset[str], purpose: Purpose) -> Conclusion | None:
     after = looks(facts, outage.name, outage.until)
-    if (
-        not before
-        or len(after) < 2
-        or not all(look.is_complete for look in after)
-        or before & own(facts, outage.name, outage.until)
-    ):
+    was_read_twice = len(after) >= 2 and all(look.is_complete for look in after)
+    has_kept_some = before & own(facts, outage.name, outage.until)
+    if not before or not was_read_twice or has_kept_some:
         return None
     sentence = _("After its restart, the files of {name} have nothing of what they had before.", name=outage.name)
     paths = {file.path for file in holders(facts, before, outage.name)}
@@ -310,14 +311,10 @@ def _forgot(facts: Facts, outage: Outage, before: frozenset[str], purpose: Purpo
         return found._replace(time=outage.since)
     # A server that keeps only its latest messages has lost the first ones on every server.
     others = held(look for look in looks(facts, since=outage.since) if look.server != outage.name)
-    is_certain = (
-        purpose != "publish"
-        or before & others
-        or "replication" not in facts.edition.demands
-        or not facts.survivors_of(outage)
-    )
+    can_compare = purpose == "publish" and "replication" in facts.edition.demands and facts.survivors_of(outage)
+    may_keep_only_the_latest = can_compare and not before & others
     found = wrong(sentence, lines=_file_lines(facts), time=after[0].time, fix=_("read the file when the server starts"))
-    return found if is_certain else found._replace(result="no verdict")
+    return found._replace(result="no verdict") if may_keep_only_the_latest else found
 
 
 def has_own_files(facts: Facts) -> Conclusion:
@@ -327,8 +324,10 @@ def has_own_files(facts: Facts) -> Conclusion:
         sentence = _("The servers write to the same file: {files}.", files=names(file.path for file in shared))
         return wrong(sentence, lines=_file_lines(facts), time=facts.record.looks[0].time)
     files = holders(facts, {*(call.mark for call in written(facts)), *(call.user for call in facts.calls_for("login"))})
-    if files and (all(len(users_of(facts, file)) < 2 for file in files) or len(files) >= len(facts.servers)):
-        return ok(_("Files with data: {count}.", count=len(files)))
+    are_private = all(len(users_of(facts, file)) < 2 for file in files)
+    has_one_for_each = len(files) >= len(facts.servers)  # as in a shared folder with s1.json, s2.json and s3.json
+    if files and (are_private or has_one_for_each):
+        return ok(_("Files with data: {count}.", count=len(files)), cases=len(files))
     sentence = _("No files with data were found, or it is not certain whose they are.")
     return question(sentence, lines=_file_lines(facts), needs="P11")
 
@@ -336,6 +335,7 @@ def has_own_files(facts: Facts) -> Conclusion:
 def _owed(facts: Facts, server: str) -> list[Call]:
     """Return the marks that another server stored while this one was at work and nothing was broken."""
     served = facts.answered(server)
+    # A server that has answered a few requests has had the time to connect to the others.
     since = served[min(CASES_MIN, len(served) - 1)].request.time if served else NEVER
     elsewhere = held_by_others(facts, server)
     last = max((look.time for look in looks(facts, server, until=facts.first_fault_time)), default=0.0)
@@ -375,14 +375,14 @@ def _has_copies(facts: Facts, server: str) -> Conclusion:
         return question(sentence, lines=_file_lines(facts), needs=f"P11 P20 {_needs_of_marks(facts)}")
     restart = next((outage.until for outage in facts.outages if outage.name == server), NEVER)
     has_waited = any(look.time - owed[-1].time > SETTLE_SECONDS for look in looks(facts, server, until=restart))
-    is_buffered = not _count(own(facts, server, until=facts.first_fault_time))
+    is_buffered = not _count(own(facts, server, until=facts.first_fault_time))  # its files had no mark while it ran
     missing = lacks(facts, server, owed, until=restart if has_waited and not is_buffered else NEVER)
     if lost := [call for call in missing if call.purpose == "publish"]:
         return _lacks(facts, server, lost, messages)
     if has_waited and (found := _lacks_names(facts, server, missing, owed)):
         return found
     sentence = _("Each server has all {count} messages that were looked for.", count=len(messages))
-    return Conclusion("ok", sentence, lines=_file_lines(facts))
+    return Conclusion("ok", sentence, lines=_file_lines(facts), cases=len(messages))
 
 
 def _lacks_names(facts: Facts, server: str, missing: list[Call], owed: list[Call]) -> Conclusion | None:
@@ -406,10 +406,9 @@ def _lacks(facts: Facts, server: str, missing: list[Call], owed: list[Call]) -> 
     texts = {
         call.text for call in facts.calls_for("publish", every[0].time) if not call.mark and call.time > missing[0].time
     } - handled
-    is_many = (
-        len(missing) > LOST_SHARE * len(owed)
-        or missing[-CASES_MIN:] == [call for call in owed if call.text not in handled][-CASES_MIN:]
-    )
+    of_others = [call for call in owed if call.text not in handled]
+    has_stopped_copying = missing[-CASES_MIN:] == of_others[-CASES_MIN:]
+    is_many = len(missing) > LOST_SHARE * len(owed) or has_stopped_copying
     is_certain = all(look.is_complete for look in every) and every[-1].time - missing[-1].time > SETTLE_SECONDS
     have_arrived = len(texts) >= CASES_MIN and not absent(facts, server, texts, until=facts.first_fault_time)
     if not is_certain or (have_arrived and is_many):
@@ -428,7 +427,8 @@ def catches_up(facts: Facts) -> Conclusion:
     elsewhere = held_by_others(facts, victim)
     owed = [call for call in facts.marks(died, restart) if call.mark in elsewhere]
     after = looks(facts, victim, restart)
-    if len(owed) < CASES_MIN or not after or not facts.answered(victim, restart):
+    is_back = after and facts.answered(victim, restart)
+    if len(owed) < CASES_MIN or not is_back:
         sentence = _("Too few of the check's messages were found in the files of {name}.", name=victim)
         return question(sentence, lines=_file_lines(facts), needs=f"P31 P20 {_needs_of_marks(facts)}")
     if missing := lacks(facts, victim, owed, restart):
@@ -438,4 +438,7 @@ def catches_up(facts: Facts) -> Conclusion:
         if after[-1].time - restart < SETTLE_SECONDS or replicates(facts).result not in ("ok", "fragile"):
             return question(sentence, missing[0].request, lines=_file_lines(facts), needs="P31")
         return Conclusion("fragile", sentence, (missing[0].request,), _file_lines(facts))
-    return ok(_("{name} fetched all {count} messages that were sent while it was down.", name=victim, count=len(owed)))
+    return ok(
+        _("{name} fetched all {count} messages that were sent while it was down.", name=victim, count=len(owed)),
+        cases=len(owed),
+    )

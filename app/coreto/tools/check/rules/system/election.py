@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 
 from coreto.texts import _
+from coreto.tools.capture.delivery import matches
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.check.rules.system.rule import (
     CASES_MIN,
@@ -18,11 +19,13 @@ from coreto.tools.check.rules.system.rule import (
     worst,
     wrong,
 )
-from coreto.tools.check.system.facts import Facts, Naming, hubs_of, participants
+from coreto.tools.check.system.facts import Facts, Naming, chains_in, hubs_of, participants
 from coreto.tools.check.system.step_actions import QUIET_SECONDS
 from coreto.tools.check.system.steps import OUTAGE_SECONDS, SETTLE_SECONDS, SHORT_OUTAGE_SECONDS
 from coreto.tools.check.system.timeline import Outage
 
+TOPIC = "servers"
+"""The topic that the assignment demands. A correction may name another one; that only says where to look."""
 CHANGES_MAX = 10
 """More changes of the coordinator than this, beyond those of a start, are no race."""
 
@@ -154,11 +157,20 @@ def announces(facts: Facts) -> Conclusion:
     new = [naming.message for naming in facts.announced(outage.since, outage.until) if naming.server != outage.name]
     if not new:
         return _no_announcement(facts, outage)
+    if not any(matches(TOPIC, message.wire.topic) for message in new):
+        return _announced_elsewhere(facts, outage, new[0])
     if all(message.sender not in facts.servers for message in new):
         return differs(
             _("The new coordinator was announced by {name}, and not by a server.", name=new[0].sender), new[0]
         )
     return ok(_("The new coordinator was announced."), new[0])
+
+
+def _announced_elsewhere(facts: Facts, outage: Outage, announcement: Message) -> Conclusion:
+    sentence = _("The new coordinator was announced on '{topic}'. The assignment demands 'servers'.",
+                 topic=announcement.wire.topic)  # fmt: skip
+    during = (one for one in facts.publications if outage.since < one.time < outage.until)
+    return wrong(sentence, announcement, unless=[one for one in during if matches(TOPIC, one.wire.topic)])
 
 
 def _is_topic_heard(facts: Facts) -> bool:
@@ -220,7 +232,7 @@ def keeps_one_coordinator(facts: Facts) -> Conclusion:
     return (
         _keeps_changing(facts)
         or _has_rivals(facts, settled, outage.next_fault_time)
-        or worst(_left_out(facts, one) for one in returns)
+        or worst(_left_out(facts, one) or _asks_a_follower(facts, one) for one in returns)
         or _all_ask_one(facts, outage, settled)
         or _all_name_one(facts, outage, settled)
         or question(_("No coordinator was recognised after the restart."), needs="P27")
@@ -252,6 +264,25 @@ def _has_rivals(facts: Facts, since: float, until: float) -> Conclusion | None:
     )
 
 
+def _asks_a_follower(facts: Facts, outage: Outage) -> Conclusion | None:
+    """Conclude if the servers still form a chain after a return and its last announcement. The two requests must take
+    turns: C→B and then B→A may be a change of the coordinator, but C→B, B→A, C→B is none."""
+    until = outage.next_fault_time
+    since = max([outage.until, *(naming.message.time for naming in facts.announced(outage.until, until))])
+    exchanges = facts.time_exchanges(since, until)[-4 * len(facts.servers) :]
+    for chain in chains_in(exchanges):
+        ways = {(message.sender, message.receiver) for message in chain}
+        senders = [message.sender for message in exchanges if (message.sender, message.receiver) in ways]
+        if sum(one != other for one, other in pairwise(senders)) > 1:
+            sentence = _(
+                "After the restart, {name} asks {middle} for the time, but {middle} asks {coordinator}. They disagree "
+                "on who is the coordinator.",
+                name=chain.to_middle.sender, middle=chain.middle, coordinator=chain.from_middle.receiver,
+            )  # fmt: skip
+            return fragile(sentence, *sorted(chain, key=lambda message: message.number))
+    return None
+
+
 def _all_ask_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | None:
     until = outage.next_fault_time
     since = max([settled, *(naming.message.time for naming in facts.announced(settled, until))])
@@ -266,7 +297,7 @@ def _all_ask_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | N
         return None
     if facts.successor(outage) is None:
         return question(_("{name} was never replaced, so its return shows nothing.", name=outage.name), needs="P28 P29")
-    return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1])
+    return ok(_("After the restart, {name} is the coordinator.", name=coordinator), exchanges[-1], cases=len(exchanges))
 
 
 def _all_name_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | None:
@@ -276,7 +307,11 @@ def _all_name_one(facts: Facts, outage: Outage, settled: float) -> Conclusion | 
     is_unanimous = {naming.message.author for naming in namings} | agreed >= set(facts.servers)
     is_repeated = len(_claims(facts, settled, outage.next_fault_time)) >= CASES_MIN
     if len(agreed) == 1 and (is_unanimous or is_repeated) and facts.successor(outage):
-        return ok(_("After the restart, {name} is the coordinator.", name=agreed.pop()), namings[-1].message)
+        return ok(
+            _("After the restart, {name} is the coordinator.", name=agreed.pop()),
+            namings[-1].message,
+            cases=len(namings),
+        )
     return None
 
 

@@ -3,21 +3,24 @@
 - A guess neither accuses nor approves: a verdict stands only if it is the same without the guessed rows of the reading.
 - What the check itself did is never charged to the group.
 - An `ok` that a finding of the tap contradicts is a question.
-- A question shows its evidence, and names its first cause.
+- A question shows its evidence, and names its first cause. One cause, such as a crash, gives one question.
+- An `ok` says how many cases it examined, and what it left out.
+- A correction by the group says where to look. It cannot turn a `wrong` into points.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from coreto.texts import _
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.summary import FindingSummary
-from coreto.tools.check.rules.rule import RESULTS
+from coreto.tools.check.rules.rule import PASSED, RESULTS
 from coreto.tools.check.rules.system.catalogue import rules_of
 from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, SystemRule, last_lines, lines_around, question
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.reading import Row
+from coreto.tools.check.system.reading import Row, reading_of
 from coreto.tools.check.system.timeline import CAUSE_SECONDS, Outage
 from coreto.tools.compose.plan import VISITOR
 
@@ -29,7 +32,9 @@ WITHOUT_STEPS = ("members", "printing")
 """Demands that any record shows, also one that was made without them."""
 
 
-def conclusions(facts: Facts, reading: Sequence[Row]) -> dict[SystemRule, Conclusion]:
+def conclusions(facts: Facts, reading: Sequence[Row], uncorrected: Facts | None = None) -> dict[SystemRule, Conclusion]:
+    """`uncorrected` are the facts without the group's own corrections, if it has made any."""
+    before = conclusions(uncorrected, reading_of(uncorrected)) if uncorrected else {}
     guessed = [row for row in reading if row.basis == "guessed"]
     certain = facts.without({row.key for row in guessed})
     without_each = [(row, facts.without({row.key})) for row in guessed[:GUESSES_TRIED]]
@@ -41,8 +46,42 @@ def conclusions(facts: Facts, reading: Sequence[Row]) -> dict[SystemRule, Conclu
             conclusion = _resting_on(rows or guessed, conclusion)
         elif conclusion.result in ("ok", "wrong") and (rows := _may_be_what_is_missing(rule, reading)):
             conclusion = _resting_on(rows, conclusion)
-        found[rule] = _with_evidence(rule, conclusion, facts, reading)
+        if PASSED.get(conclusion.result) and rule in before and before[rule].result == "wrong":
+            conclusion = _overturned_by_the_group(before[rule], conclusion)
+        conclusion = _after_crash(rule, conclusion, facts)
+        found[rule] = _with_coverage(rule, _with_evidence(rule, conclusion, facts, reading))
     return _with_first_causes(found)
+
+
+def _overturned_by_the_group(uncorrected: Conclusion, corrected: Conclusion) -> Conclusion:
+    """A `wrong` rests on no guess, so the teacher decides whether the correction or the check is right."""
+    reason = _("The group has corrected the reading. If that correction is right, the result is: {result}.",
+               result=_(RESULTS[corrected.result]))  # fmt: skip
+    return _asked(uncorrected, reason)._replace(fix="", needs=())
+
+
+def _after_crash(rule: SystemRule, found: Conclusion, facts: Facts) -> Conclusion:
+    """Let a question depend on P1 if a crash explains it: it names the dead program, or it lacks something that this
+    program should have sent. A dead bot explains nothing of that kind while other bots work."""
+    if found.result != "no verdict" or not facts.crashed or found.rows or rule.number == "P1":
+        return found
+    is_named = not facts.crashed.isdisjoint(re.findall(r"[\w.-]*\w", " ".join([found.sentence, *found.lines[:1]])))
+    lacks_something = bool(found.needs) or not any(found.messages)
+    are_spare_bots = bool(facts.bots.keys() - facts.crashed) and all(
+        facts.presumed_role(name) == "client" for name in facts.crashed
+    )
+    if is_named or (lacks_something and not are_spare_bots):
+        return found._replace(needs=[*dict.fromkeys(["P1", *found.needs])])
+    return found
+
+
+def _with_coverage(rule: SystemRule, found: Conclusion) -> Conclusion:
+    if found.result != "ok":
+        return found
+    sentences = [found.sentence, _("Cases examined: {count}.", count=found.cases)]
+    if left_out := [*found.left_out, *([_(rule.unexamined)] if rule.unexamined else [])]:
+        sentences.append(_("Not examined: {things}.", things="; ".join(left_out)))
+    return found._replace(sentence=" ".join(sentences).strip())
 
 
 def _may_be_what_is_missing(rule: SystemRule, reading: Sequence[Row]) -> list[Row]:
@@ -68,7 +107,8 @@ def _conclusion(rule: SystemRule, facts: Facts) -> Conclusion:
 
 def _asked(found: Conclusion, reason: str, *messages: Message) -> Conclusion:
     shown = list(dict.fromkeys((*found.messages, *messages)))
-    return found._replace(result="no verdict", sentence=f"{found.sentence} {reason}", messages=shown)
+    sentence = found.sentence or _("Cases examined: {count}.", count=found.cases)
+    return found._replace(result="no verdict", sentence=f"{sentence} {reason}", messages=shown)
 
 
 def _resting_on(rows: Sequence[Row], found: Conclusion) -> Conclusion:
@@ -145,12 +185,13 @@ def _logs(rule: SystemRule, found: Conclusion, facts: Facts) -> list[str]:
 
 
 def _with_first_causes(found: dict[SystemRule, Conclusion]) -> dict[SystemRule, Conclusion]:
-    """A rule is not reached only if it says itself what it lacked, and the rule that demands this is broken."""
+    """A rule is not reached only if it says itself what it lacked, and the rule that demands this is broken or
+    shows a failure."""
     by_number = {rule.number: conclusion for rule, conclusion in found.items()}
 
     def causes(conclusion: Conclusion, passed: frozenset[str]) -> list[str]:
         needs = [need for need in conclusion.needs if need in by_number and need not in passed]
-        broken = [need for need in needs if by_number[need].result == "wrong"]
+        broken = [need for need in needs if by_number[need].result == "wrong" or by_number[need].is_cause]
         further = (
             cause
             for need in needs
@@ -161,9 +202,12 @@ def _with_first_causes(found: dict[SystemRule, Conclusion]) -> dict[SystemRule, 
 
     for rule, conclusion in found.items():
         needs = causes(conclusion, frozenset([rule.number])) if conclusion.result == "no verdict" else []
-        if needs:
+        if "P1" in needs:  # the same words for all, so that a report lists these rules in one line
+            sentence = _("This rule could not be tested, because a container crashed. P1 shows its error.")
+            found[rule] = Conclusion("not reached", sentence, needs=["P1"])
+        elif needs:
             sentence = f"{conclusion.sentence} " + _("This rule depends on {rules}.", rules=", ".join(needs))
-            found[rule] = conclusion._replace(result="not reached", sentence=sentence, needs=needs)
+            found[rule] = conclusion._replace(result="not reached", sentence=sentence, needs=needs, is_cause=False)
         else:
             found[rule] = conclusion._replace(needs=())
     return found

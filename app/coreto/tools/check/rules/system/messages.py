@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
-from coreto.texts import _
+from coreto.texts import N_, _
 from coreto.tools.capture.formats.payloads import FORMATS
 from coreto.tools.capture.meaning.content import Message
 from coreto.tools.capture.meaning.words import says
+from coreto.tools.check.rules.system.every_message import examples, has_field, not_clearly_demanded, signals_left_out
 from coreto.tools.check.rules.system.rule import CASES_MIN, Conclusion, checked, last_lines, names, ok, question, wrong
 from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.message_scope import scope_of
 from coreto.tools.check.system.reading import SERVICES
+from coreto.tools.check.system.steps import NOBODY
 from coreto.tools.compose.plan import VISITOR
 
 REQUEST_FIELDS = {
@@ -30,40 +33,38 @@ REPLY_FIELDS = dict.fromkeys(("login", "channel", "publish", "message"), ("statu
     "list": ("list",),
 }
 """A reply needs one of these fields."""
+CRASH_LINES = 6
 FROZEN_SECONDS = 10.0
 """A timestamp with seconds that stays the same for this long is not the time of sending."""
 
 
-def lacking(messages: list[Message], lacks: Callable[[Message], bool]) -> list[Message]:
-    """Now and then, the bytes of one binary format happen to be a value of another. They prove nothing."""
-    formats = Counter(message.wire.format for message in messages)
-    usual = {name for name, count in formats.items() if name == "json" or count > len(messages) / 20}
-    return [
-        message for message in messages if message.wire.format in usual and message.is_transparent and lacks(message)
-    ]
-
-
-def examples(facts: Facts, messages: list[Message]) -> list[Message]:
-    """Return the first message of each of the first three kinds."""
-    first = {(message.pattern, facts.meaning.shape(message.wire)): message for message in reversed(messages)}
-    return sorted(first.values(), key=lambda message: message.number)[:3]
-
-
 def starts(facts: Facts) -> Conclusion:
-    for crash in facts.crashes:
-        sentence = _(
-            "{name} exited with status {status} before any fault. The cause may be in the project, or in the check's "
-            "limits: no internet, no published ports, limited memory.",
-            name=crash.name,
-            status=crash.number,
-        )
-        return Conclusion("no verdict", sentence, lines=last_lines(facts, crash.name, crash.time), time=crash.time)
+    if facts.crashes:
+        return _crash(facts)
     if not any(call.reply for call in facts.calls):
         lines = [line for member in facts.record.members for line in last_lines(facts, member.name, facts.now, 2)]
         return question(_("The containers started, but no request of a client was answered."), lines=lines)
     if not facts.has_fixed_names and not facts.bots:
         return question(_("No client sent requests by itself."))
-    return ok(_("Containers started: {count}.", count=len(facts.record.members)))
+    return ok(_("All containers started."), cases=len(facts.record.members))
+
+
+def _crash(facts: Facts) -> Conclusion:
+    """Show the error of each container that crashed. Replicas that printed the same share their lines."""
+    first = facts.crashes[0]
+    sentence = _(
+        "{name} exited with status {status} before any fault. The cause may be in the project, or in the check's "
+        "limits: no internet, no published ports, limited memory.",
+        name=first.name,
+        status=first.number,
+    )
+    if others := {crash.name for crash in facts.crashes} - {first.name}:
+        sentence += " " + _("These exited with an error too: {names}.", names=names(others))
+    outputs: dict[tuple[str, ...], str] = {}
+    for name, time in {crash.name: crash.time for crash in facts.crashes}.items():
+        outputs.setdefault(tuple(facts.last_output(name, time, CRASH_LINES)), name)
+    lines = [f"{name} | {line}" for output, name in outputs.items() for line in output]
+    return Conclusion("no verdict", sentence, lines=lines, time=first.time, is_cause=True)
 
 
 def speaks_zeromq(facts: Facts) -> Conclusion:
@@ -87,18 +88,21 @@ def has_replicas_for_members(facts: Facts) -> Conclusion:
 
 
 def _has_enough(facts: Facts, servers: int, bots: int, reason: str) -> Conclusion:
-    sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(facts.servers), bots=len(facts.bots)) + reason
-    counts = [(facts.servers, servers, "server"), (list(facts.bots), bots, "client")]
+    """A container that crashed does not count. It may be a missing program, though, so it makes nothing wrong."""
+    live_servers, live_bots = set(facts.servers) - facts.crashed, facts.bots.keys() - facts.crashed
+    sentence = _("Servers: {servers}. Bots: {bots}.", servers=len(live_servers), bots=len(live_bots)) + reason
+    counts = [(live_servers, servers, "server"), (live_bots, bots, "client")]
     if all(len(found) >= wanted for found, wanted, _role in counts):
-        return ok(sentence)
+        return ok(sentence, cases=len(facts.record.members))
     failed = {entry.name for entry in facts.record.entries if entry.what == "exited" and entry.number}
     idle = {*facts.unexplained, *(set(facts.clients) - set(facts.bots) - facts.persons), *(failed & facts.persons)}
+    idle |= facts.crashed
     for found, wanted, role in counts:
         if found and len({*found, *(name for name in idle if facts.presumed_role(name) in (role, "unknown"))}) < wanted:
             lines = [names(member.name for member in facts.record.members)]
             return wrong(sentence, lines=lines, time=facts.began)
     hint = _("If some services start only with a profile, add --profile.")
-    return question(f"{sentence} {hint}", lines=[names(idle)] if idle else [])
+    return question(f"{sentence} {hint}", lines=[names(idle)] if idle else [], needs="P1")
 
 
 def has_envelope(facts: Facts) -> Conclusion:
@@ -122,7 +126,23 @@ def has_envelope(facts: Facts) -> Conclusion:
             )
             return wrong(sentence, message)
         examined += [message] if service else []
-    return checked(examined)
+    return _refuses_well_formed(facts) or checked(examined)
+
+
+def _refuses_well_formed(facts: Facts) -> Conclusion | None:
+    """The check's requests have the assignment's names. A server that refuses all of one service may read its fields
+    under other names, which no message shows. A name that is taken, or an unknown recipient, is a fair reason."""
+    for service, rule in (("login", "P5"), ("channel", ""), ("publish", "P14"), ("message", "P15")):
+        calls = [call for call in facts.calls if call.reply and call.request.value_of("service") == service]
+        own = [call for call in calls if call.request.sender == VISITOR and call.channel != NOBODY]
+        is_taken = service == "channel" and all(call.channel in facts.listed_channels for call in own)
+        if len(own) >= CASES_MIN and all(call.is_refused for call in calls) and not is_taken:
+            sentence = _(
+                "The servers refused all {count} requests for '{service}' that had the fields of the assignment. "
+                "Do they expect other names?", count=len(own), service=service,
+            )  # fmt: skip
+            return question(sentence, own[0].request, own[0].reply, needs=rule)._replace(is_cause=True)
+    return None
 
 
 def _with_fields(facts: Facts) -> Iterator[tuple[Message, str, tuple[str, ...], bool]]:
@@ -153,20 +173,30 @@ def _due_service(facts: Facts, request: Message, used: set[tuple[str, str]]) -> 
 def has_format(facts: Facts) -> Conclusion:
     allowed: set[str] = {*facts.edition.formats}
     allowed |= {name for name, one in FORMATS.items() if one.is_binary} if "binary" in allowed else set()
-    messages = [message for message in facts.specified if message.wire.format != "empty"]
+    scope = scope_of(facts, facts.specified)
+    messages = [message for message in scope.demanded if message.wire.format != "empty"]
     others = [message for message in messages if message.wire.format not in allowed]
     if certain := _of_certain_format(others, len(messages)):
-        format_ = _("plain text") if certain[0].wire.format == "text" else FORMATS[certain[0].wire.format].title
-        sentence = _("Messages in {format}: {count}, from {names}.", format=format_, count=len(certain),
-                     names=names(message.author for message in certain))  # fmt: skip
-        return wrong(sentence, *examples(facts, certain))
+        return wrong(_in_format(certain), *examples(facts, certain))
     if len(others) > len(messages) / 10:
         sentence = _("Coreto does not know the format of {count} messages.", count=len(others))
         return question(sentence, *examples(facts, others))
     if not messages:
         return checked(messages)
-    counts = Counter(message.wire.format for message in messages)
-    return ok(", ".join(f"{format_}: {count}" for format_, count in counts.most_common()) + ".", messages[0])
+    messages += [message for message in scope.further if message.wire.format != "empty"]
+    others = [message for message in messages if message.wire.format not in allowed]
+    if certain := _of_certain_format(others, len(messages)):
+        return not_clearly_demanded(_in_format(certain), *examples(facts, certain))
+    counts = Counter(message.wire.format for message in messages if message.wire.format in allowed)
+    sentence = ", ".join(f"{format_}: {count}" for format_, count in counts.most_common()) + "."
+    left_out = [_("messages of an uncertain format ({count})", count=len(others))] if others else []
+    return ok(sentence, messages[0], cases=counts.total())._replace(left_out=[*left_out, *signals_left_out(scope)])
+
+
+def _in_format(messages: list[Message]) -> str:
+    format_ = _("plain text") if messages[0].wire.format == "text" else FORMATS[messages[0].wire.format].title
+    senders = names(message.author for message in messages)
+    return _("Messages in {format}: {count}, from {names}.", format=format_, count=len(messages), names=senders)
 
 
 def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
@@ -182,23 +212,23 @@ def _of_certain_format(messages: list[Message], total: int) -> list[Message]:
 
 
 def has_timestamps(facts: Facts) -> Conclusion:
-    messages = [message for message in facts.specified if message.is_transparent]
-    if facts.has_fixed_names:  # that edition leaves the shape of a channel's publication open
-        posts = set(facts.posts)
-        messages = [message for message in messages if message not in posts]
-    if without := lacking(
-        messages, lambda message: not message.content.times and not any(map(message.may_be_time, message.leaves))
-    ):
-        sentence = _("Messages without a timestamp: {count} of {total}, from {names}.", count=len(without),
-                     total=len(messages), names=names(message.author for message in without))  # fmt: skip
-        return wrong(sentence, *examples(facts, without))
+    # The edition with fixed names leaves the shape of a channel's publication open.
+    free = set(facts.posts) if facts.has_fixed_names else set()
+    demanded = [message for message in facts.specified if message not in free]
+    template = N_("Messages without a timestamp: {count} of {total}, from {names}.")
+    if (found := has_field(facts, scope_of(facts, demanded), _lacks_time, template)).result == "wrong":
+        return found
     for server in facts.servers:
         copies = [one for one in facts.answered(server) if one.call.mark and one.call.purpose == "publish"]
         if len(copies) > 2 * CASES_MIN and all(one.reply and _echoes_time(one.request, one.reply) for one in copies):
             sentence = _("{name} repeats the timestamp of the request in its reply, even if that is seconds old.",
                          name=server)  # fmt: skip
             return wrong(sentence, copies[-1].request, copies[-1].reply, fix=_("read the clock anew for each message"))
-    return _frozen(messages) or checked(messages, needs="P9")
+    return _frozen([message for message in demanded if message.is_transparent]) or found
+
+
+def _lacks_time(message: Message) -> bool:
+    return not message.content.times and not any(map(message.may_be_time, message.leaves))
 
 
 def _precise_times(message: Message) -> frozenset[object]:

@@ -46,7 +46,9 @@ def has_ranks(facts: Facts) -> Conclusion:
             sentence = _("Two servers got the rank {rank}: {names}.", rank=rank, names=names((server, other)))
             found.append(wrong(sentence, replies[other][0], replies[server][0]))
     ranks = ", ".join(f"{server}: {rank}" for server, rank in facts.ranks.items())
-    return worst(found) or ok(_("Ranks: {ranks}.", ranks=ranks), *(own[0] for own in replies.values() if own))
+    return worst(found) or ok(
+        _("Ranks: {ranks}.", ranks=ranks), *(own[0] for own in replies.values() if own), cases=len(facts.ranks)
+    )
 
 
 def _without_rank(facts: Facts, server: str, replies: list[Message]) -> Conclusion | None:
@@ -171,7 +173,8 @@ def _beats(facts: Facts, server: str) -> Conclusion:
         return silence
     if not pace and max(len(earlier), len(sent) - len(earlier)) < 2:
         return question(_("Not every server was seen to send a heartbeat."), needs="P4 P24")
-    return pace or silence or ok(_("Heartbeats of {name}: {count}.", name=server, count=len(sent)), sent[0])
+    sentence = _("Heartbeats of {name}: {count}.", name=server, count=len(sent))
+    return pace or silence or ok(sentence, sent[0], cases=len(sent))
 
 
 def _falls_silent(facts: Facts, server: str, sent: list[Message], end: float) -> Conclusion | None:

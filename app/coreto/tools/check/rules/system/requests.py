@@ -26,7 +26,10 @@ def answers(facts: Facts) -> Conclusion:
     counts = {server: len(facts.answered(server)) for server in facts.servers}
     if not any(counts.values()):
         return question(_("No server was seen to answer a client."), *(call.request for call in facts.calls[:1]))
-    return ok(_("Requests answered: {shares}.", shares=", ".join(f"{name}: {counts[name]}" for name in counts)))
+    return ok(
+        _("Requests answered: {shares}.", shares=", ".join(f"{name}: {counts[name]}" for name in counts)),
+        cases=sum(counts.values()),
+    )
 
 
 def _leaves_unanswered(facts: Facts, server: str) -> Conclusion | None:
@@ -100,7 +103,12 @@ def lists_channels(facts: Facts) -> Conclusion:
             return wrong(sentence, call.request, call.reply, later_list)
     if facts.creations:
         first = facts.creations[0]
-        return ok(_("A channel that was created is then listed."), first.call.request, first.later_list)
+        return ok(
+            _("A channel that was created is then listed."),
+            first.call.request,
+            first.later_list,
+            cases=len(facts.creations),
+        )
     return _refuses_channels(facts) or question(
         _("No creation of a channel, followed by a list, was recognised."), needs="P4 P8 P18"
     )

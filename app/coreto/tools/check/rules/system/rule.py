@@ -34,14 +34,20 @@ class Conclusion(NamedTuple):
     """Messages that were not understood, and may be what the rule misses. They turn the result into a question."""
     rows: Sequence[str] = ()
     """For no verdict: the rows of the reading that are in doubt."""
+    is_cause: bool = False
+    """For no verdict: whether it shows a failure, such as a crash. The rules that need this one then point to it."""
+    cases: int = 0
+    """For ok: how many cases were examined."""
+    left_out: Sequence[str] = ()
+    """For ok: what this run left unexamined, beyond what the rule never examines."""
 
 
 SystemRule = Rule[Callable[[Facts], Conclusion]]
 """Its first demand gives it its part of the assignment."""
 
 
-def ok(sentence: str, *messages: Message | None) -> Conclusion:
-    return Conclusion("ok", sentence, messages)
+def ok(sentence: str, *messages: Message | None, cases: int = 1) -> Conclusion:
+    return Conclusion("ok", sentence, messages, cases=cases)
 
 
 def wrong(
@@ -72,15 +78,21 @@ def too_few_servers() -> Conclusion:
 
 
 def worst(found: Iterable[Conclusion | None]) -> Conclusion | None:
-    """Return the gravest of several conclusions, so that what one program does hides nothing of another."""
-    return min(filter(None, found), key=lambda one: _GRAVITY.index(one.result), default=None)
+    """Return the gravest of several conclusions, so that what one program does hides nothing of another. If all
+    are ok, it covers the cases of all."""
+    every = [one for one in found if one]
+    gravest = min(every, key=lambda one: _GRAVITY.index(one.result), default=None)
+    if gravest is None or gravest.result != "ok":
+        return gravest
+    left_out = dict.fromkeys(what for one in every for what in one.left_out)
+    return gravest._replace(cases=sum(one.cases for one in every), left_out=list(left_out))
 
 
 def checked(messages: Sequence[Message | None], least: int = 1, needs: str = "") -> Conclusion:
     """Conclude that a rule holds in these messages, if there are enough of them."""
     if len(messages) < least:
         return question(_("Too few messages could be examined."), *messages, needs=needs)
-    return ok(_("Cases examined: {count}.", count=len(messages)), messages[0])
+    return ok("", messages[0], cases=len(messages))
 
 
 def names(several: Iterable[str]) -> str:
@@ -89,7 +101,7 @@ def names(several: Iterable[str]) -> str:
 
 
 def last_lines(facts: Facts, name: str, until: float, count: int = 6) -> list[str]:
-    return [f"{name} | {entry.text}" for entry in facts.log(name, until + 1)[-count:]]
+    return [f"{name} | {line}" for line in facts.last_output(name, until, count)]
 
 
 def lines_around(facts: Facts, name: str, time: float, count: int = 3) -> list[str]:
@@ -106,5 +118,7 @@ def doubt(facts: Facts) -> Conclusion | None:
         return None
     lines = [line for name in silent[:3] for line in last_lines(facts, name, facts.now, 3)]
     return question(
-        _("None was seen, but the role of these containers is unknown: {names}.", names=names(silent)), lines=lines
+        _("None was seen, but the role of these containers is unknown: {names}.", names=names(silent)),
+        lines=lines,
+        needs="P1" if crashed.intersection(silent) else "",
     )

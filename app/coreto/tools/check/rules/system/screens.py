@@ -46,7 +46,9 @@ def _display(facts: Facts, printed: Printed) -> Conclusion:
     if not shown:
         return question(_("Too few of the check's messages reached {name}.", name=name), needs="P13 P14 P16")
     return _incomplete(facts, printed) or ok(
-        _("{name} printed {count} of the check's messages.", name=name, count=len(shown)), shown[0]
+        _("{name} printed {count} of the check's messages.", name=name, count=len(shown)),
+        shown[0],
+        cases=len(shown) + len(missing),
     )
 
 
@@ -104,12 +106,37 @@ def prints_messages(facts: Facts) -> Conclusion:
     }
     if unseen or not facts.bots or not facts.servers:
         return question(_("Too few messages could be examined."), needs="P4")
-    return checked([message for printed in every for message in printed.shown])
+    clocks = list(printed_messages.clock_values(facts))
+    if found := worst(_lacks_clock_values(facts, printed) for printed in clocks):
+        return found
+    examined = {(one.name, message) for one in (*every, *clocks) for message in (*one.shown, *one.missing)}
+    count = sum(len(printed_messages.handled_by(facts, name)) for name in (*facts.bots, *facts.servers)) - len(examined)
+    left_out = [_("messages with nothing certain to look for in a log ({count})", count=count)] if count > 0 else []
+    first = next(message for printed in every for message in printed.shown)
+    return ok("", first, cases=len(examined))._replace(left_out=left_out)
+
+
+def _is_mostly_missing(printed: Printed) -> bool:
+    total = len(printed.shown) + len(printed.missing)
+    return len(printed.missing) >= max(CASES_MIN, 2 * MISSING_SHARE * total)
+
+
+def _lacks_clock_values(facts: Facts, printed: Printed) -> Conclusion | None:
+    """Groups disagree on whether a clock is content, and on whether the demand covers more than the chat."""
+    name, shown, missing, _waiting = printed
+    if not _is_mostly_missing(printed):
+        return None
+    sentence = _(
+        "The log of {name} lacks the logical clock of {count} of {total} messages like this one: it prints them in "
+        "part, or not at all.", name=name, count=len(missing), total=len(shown) + len(missing),
+    )  # fmt: skip
+    lines, fix = lines_around(facts, name, missing[0].time), _("print these messages too, with all their fields")
+    return Conclusion("differs", sentence, missing[:1], lines, fix=fix)
 
 
 def _exchange(facts: Facts, printed: Printed) -> Conclusion | None:
     name, shown, missing, _waiting = printed
-    if not missing or (shown and len(missing) < max(CASES_MIN, 2 * MISSING_SHARE * (len(shown) + len(missing)))):
+    if not missing or (shown and not _is_mostly_missing(printed)):
         return None
     sentence = _("The log of {name} lacks the content of {count} of {total} messages like this one.", name=name,
                  count=len(missing), total=len(shown) + len(missing))  # fmt: skip

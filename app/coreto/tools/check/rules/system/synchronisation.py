@@ -113,7 +113,7 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
     sentence = _("Requests for the time: {count}.", count=len(requests)) + " "
     if not (found := reactions(facts)):
         sentence += _("Whether the servers correct their clocks was not tested.")
-        return ok(sentence, requests[-1], *facts.replies_to(requests)[-1:])
+        return ok(sentence, requests[-1], *facts.replies_to(requests)[-1:], cases=len(requests))
     if unmoved := [one for one in found if not one.has_moved]:
         sentence += _(
             "The check put the coordinator's time forward, but the timestamps of {names} did not follow. "
@@ -125,7 +125,7 @@ def _corrects_its_clock(facts: Facts, requests: list[Message]) -> Conclusion:
         "The check put the coordinator's time forward, and the timestamps of {names} followed.",
         names=names(one.reply.receiver for one in found),
     )
-    return ok(sentence, found[0].reply, found[0].later)
+    return ok(sentence, found[0].reply, found[0].later, cases=len(requests))
 
 
 def _never_asks(facts: Facts) -> Conclusion:

@@ -1,0 +1,68 @@
+"""What the rules share that demand a field in every message."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+
+from coreto.texts import _
+from coreto.tools.capture.formats.payloads import FORMATS
+from coreto.tools.capture.meaning.content import Message
+from coreto.tools.check.rules.system.rule import Conclusion, checked, differs, names, wrong
+from coreto.tools.check.system.facts import Facts
+from coreto.tools.check.system.message_scope import Scope
+from coreto.wire.codec import UndecodableError
+
+
+def examples(facts: Facts, messages: list[Message]) -> list[Message]:
+    """Return the first message of each of the first three kinds."""
+    first = {(message.pattern, facts.meaning.shape(message.wire)): message for message in reversed(messages)}
+    return sorted(first.values(), key=lambda message: message.number)[:3]
+
+
+def decoded(messages: list[Message]) -> list[Message]:
+    """Return the messages of which every field is known. Now and then, the bytes of one binary format happen to be a
+    value of another. So a rare format proves nothing, and neither does a body that the usual format reads too."""
+    formats = Counter(message.wire.format for message in messages)
+    usual = max(formats, key=formats.__getitem__, default="")
+
+    def is_certain(message: Message) -> bool:
+        own = message.wire.format
+        is_frequent = formats[own] > len(messages) / 20
+        return own in (usual, "json") or (is_frequent and not _can_be_read_as(usual, message.body))
+
+    return [message for message in messages if message.is_transparent and is_certain(message)]
+
+
+def _can_be_read_as(format_: str, body: bytes) -> bool:
+    if format_ not in FORMATS:
+        return False
+    try:
+        FORMATS[format_].decode(body)
+    except UndecodableError:
+        return False
+    return True
+
+
+def not_clearly_demanded(sentence: str, *messages: Message) -> Conclusion:
+    return differs(sentence + " " + _("The assignment does not clearly demand it of such messages."), *messages)
+
+
+def signals_left_out(scope: Scope) -> list[str]:
+    count = len(scope.signals)
+    return [_("the broker's own messages, and the servers' signals to it ({count})", count=count)] if count else []
+
+
+def has_field(facts: Facts, scope: Scope, lacks: Callable[[Message], bool], template: str) -> Conclusion:
+    """`template` is the sentence about the messages without the field; it has `count`, `total` and `names`."""
+    every = [*scope.demanded, *scope.further]
+    examined = decoded(every)
+    without = [message for message in examined if lacks(message)]
+    demanded = set(scope.demanded)
+    broken = [message for message in without if message in demanded]
+    if shown := broken or without:
+        sentence = _(template, count=len(shown), total=len(examined), names=names(one.author for one in shown))
+        return (wrong if broken else not_clearly_demanded)(sentence, *examples(facts, shown))
+    unread = len(every) - len(examined)
+    left_out = [_("messages that Coreto cannot decode in full ({count})", count=unread)] if unread else []
+    return checked(examined, needs="P9")._replace(left_out=[*left_out, *signals_left_out(scope)])
