@@ -80,6 +80,11 @@ def test_saved_guide_has_the_paths_of_every_release_and_the_links_of_a_moved_pag
     assert (tmp_path / "lessons/pt/clocks.txt").read_bytes() == (tmp_path / "pt/lessons/clocks.txt").read_bytes()
 
 
+def test_name_of_a_merged_page_opens_the_chapter_that_has_its_subject():
+    opened = [json.loads(run("guide", name, "--json").stdout)["name"] for name in ("your-system", "formats")]
+    assert opened == ["tap", "captures"]
+
+
 def test_steps_of_learn_keep_the_numbers_that_a_release_gave_them():
     steps = json.loads(run("learn", "--json", "--lang", "en").stdout)["steps"]
     numbers = {step["number"]: step["command"] for step in steps}

@@ -1,4 +1,4 @@
-"""The files that `coreto guide --save` wrote in release 048bf916, when the manual had another layout.
+"""The files that `coreto guide --save` wrote in earlier releases, when the manual had another layout.
 
 Links and scripts still name them, so each is written beside today's pages: a copy of the page that it became, or a
 note that says where its subject is now.
@@ -10,6 +10,8 @@ import posixpath
 import re
 from collections.abc import Iterator, Mapping
 
+MERGED_PAGES = {"your-system": "tap", "formats": "captures"}
+"""For a page that became a part of another, the name of that one."""
 _ENGLISH = (
     "check",
     "commands",
@@ -25,6 +27,7 @@ _ENGLISH = (
 _MOVED = {
     **{f"{name}.md": f"en/{name}.md" for name in _ENGLISH},
     **{f"{name}.md": f"design/{name}.md" for name in ("hot-path", "journal", "packaging", "scripts")},
+    **{f"{lang}/{old}.md": f"{lang}/{new}.md" for old, new in MERGED_PAGES.items() for lang in ("en", "pt")},
     "bench.md": "en/figures.md",
     "growth.md": "en/figures.md",
     "cenarios.md": "pt/scenarios.md",

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from coreto.moved_modules import current_path
+from coreto.teaching.former_manual_paths import MERGED_PAGES
 
 PACKAGE = Path(__file__).parents[1]
 ARCHIVE = PACKAGE / "docs.zip"
@@ -115,8 +116,9 @@ def chapters(pages: Mapping[str, bytes], language: str) -> Iterator[Chapter]:
 
 
 def named(name: str, among: Iterable[Chapter]) -> Chapter | None:
-    """Return the chapter that has this name in English or in Portuguese."""
-    return next((chapter for chapter in among if name.lower() in (chapter.name, chapter.other_name)), None)
+    """Return the chapter that has this name in English or in Portuguese, or that has taken in the page of this name."""
+    wanted = MERGED_PAGES.get(name.lower(), name.lower())
+    return next((chapter for chapter in among if wanted in (chapter.name, chapter.other_name)), None)
 
 
 def _name(path: str) -> str:
