@@ -16,6 +16,7 @@ from coreto.journal.file import Header
 from coreto.journal.routine_packing import Routine
 from coreto.launcher.lab_state import LabState
 from coreto.launcher.offline.backup import Manifest
+from coreto.page.teaching.progress import Progress
 from coreto.store.reference import ReferenceStore
 from coreto.store.server import Birth, ServerStore
 from coreto.tools.check.system.record import Record
@@ -71,6 +72,7 @@ SHAPES = {
     "reference.db": lambda: tables(ReferenceStore, "reference.db"),
     "backup": lambda: fields(Manifest),
     "lab.json": lambda: fields(LabState),
+    "progress.json": lambda: fields(Progress),
     "journal": lambda: fields(Header, Routine, AnyEvent),
     "system.record": lambda: fields(Record),
 }

@@ -4,6 +4,8 @@ from coreto.cli.about.version import formats
 from coreto.journal import file as journal
 from coreto.launcher import lab_state
 from coreto.launcher.offline import backup
+from coreto.page.teaching import progress
+from coreto.teaching import lesson_file
 from coreto.store import reference, server
 from coreto.store.migrations import newest_format
 from coreto.teaching.scenarios import model as scenario
@@ -19,6 +21,8 @@ def test_version_has_the_number_of_each_format():
         "backup": backup.FORMAT,
         "journal": journal.VERSION,
         "scenario": scenario.FORMAT,
+        "lesson": lesson_file.FORMAT,
+        progress.FILE_NAME: progress.FORMAT,
         "system.record": record.VERSION,
         lab_state.LAB_FILE: lab_state.FORMAT,
     }

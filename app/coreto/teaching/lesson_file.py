@@ -4,6 +4,8 @@ Teachers write such files too, so this is a stored format. docs/en/lessons/READM
 
     ### One sentence, or a question
 
+    What a learner must know first.
+
     - A: a choice, if the class votes
     - B: another one
 
@@ -19,10 +21,16 @@ Teachers write such files too, so this is a stored format. docs/en/lessons/READM
 
     **Answer B · Log.** What the class sees afterwards, in this lens.
 
+    **Why?** More about the result.
+
+    **Why not A?** What is wrong with that choice.
+
 A block marked `sandbox` has the moves of the lens's sandbox, and one marked `script` a chapter of a protocol script.
 Any other block with a language is shown on the card. Everything else is a note for the teacher.
 
 Format 2 added the roles in braces and the block `check`. In a file of format 1 they stay text and code to show.
+Format 3 added what somebody alone needs: explanations, reasons, steps, and the sections that end a lesson (what was
+learned, a challenge, the code). In older formats these stay notes for the teacher.
 """
 
 from __future__ import annotations
@@ -31,6 +39,7 @@ import re
 import textwrap
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
+from itertools import takewhile
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -41,8 +50,8 @@ from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, as_typed, excerpt
 from coreto.wire.names import comparable
 
-FORMAT = 2
-"""The newest format. A file may name its own in a line `<!-- lesson format 2 -->`; without one it has format 1."""
+FORMAT = 3
+"""The newest format. A file may name its own in a line `<!-- lesson format 3 -->`; without one it has format 1."""
 CARDS_MAX = 60
 LINES_MAX, LINE_CHARACTERS_MAX = 10, 200
 """Maximum lines in the action of a card, and characters in each."""
@@ -76,17 +85,27 @@ _NUMBERED = re.compile(r"\d{1,3}[.)]\s+(.*)")
 _BULLET = re.compile(r"[-*+•\u2010-\u2015]\s+(.*)")
 _QUESTIONS_HEADING = re.compile(r"\b(?:question|pergunta|quest[õoãa]|exerc)", re.IGNORECASE)
 _TERMS_HEADING = re.compile(r"(?:terms|termos)\b", re.IGNORECASE)
+_SUMMARY_HEADING = re.compile(r"(?:what you (?:have )?learn|summary|o que voc[eê] aprendeu|resumo)", re.IGNORECASE)
+_CHALLENGE_HEADING = re.compile(r"(?:challenge|desafio)\b", re.IGNORECASE)
+_CODE_HEADING = re.compile(r"(?:the code|o c[oó]digo)\b", re.IGNORECASE)
+_WHY = re.compile(r"\*\*(?:why|por qu[eê])(?:\s+(?:not|n[ãa]o)\s+([a-z]))?\s*[?:.]?\*\*[?:.]?\s*(.*)", re.IGNORECASE)
+_FUNCTION_LINK = re.compile(r"(.*?)\s*\[`(\w+)`\]\([./]*app/coreto/([\w/.-]+)\)")
 _CODE_LINK = re.compile(r"\s*\[[^]]+\]\([./]*app/coreto/([\w/.-]+)\)$")
 _FACT = re.compile(r"(?:([A-Za-z])\s*[:)]\s*)?(\S+)\s*(.*)")
 _NAMES = r"[^\s,]+(?:\s*,\s*[^\s,]+)*"
-FACTS_ABOUT_SERVERS = ("has", "lacks", "coordinator", "corrected")
+FACTS_ABOUT_SERVERS = ("has", "lacks", "coordinator", "corrected", "untouched", "down")
 _FACT_VALUES = {
     **dict.fromkeys(("stored", "refused", "waiting"), ""),
     **dict.fromkeys(FACTS_ABOUT_SERVERS, _NAMES),
-    "disks": r"[0-9]{1,3}",
+    **dict.fromkeys(("disks", "missing", "killed", "believers"), r"[0-9]{1,3}"),
+    "alive": "",
+    "vector": r"[0-9]{1,2},[0-9]{1,2},[0-9]{1,2}",
     "ahead": r"[+-]?[0-9]{1,6} ?s",
 }
 """The kinds of facts, and the pattern of what follows each. `page/files/model/facts.js` judges them."""
+_FACTS_OF_FORMAT_3 = ("untouched", "down", "missing", "killed", "believers", "alive", "vector")
+QUESTION_MARK = "?"
+"""In a sandbox, the line after the moves that are shown while the question is open."""
 _BOLD = re.compile(r"\*\*(.+?)\*\*(?!\*)[.:]?\s*(.*)")
 _ANSWER = re.compile(r"(?:answer|resposta):?\s+([a-z])\b[\s·•,.:|\u2010-\u2015-]*(.*)", re.IGNORECASE)
 _LINKS = re.compile(r"(?:\[[^]]+\]\([^)]*\)[ ·]*)+")
@@ -137,6 +156,16 @@ class Card(msgspec.Struct, frozen=True):
     script: str = ""
     """The name of a protocol script and the number of a chapter, which the lens shows instead of the cluster."""
     facts: tuple[Fact, ...] = ()
+    explanation: tuple[str, ...] = ()
+    """The paragraphs that a learner reads first; of a challenge, its hint."""
+    why: str = ""
+    """More about the result."""
+    reasons: tuple[str, ...] = ()
+    """For each choice, what is wrong with it, or an empty string."""
+    steps: tuple[str, ...] = ()
+    """A text for each phase that the lens steps through."""
+    before: tuple[str, ...] | None = None
+    """The moves, or the script, that the lens shows while the question is open; None if it shows none."""
 
 
 class Lesson(msgspec.Struct, frozen=True):
@@ -152,6 +181,11 @@ class Lesson(msgspec.Struct, frozen=True):
     """The scenarios and scripts that the plan names as `coreto learn NAME`."""
     terms: tuple[Term, ...] = ()
     format: int = 1
+    summary: tuple[str, ...] = ()
+    challenge: Card | None = None
+    """Its sentence is the task, its facts are the goal, and its action or moves are one solution."""
+    code: Term | None = None
+    """A function of Coreto that does what the lesson teaches."""
 
 
 class Plan(NamedTuple):
@@ -162,6 +196,8 @@ class Plan(NamedTuple):
     facts: list[tuple[int, Fact]]
     notes: list[tuple[int, str]]
     """Everything that the class does not see, except headings and comments."""
+    warnings: tuple[tuple[int, str], ...] = ()
+    """What a newer format would read, but the file's own does not."""
 
 
 class _Block(NamedTuple):
@@ -190,15 +226,18 @@ def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> P
     text = textwrap.dedent(as_typed(text))
     version = _format_of(text)
     lines, unclosed = _without_comments(text)
-    blocks = list(_blocks(lines))
-    sections = _sections(blocks)
+    blocks = list(_blocks(lines, version))
+    sections = _sections(blocks, version)
     cards = [section for section in sections if section[0].kind == "###"]
     goal = [block for block in sections[0] if block.kind == "text" and not _LINKS.fullmatch(block.text)][:1]
     terms = {block: term for section in sections for block in section if (term := _term(block, section[0]))}
     sheet = {block: pair for section in sections for block in section if (pair := _question(block, section[0]))}
     further = [name for block in blocks if block.kind in ("text", "bullet") for name in _FURTHER.findall(block.text)]
-    on_cards = [block for section in cards for block in section if _is_part_of_card(block)]
-    around_cards = [blocks[0], *goal, *terms, *sheet]
+    summary = [block for block in _under(_SUMMARY_HEADING, sections, version) if block.kind in ("bullet", "numbered")]
+    code = {block: term for block in _under(_CODE_HEADING, sections, version) if (term := _function(block))}
+    challenge = _challenge_as_card(_under(_CHALLENGE_HEADING, sections, version))
+    on_cards = [block for section in (*cards, challenge) for block in _parts_of_card(section, version)]
+    around_cards = [blocks[0], *goal, *terms, *sheet, *summary, *code]
     if version > 1:
         _check_roles(on_cards, around_cards)
     lesson = Lesson(
@@ -210,17 +249,65 @@ def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> P
         tuple(dict.fromkeys(further)),
         tuple(terms.values()),
         version,
+        tuple(block.text for block in summary),
+        _challenge(challenge, check) if challenge else None,
+        next(iter(code.values()), None),
     )
-    used = {*on_cards, *around_cards}
+    used = {block.line for block in (*on_cards, *around_cards)}
     return Plan(
         lesson,
         [(number, line[2:]) for number, line in _marked(on_cards, "")],
-        [(number, _fact(number, line)) for number, line in _marked(on_cards, "check") if version > 1],
-        [(block.line, block.text) for block in blocks if block not in used and block.kind != "##"] + unclosed,
+        [(number, _fact(number, line, version)) for number, line in _marked(on_cards, "check") if version > 1],
+        [(block.line, block.text) for block in blocks if block.line not in used and block.kind != "##"] + unclosed,
+        _warnings(blocks, on_cards, version),
     )
 
 
-def _sections(blocks: list[_Block]) -> list[list[_Block]]:
+def _warnings(blocks: list[_Block], on_cards: list[_Block], version: int) -> tuple[tuple[int, str], ...]:
+    """Return the first line that was probably written for a newer format than the file names, with the cure."""
+    needs = {block.line: 3 for block in blocks if block.kind == "text" and (why := _WHY.match(block.text)) and why[1]}
+    needs |= {block.line: 2 for block in on_cards if set(roles_in(block.text)) & set(USUAL_CAST)}
+    for number, line in _marked(on_cards, "check"):
+        if (found := _FACT.fullmatch(line)) and found[2].lower() in _FACT_VALUES:
+            needs[number] = 2
+    missed = {number: needed for number, needed in needs.items() if needed > version}
+    if not missed:
+        return ()
+    reason = _(
+        "roles in braces, checks and reasons are read as plain text unless the file begins with {line}",
+        line=f"`<!-- lesson format {max(missed.values())} -->`",
+    )
+    return ((min(missed), reason),)
+
+
+def _under(heading: re.Pattern[str], sections: list[list[_Block]], version: int) -> list[_Block]:
+    """Return the blocks of one of the sections that format 3 added."""
+    found = [section for section in sections if section[0].kind == "##" and heading.match(section[0].text)]
+    if version > 2 and len(found) > 1:
+        raise UnreadableError(_("a lesson has this section only once"), found[1][0].line)
+    return found[0][1:] if found and version > 2 else []
+
+
+def _function(block: _Block) -> Term | None:
+    found = _FUNCTION_LINK.fullmatch(block.text) if block.kind == "text" else None
+    return Term(found[2], found[1], found[3]) if found else None
+
+
+def _challenge_as_card(blocks: list[_Block]) -> list[_Block]:
+    """A challenge is written like a card, with its task as a paragraph instead of a heading."""
+    if blocks and (blocks[0].kind != "text" or _result(blocks[0])):
+        raise UnreadableError(_("a challenge begins with a paragraph that gives the task"), blocks[0].line)
+    return [blocks[0]._replace(kind="###"), *blocks[1:]] if blocks else []
+
+
+def _challenge(section: list[_Block], check: Check) -> Card:
+    card = _card(section, FORMAT, check)
+    if not card.facts or card.choices or card.script:
+        raise UnreadableError(_("a challenge needs a block `check`, and has no choices and no script"), section[0].line)
+    return card
+
+
+def _sections(blocks: list[_Block], version: int) -> list[list[_Block]]:
     """Return the blocks in groups that each begin with a heading."""
     if not blocks or blocks[0].kind != "#":
         raise UnreadableError(
@@ -232,8 +319,9 @@ def _sections(blocks: list[_Block]) -> list[list[_Block]]:
             sections.append([])
         sections[-1].append(block)
     cards = [section for section in sections if section[0].kind == "###"]
+    challenge = _under(_CHALLENGE_HEADING, sections, version)
     for block in (block for section in sections if section[0].kind != "###" for block in section):
-        if block.kind == "text" and _result(block) is not None:
+        if block.kind == "text" and _result(block) is not None and block not in challenge:
             raise UnreadableError(_("this ends a card, but no line with `### ` has begun one"), block.line)
     if not cards:
         raise UnreadableError(_("the lesson has no card: begin one with `### ` and a sentence"), blocks[-1].line)
@@ -306,7 +394,7 @@ def _without_comments(plan: str) -> tuple[list[str], list[tuple[int, str]]]:
     return lines[:end], [(number, line) for number, line in enumerate(lines[end:], end + 1) if line.strip()]
 
 
-def _blocks(lines: list[str]) -> Iterator[_Block]:
+def _blocks(lines: list[str], version: int) -> Iterator[_Block]:
     opened: _Block | None = None
     """The paragraph or item that the next line may continue."""
     heading = ""
@@ -316,7 +404,8 @@ def _blocks(lines: list[str]) -> Iterator[_Block]:
         heading = block.kind if block.kind in ("#", "##", "###") else heading
         if block.kind == "text" and (item := _BULLET.fullmatch(block.text)) and _begins_item(heading, opened, line):
             block = _Block(number, "bullet", item[1])
-        if opened and block.kind == "text" and block.text and not block.text.startswith(">") and not _result(block):
+        stands_alone = block.text.startswith(">") or _result(block) or (version > 2 and _WHY.match(block.text))
+        if opened and block.kind == "text" and block.text and not stands_alone:
             opened = opened._replace(text=f"{opened.text} {block.text}")
             continue
         if opened:
@@ -394,8 +483,47 @@ def _result(block: _Block) -> _Result | None:
     return _Result(answer[1].upper() if answer else "", lens, bold[2]) if answer or lens else None
 
 
-def _is_part_of_card(block: _Block) -> bool:
-    return block.kind in ("###", "choice", "code") or (block.kind == "text" and _result(block) is not None)
+def _parts_of_card(section: list[_Block], version: int) -> list[_Block]:
+    """Return the blocks that are no notes for the teacher."""
+    parts = [block for block in section if block.kind in ("###", "choice", "code") or _is_result(block)]
+    return [*parts, *_explanation(section), *_whys(section), *_steps(section)] if version > 2 else parts
+
+
+def _is_result(block: _Block) -> bool:
+    return block.kind == "text" and _result(block) is not None
+
+
+def _explanation(section: list[_Block]) -> list[_Block]:
+    before_result = takewhile(lambda block: not _is_result(block), section)
+    return [block for block in before_result if block.kind in ("text", "bullet") and not _WHY.match(block.text)]
+
+
+def _whys(section: list[_Block]) -> dict[_Block, tuple[str, str]]:
+    """Return the letter and the text of each `**Why not A?**`; a `**Why?**` has no letter."""
+    found = {block: _WHY.fullmatch(block.text) for block in section if block.kind == "text"}
+    return {block: ((why[1] or "").upper(), why[2]) for block, why in found.items() if why}
+
+
+def _steps(section: list[_Block]) -> list[_Block]:
+    return [block for block in section if block.kind == "numbered" and not _BOLD.fullmatch(block.text)]
+
+
+def _explained(card: Card, section: list[_Block]) -> Card:
+    """Return the card with the texts for somebody who learns alone."""
+    letters, whys = LETTERS[: len(card.choices)], dict[str, str]()
+    for block, (letter, text) in _whys(section).items():
+        if letter not in letters:
+            raise UnreadableError(_("the card has no choice {letter}", letter=letter), block.line)
+        if letter and letters.index(letter) == card.answer:
+            raise UnreadableError(_("{letter} is the right answer", letter=letter), block.line)
+        whys[letter] = f"{whys.get(letter, '')} {text}".strip()
+    return msgspec.structs.replace(
+        card,
+        explanation=tuple(block.text for block in _explanation(section)),
+        why=whys.get("", ""),
+        reasons=tuple(whys.get(letter, "") for letter in letters),
+        steps=tuple(block.text for block in _steps(section)),
+    )
 
 
 def _card(section: list[_Block], version: int, check: Check) -> Card:
@@ -411,6 +539,13 @@ def _card(section: list[_Block], version: int, check: Check) -> Card:
     if result.letter and result.letter not in LETTERS[: len(choices)]:
         raise UnreadableError(_("the card has no choice {letter}", letter=result.letter), line)
     played = ("", "sandbox", "script", "check") if version > 1 else ("", "sandbox", "script")
+    moves, scripts = _marked(section, "sandbox"), _marked(section, "script")
+    before = None
+    if version > 2 and QUESTION_MARK in (lines := [line for _number, line in moves]):
+        before = _moves(moves[: lines.index(QUESTION_MARK)], result.lens)
+        del moves[lines.index(QUESTION_MARK)]
+    if version > 2 and len(scripts) > 1:
+        before = (_script([scripts.pop(0)], result.lens, check),)
     card = Card(
         section[0].text,
         tuple(choice.text for choice in choices),
@@ -419,10 +554,13 @@ def _card(section: list[_Block], version: int, check: Check) -> Card:
         result.lens,
         result.text,
         "\n\n".join(block.text for block in section if block.kind == "code" and block.mark not in played),
-        _moves(_marked(section, "sandbox"), result.lens),
-        _script(_marked(section, "script"), result.lens, check),
+        _moves(moves, result.lens),
+        _script(scripts, result.lens, check),
+        before=before,
     )
-    return msgspec.structs.replace(card, facts=_facts(_marked(section, "check"), card)) if version > 1 else card
+    if version > 1:
+        card = msgspec.structs.replace(card, facts=_facts(_marked(section, "check"), card, version))
+    return _explained(card, section) if version > 2 else card
 
 
 def _ending(section: list[_Block]) -> tuple[int, _Result]:
@@ -465,26 +603,29 @@ def _with_any_name(text: str) -> str:
     return with_names(text, dict.fromkeys(USUAL_CAST, ("s1",)))
 
 
-def _fact(number: int, line: str) -> Fact:
+def _fact(number: int, line: str, version: int) -> Fact:
     found = _FACT.fullmatch(line)
     assert found is not None  # the line is not empty
     letter, kind, value = found[1], found[2].lower(), found[3]
-    if kind not in _FACT_VALUES or not re.fullmatch(_FACT_VALUES[kind], _with_any_name(value)):
+    is_known = kind in _FACT_VALUES and (version > 2 or kind not in _FACTS_OF_FORMAT_3)
+    if not is_known or not re.fullmatch(_FACT_VALUES[kind], _with_any_name(value)):
         reason = _(
             "a line of a check is `stored`, `refused`, `waiting`, `disks 2`, `has s1,s2`, `lacks s1`, "
-            "`coordinator s3`, `corrected s1` or `ahead +5s`"
+            "`coordinator s3`, `corrected s1` or `ahead +5s`; `coreto guide lessons` has more"
         )
         raise UnreadableError(reason, number)
     return Fact(kind, value, ord(letter.upper()) - ord("A") if letter else None)
 
 
-def _facts(lines: list[tuple[int, str]], card: Card) -> tuple[Fact, ...]:
+def _facts(lines: list[tuple[int, str]], card: Card, version: int) -> tuple[Fact, ...]:
     if len(lines) > FACTS_MAX:
         raise UnreadableError(_("a check has at most {limit} lines", limit=FACTS_MAX), lines[FACTS_MAX][0])
-    if lines and (card.script or card.moves):
-        raise UnreadableError(_("a check looks at the cluster, not at a sandbox or a script"), lines[0][0])
-    facts = tuple(_fact(number, line) for number, line in lines)
+    facts = tuple(_fact(number, line, version) for number, line in lines)
     for (number, line), fact in zip(lines, facts, strict=True):
+        if fact.kind == "vector" and not (card.moves and card.lens == "lamport-by-vectors"):
+            raise UnreadableError(_("`vector` needs a sandbox of the lens Vector clocks"), number)
+        if fact.kind != "vector" and (card.script or card.moves):
+            raise UnreadableError(_("a check looks at the cluster, not at a sandbox or a script"), number)
         if fact.choice is not None and fact.choice >= len(card.choices):
             raise UnreadableError(_("the card has no choice {letter}", letter=line[0].upper()), number)
     checked = {fact.choice for fact in facts} - {None}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import textwrap
 import zipfile
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
@@ -81,6 +82,15 @@ def source_of(path: str) -> bytes | None:
     if path.endswith(".py"):
         path = current_path(path.removesuffix(".py").replace("/", ".")).replace(".", "/") + ".py"
     return (PACKAGE / path).read_bytes() if _SOURCE.fullmatch(path) and (PACKAGE / path).is_file() else None
+
+
+def function_in(source: str, name: str) -> str:
+    """Return a function or method of a Python or JavaScript file, without its indentation; or an empty string."""
+    found = re.search(
+        rf"(?m)^( *)(?:def|(?:export )?function) {re.escape(name)}\(.*\n(?:\n*\1[ )].*\n)*(?:\1}}\n)?",
+        source.replace("\r\n", "\n"),
+    )
+    return textwrap.dedent(found[0]) if found else ""
 
 
 def with_sources(pages: Mapping[str, bytes]) -> dict[str, bytes]:

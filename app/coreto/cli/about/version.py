@@ -35,6 +35,8 @@ def formats() -> dict[str, int]:
         "backup": 1,
         "journal": 4,
         "scenario": 1,
+        "lesson": 3,
+        "progress.json": 1,
         "system.record": 3,
         "lab.json": 1,
     }

@@ -19,10 +19,10 @@ from coreto.launcher.control_client import ControlClient
 from coreto.launcher.folder import DataFolder
 from coreto.output.control_characters import visible, write_lines
 from coreto.page.teaching.lesson_fit import USUAL_PROGRAMS, obstacles
-from coreto.page.teaching.own_lessons import LessonError, read_own
+from coreto.page.teaching.own_lessons import LessonError, read_own, warnings_of
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.teaching.learning_path import KINDS, Step, steps
-from coreto.teaching.lesson_file import LENSES, LETTERS, Plan
+from coreto.teaching.lesson_file import LENSES, LETTERS, Card, Plan
 from coreto.teaching.lesson_roles import VOTERS_MIN
 from coreto.teaching.manual import chapters, documents, named
 from coreto.texts import _, choose_language
@@ -84,7 +84,7 @@ def _listed(path: list[Step]) -> Iterator[str]:
         title = "" if step.kind == "lesson" else step.title
         yield f"  {kinds[step.kind]:{room}}  {step.name:{longest}}  {title}".rstrip()
     yield ""
-    yield _("A lesson is 50 minutes of cards, on the page under Learn; here you read its plan.")
+    yield _("Take a lesson on the page, under Learn, alone or with a class; here you read its plan.")
     yield _("A scenario runs on a real cluster. A script plays the protocol message by message.")
     yield _("To begin, run `coreto learn tour`.")
 
@@ -102,12 +102,11 @@ def _read_file(options: argparse.Namespace) -> int:
         raise CommandError(str(error), USAGE) from None
     _check_against_cluster(plan, cluster_folder(options.data))
     if options.json:
-        show_data({**msgspec.to_builtins(plan.lesson), "notes": plan.notes})
+        show_data({**msgspec.to_builtins(plan.lesson), "notes": plan.notes, "warnings": plan.warnings})
     else:
         write_lines(sys.stdout, list(map(visible, _understood(plan))))
-        write_lines(
-            sys.stdout, ["", _("The lesson has no mistakes. To give it, add the file on the page, under Learn.")]
-        )
+        fine = _("The lesson has no mistakes. To give it, add the file on the page, under Learn.")
+        write_lines(sys.stdout, ["", *map(visible, warnings_of(plan) or [fine])])
     return DONE
 
 
@@ -125,19 +124,31 @@ def _check_against_cluster(plan: Plan, folder: Path) -> None:
         raise CommandError(f"{plan.lesson.name}, {found[0].rstrip('.')}. {remark}".strip(), USAGE)
 
 
+def _understood_card(card: Card) -> Iterator[str]:
+    yield from (f"   {text}" for text in card.explanation)
+    for place, choice in enumerate(card.choices):
+        yield f"   {'✓' if place == card.answer else ' '} {LETTERS[place]}: {choice}"
+        yield from (f"        {reason}" for reason in card.reasons[place : place + 1] if reason)
+    yield from (f"   {line}" for line in (*card.shown.splitlines(), *card.moves, card.script) if line)
+    yield from (f"   > {line}" for line in card.action)
+    for fact in card.facts:
+        letter = "" if fact.choice is None else f"{LETTERS[fact.choice]}: "
+        yield f"   ? {letter}{fact.kind} {fact.value}".rstrip()
+    yield f"   [{LENSES[card.lens][0]}] {card.result}"
+    yield from (f"   {text}" for text in (card.why, *card.steps) if text)
+
+
 def _understood(plan: Plan) -> Iterator[str]:
     lesson = plan.lesson
     yield from filter(None, (lesson.title, lesson.goal))
     for number, card in enumerate(lesson.cards, 1):
-        yield from ("", f"{number}. {card.sentence}")
-        for place, choice in enumerate(card.choices):
-            yield f"   {'✓' if place == card.answer else ' '} {LETTERS[place]}: {choice}"
-        yield from (f"   {line}" for line in (*card.shown.splitlines(), *card.moves, card.script) if line)
-        yield from (f"   > {line}" for line in card.action)
-        for fact in card.facts:
-            letter = "" if fact.choice is None else f"{LETTERS[fact.choice]}: "
-            yield f"   ? {letter}{fact.kind} {fact.value}".rstrip()
-        yield f"   [{LENSES[card.lens][0]}] {card.result}"
+        yield from ("", f"{number}. {card.sentence}", *_understood_card(card))
+    for sentence in lesson.summary:
+        yield from ("", f"- {sentence}")
+    if lesson.challenge:
+        yield from ("", _("Challenge: {task}", task=lesson.challenge.sentence), *_understood_card(lesson.challenge))
+    if lesson.code:
+        yield from ("", f"{lesson.code.meaning} {lesson.code.code}: {lesson.code.name}")
     for number, (question, answer) in enumerate(lesson.sheet, 1):
         yield from ("", f"{number}) {question}", f"   {answer}")
     for term in lesson.terms:

@@ -11,13 +11,14 @@ import secrets
 import time
 from collections import defaultdict
 from collections.abc import Iterator
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 from msgspec.structs import asdict, replace
 
+from coreto.page.teaching.progress import ProgressFile
 from coreto.page.teaching.votes import Votes, table
 from coreto.page.web.routes import Answer, Call, Content, Language, Part, Route, StatusError, changes
 from coreto.teaching.lesson_roles import USUAL_CAST
@@ -71,6 +72,10 @@ class Present(msgspec.Struct, frozen=True):
     """If there are any, the card's answer is not announced."""
     acted: float = 0.0
     """When the action began, in Unix seconds."""
+    is_alone: bool = False
+    """Whether somebody learns without a class; only then is the place stored."""
+    is_solved: bool = False
+    """Whether the lesson's challenge has just been solved."""
 
 
 class Fit(msgspec.Struct):
@@ -133,6 +138,13 @@ class _Run:
                 card = cast_card(card, shown.cast or self.shown.get(0, shown).cast or USUAL_CAST)
         return replace(card, answer=None) if shown.surprises else card
 
+    def challenge(self, place: int, lang: str) -> Card | None:
+        from coreto.page.teaching.lesson_fit import cast_card
+
+        card = self.texts[lang].challenge
+        with speaking(lang):
+            return card and cast_card(card, self.shown[place].cast or USUAL_CAST)
+
     def vacant(self, place: int) -> list[str]:
         from coreto.page.teaching.lesson_fit import vacant_roles
 
@@ -146,6 +158,7 @@ class Classroom(Part):
     def __init__(self, data: Path) -> None:
         """`data` is the data folder of the cluster."""
         self._folder = data / FOLDER
+        self._progress = ProgressFile(self._folder)
         self._present = Present()
         self._runs: dict[str, _Run] = {}
         """The latest presentation of each lesson, for the table of its votes."""
@@ -184,6 +197,7 @@ class Classroom(Part):
         own, problems = await asyncio.to_thread(self._read_own, lang if lang in LANGUAGES else "en")
         voted = [name for name, run in self._runs.items() if any(cast.most_from_one for cast in run.votes.values())]
         listed |= {"own": [plan.lesson for plan in own], "notes": {plan.lesson.name: plan.notes for plan in own}}
+        listed["progress"] = await asyncio.to_thread(self._progress.read)
         return listed | {"problems": problems, "folder": str(self._folder), "voted": voted}
 
     def _own(self) -> OwnLessons:
@@ -240,7 +254,12 @@ class Classroom(Part):
             asked = run.take(asked)
         self._present = asked
         self._publish()
-        return {"card": self._screen}
+        screen = self._screen
+        if asked.lesson and asked.is_alone:
+            is_last = asked.card == len(self._runs[asked.lesson].texts["en"].cards)
+            note = partial(self._progress.note, is_finished=is_last, is_solved=asked.is_solved)
+            await asyncio.to_thread(note, asked.lesson, asked.card)
+        return {"card": screen}
 
     async def _vote(self, call: Call) -> Answer:
         asked, poll = call.body(Vote), self._poll
@@ -274,6 +293,7 @@ class Classroom(Part):
         self._screen = {
             **asdict(present),
             "texts": cards,
+            "challenge": {} if card else {lang: run.challenge(place, lang) for lang in run.texts},
             "vacant": run.vacant(place) if card else [],
             "began": run.began,
             "answered": [number for number, shown in run.shown.items() if shown.is_answered],
@@ -291,11 +311,13 @@ class Classroom(Part):
 
 
 async def _code(call: Call) -> Answer:
-    """Return the source file of a term."""
-    from coreto.teaching.manual import source_of
+    """Return the source file of a term, or only its `function`."""
+    from coreto.teaching.manual import function_in, source_of
 
     source = await asyncio.to_thread(source_of, call.names.get("file", ""))
-    if source is None:
+    if source and "function" in call.names:
+        source = function_in(source.decode(), call.names["function"]).encode()
+    if not source:
         raise StatusError(404)
     return Content(source)
 
@@ -315,4 +337,5 @@ def _with_usual_names(lesson: Lesson, lang: str) -> Lesson:
 
     cast = {**USUAL_CAST, "down": USUAL_CAST["critical"]}  # a card restarts the servers that earlier ones killed
     with speaking(lang):
-        return replace(lesson, cards=tuple(cast_card(card, cast) for card in lesson.cards))
+        cards = tuple(cast_card(card, cast) for card in lesson.cards)
+        return replace(lesson, cards=cards, challenge=lesson.challenge and cast_card(lesson.challenge, cast))

@@ -31,12 +31,16 @@ COMMANDS_MAX = 256
 
 
 def cast_card(card: Card, cast: Cast) -> Card:
-    """Return a card of format 2 with names instead of roles, in the active language."""
+    """Return a card of format 2 or later with names instead of roles, in the active language."""
     return replace(
         card,
         sentence=with_names(card.sentence, cast),
         choices=tuple(with_names(choice, cast) for choice in card.choices),
         result=with_names(card.result, cast),
+        explanation=tuple(with_names(text, cast) for text in card.explanation),
+        why=with_names(card.why, cast),
+        reasons=tuple(with_names(text, cast) for text in card.reasons),
+        steps=tuple(with_names(text, cast) for text in card.steps),
         action=tuple(typed for line in card.action for typed in _typed(line, cast)),
         facts=tuple(replace(fact, value=with_names(fact.value, cast, ",".join)) for fact in card.facts),
     )

@@ -16,7 +16,7 @@ from coreto.texts import _
 from coreto.texts.user_text import UnreadableError, excerpt, read_file, reason_of
 
 BYTES_MAX = 100_000
-"""Maximum size of a file; ours have 5,000 bytes."""
+"""Maximum size of a file; ours have 10,000 bytes."""
 FILES_MAX = 100
 SUFFIXES = (".md", ".txt", ".markdown")
 """Notepad adds `.txt` to any name."""
@@ -35,7 +35,7 @@ class OwnLessons(NamedTuple):
     folder: Path
 
     def read(self) -> tuple[list[Plan], list[str]]:
-        """Return the lessons in the order of their names, and a sentence for each file that is none."""
+        """Return the lessons in the order of their names, and a sentence for each file that is none or is misread."""
         try:
             files = self._files()
         except OSError as error:
@@ -44,6 +44,7 @@ class OwnLessons(NamedTuple):
         for file in files[:FILES_MAX]:
             try:
                 found.append(read_own(file))
+                problems += warnings_of(found[-1])
             except LessonError as error:
                 problems.append(str(error))
         if len(files) > FILES_MAX:
@@ -86,6 +87,11 @@ def read_own(file: Path, shown: str = "") -> Plan:
         raise LessonError(f"{excerpt(shown or file.name)}: {reason_of(error)}") from None
     except UnreadableError as error:
         raise LessonError(f"{excerpt(shown or file.name)}, {error}") from None
+
+
+def warnings_of(plan: Plan) -> list[str]:
+    sentences = (_("line {line}: {reason}", line=line, reason=reason) for line, reason in plan.warnings)
+    return [f"{plan.lesson.name}, {sentence}" for sentence in sentences]
 
 
 def _printable(name: str) -> str:

@@ -1,0 +1,72 @@
+"""How far somebody who learns alone has come: the file `lessons/progress.json` in the data folder."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import suppress
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+
+from coreto.store.files import make_folder, write_whole
+
+FILE_NAME = "progress.json"
+FORMAT = 1
+BYTES_MAX = 200_000
+"""Maximum size of the file; a longer one counts as damaged."""
+LESSONS_MAX = 200
+"""Maximum names in each list; the oldest are dropped."""
+
+
+class _Numbered(msgspec.Struct, frozen=True):
+    format: int
+
+
+class Progress(_Numbered, frozen=True):
+    """Lessons are known by their names."""
+
+    lesson: str = ""
+    """The lesson that was shown last."""
+    card: Annotated[int, msgspec.Meta(ge=0)] = 0
+    finished: tuple[str, ...] = ()
+    """The lessons whose last card was passed."""
+    solved: tuple[str, ...] = ()
+    """The lessons whose challenge was solved."""
+
+
+class ProgressFile:
+    """A lesson goes on without its bookmark, so a file that cannot be read or written is no error."""
+
+    def __init__(self, folder: Path) -> None:
+        self._file = folder / FILE_NAME
+        self._lock = threading.Lock()
+
+    def read(self) -> Progress:
+        with self._lock:
+            return self._stored() or Progress(FORMAT)
+
+    def note(self, lesson: str, card: int, *, is_finished: bool, is_solved: bool) -> None:
+        """Store the place. The file of a newer Coreto is left as it is."""
+        with self._lock, suppress(OSError):
+            if (before := self._stored()) is None:
+                return
+            finished = _with(before.finished, lesson) if is_finished else before.finished
+            now = Progress(FORMAT, lesson, card, finished, _with(before.solved, lesson) if is_solved else before.solved)
+            if now != before:
+                make_folder(self._file.parent)
+                write_whole(self._file, msgspec.json.encode(now))
+
+    def _stored(self) -> Progress | None:
+        """Return None if the file has a newer format."""
+        try:
+            with self._file.open("rb") as file:
+                content = file.read(BYTES_MAX)
+            is_newer = msgspec.json.decode(content, type=_Numbered).format > FORMAT
+            return None if is_newer else msgspec.json.decode(content, type=Progress)
+        except (OSError, ValueError, RecursionError, msgspec.DecodeError):
+            return Progress(FORMAT)
+
+
+def _with(names: tuple[str, ...], name: str) -> tuple[str, ...]:
+    return names if name in names else (*names, name)[-LESSONS_MAX:]
