@@ -3,12 +3,15 @@
 import json
 import posixpath
 import re
+import shutil
 from pathlib import Path
 
 from coreto.page.teaching.lesson_fit import cast_card
 from coreto.page.teaching.own_lessons import read_own
+from coreto.page.teaching.progress import Progress, ProgressFile
 from coreto.teaching.lesson_file import Card, Fact, Lesson, Term, read_plan
 from coreto.teaching.lesson_roles import USUAL_CAST
+from coreto.teaching.manual import PACKAGE, source_of
 from tests.support.program import run
 
 FILES = Path(__file__).with_name("files")
@@ -66,6 +69,30 @@ def test_lesson_of_format_2_keeps_its_meaning():
     )
     assert lesson.terms == (Term("quórum", "a maioria.", "machines/consensus/tenure.py"),)
     assert lesson.sheet == (("Quantos podem falhar?", "Um."),)
+
+
+def test_link_of_an_older_lesson_leads_to_code_that_has_moved():
+    (term,) = read_own(FILES / "lesson-format-2.md").lesson.terms
+    assert not (PACKAGE / term.code).exists()
+    assert source_of(term.code) == (PACKAGE / "core/consensus/tenure.py").read_bytes()
+
+
+def test_lesson_of_format_3_keeps_its_meaning():
+    lesson = read_own(FILES / "lesson-format-3.md").lesson
+    question, picture = lesson.cards
+    assert question.explanation == ("Cada servidor guarda uma cópia.",)
+    assert (question.why, question.reasons) == ("Dois são a maioria.", ("", "Basta a maioria."))
+    assert (question.steps, picture.before) == (("Suspeita.", "Pré-voto."), ("event ana",))
+    assert picture.moves == ("event ana", "send ana bia")
+    assert lesson.summary == ("A maioria decide.",)
+    assert (lesson.challenge.sentence, lesson.challenge.explanation) == ("Pare as escritas.", ("Corte a rede.",))
+    assert lesson.challenge.facts == (Fact("alive"), Fact("refused"))
+    assert lesson.code == Term("has_quorum", "Aqui ele conta.", "core/consensus/tenure.py")
+
+
+def test_progress_of_format_1_keeps_its_meaning(tmp_path):
+    shutil.copy(FILES / "progress-1.json", tmp_path / "progress.json")
+    assert ProgressFile(tmp_path).read() == Progress(1, "clocks", 2, ("first-chat", "failover"), ("failover",))
 
 
 def test_saved_guide_has_the_paths_of_every_release_and_the_links_of_a_moved_page_work(tmp_path):

@@ -5,9 +5,9 @@ from coreto.journal import file as journal
 from coreto.launcher import lab_state
 from coreto.launcher.offline import backup
 from coreto.page.teaching import progress
-from coreto.teaching import lesson_file
 from coreto.store import reference, server
 from coreto.store.migrations import newest_format
+from coreto.teaching import lesson_file
 from coreto.teaching.scenarios import model as scenario
 from coreto.tools.check.system import record
 from coreto.wire.log import APPLY_VERSION

@@ -15,7 +15,7 @@ def log(name, durable, commit):
     return {"event": "log_changed", "name": name, "last": durable, "durable": durable, "commit": commit}
 
 
-def after(*events, facts=(), ahead=None, voters="abcde", learners="z"):
+def after(*events, facts=(), ahead=None, voters="abcde", learners="z", ways=()):
     """Return what the page computes after these events, each in a frame of its own."""
     names = [*voters, *learners]
     start = [{"event": "server_listed", "name": name, "rank": rank} for rank, name in enumerate(names, 1)]
@@ -27,7 +27,7 @@ def after(*events, facts=(), ahead=None, voters="abcde", learners="z"):
         told = [{"event": event, "words": {}, "cure": "/heal"} for event in timed if event["event"] != "log_changed"]
         reports = [event for event in timed if event["event"] == "log_changed"]
         clocks = {report["name"]: time for report in reports}
-        frames.append({"clocks": clocks, "number": time, "time": time, "ways": [], "told": told, "reports": reports})
+        frames.append({"clocks": clocks, "number": time, "time": time, "ways": ways, "told": told, "reports": reports})
     frames[-1]["ahead"] = ahead
     asked = json.dumps({"frames": frames, "facts": list(facts)})
     return json.loads(subprocess.check_output([require("node"), SCRIPT], input=asked, text=True, timeout=120))
@@ -84,3 +84,18 @@ def test_each_kind_of_fact_holds_if_true_and_otherwise_names_what_happened():
     clocks = {"event": "clock_round", "clocks": [{"name": "e", "adjustment": 5}, {"name": "a", "adjustment": 0.002}]}
     seen = after(*writes, clocks, facts=seen_instead, ahead=dict.fromkeys("abcdez", 5.01))["seen"]
     assert dict(zip(seen_instead, seen, strict=True)) == seen_instead
+
+
+def test_last_report_of_an_unplugged_server_proves_no_fact():
+    lost = {"event": "server_lost", "name": "e", "reason": "silence"}
+    found = after(log("e", 5, 5), lost, facts=["coordinator e", "coordinator none", "believers 1", "has e"])
+    assert found["seen"] == ["coordinator", "", "believers", "lacks e"]
+
+
+def test_server_on_another_machine_that_falls_silent_is_unknown_although_no_broker_says_so():
+    timers = [{"event": "timer_set", "name": name, "host": f"10.0.0.{ord(name)}"} for name in "abc"]
+    beats = [log(name, 4, 4) for _round in range(8) for name in "bc"]
+    three = {"voters": "abc", "learners": "", "ways": [["b", "c", "beat", 1, 0, [], 0]]}
+    assert after(*timers, *beats[:4], **three)["health"]["count"] == 3
+    assert after(*timers, *beats, **three)["health"]["count"] == 2
+    assert after(*timers, *beats, log("a", 4, 4), **three)["health"]["count"] == 3

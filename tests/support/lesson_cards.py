@@ -17,7 +17,7 @@ from tests.support.classroom import PICTURES, windows
 from tests.support.waiting import wait_until
 
 LESSONS = {lesson.name: lesson for lesson in lessons(documents(), "en")}
-REFUSED = "tem alguém aí?"
+REFUSED = "anybody there?"
 """The message of the cards without a majority."""
 FLOODED = {("first-chat", 3), ("partition", 0)}
 """After these cards, more is written than the chat and the Log lens keep."""
@@ -54,7 +54,7 @@ def in_chat(text):
 
 
 def is_last(page):
-    expect(page.locator("[data-index].chat-said").last).to_contain_text("que horas são?")
+    expect(page.locator("[data-index].chat-said").last).to_contain_text("what time is it?")
 
 
 def is_before_an_earlier_one(page):
@@ -85,10 +85,10 @@ def rivals(bully, majority):
 
 
 FIXED_PICTURES = {
-    ("first-chat", 0): [in_chat("bom dia, turma!")],
+    ("first-chat", 0): [in_chat("good morning!")],
     ("first-chat", 2): [headline("only a send adds 1"), numbers(1, 2, 2, 3, 1, 3)],
-    ("first-chat", 3): [in_chat("que horas são?"), is_last],
-    ("first-chat", 4): [in_chat("que horas são?"), is_before_an_earlier_one],
+    ("first-chat", 3): [in_chat("what time is it?"), is_last],
+    ("first-chat", 4): [in_chat("what time is it?"), is_before_an_earlier_one],
     ("clocks", 0): [has(".lesson-bars .right", "10:00:01")],
     ("clocks", 3): [headline("all are off by +")],
     ("clocks", 4): [lambda page: expect(page.locator("main h1")).not_to_contain_text("off by")],
@@ -146,28 +146,28 @@ class Run:
             lambda page: expect(page.locator(".count.warn")).to_have_count(0),
         ]
         return FIXED_PICTURES | {
-            ("first-chat", 1): [self._on_disks("oi, bia", len(self.majority))],
-            ("failover", 0): [marked_on("oi", *self.servers), roofs(".log-grid", self.top)],
-            ("failover", 1): [marked_on("e agora?", *self.others), self._on_disks("e agora?", self.count - 1)],
+            ("first-chat", 1): [self._on_disks("hi, bia", len(self.majority))],
+            ("failover", 0): [marked_on("hi", *self.servers), roofs(".log-grid", self.top)],
+            ("failover", 1): [marked_on("and now?", *self.others), self._on_disks("and now?", self.count - 1)],
             ("failover", 2): [roofs(".voters", self.voters[-2])],
             ("failover", 3): [has(".health", "No majority"), roofs(".voters")],
             ("failover", 4): refused,
-            ("failover", 5): [marked_on("e agora?", *self.servers)],
+            ("failover", 5): [marked_on("and now?", *self.servers)],
             ("clocks", 1): [has(".round .liar th", "s1")],
             ("clocks", 2): [has(".round .liar th", self.top), has(".lesson-answer", self.top)],
             ("partition", 0): [
-                marked_on("somos maioria", *self.majority, *self.learners),
-                self._on_disks("somos maioria", len(self.majority)),
+                marked_on("we are more", *self.majority, *self.learners),
+                self._on_disks("we are more", len(self.majority)),
             ],
-            ("partition", 1): [marked_on("somos maioria", *self.servers)],
-            ("partition", 2): [marked_on("quem manda agora?", *self.others), roofs(".log-grid", self.voters[-2])],
+            ("partition", 1): [marked_on("we are more", *self.servers)],
+            ("partition", 2): [marked_on("who leads now?", *self.others), roofs(".log-grid", self.voters[-2])],
             ("partition", 3): [
                 has(".health", f"No majority · 1 of {self.count}"),
                 has(".promises", "3 of 5"),
                 roofs(".voters"),
             ],
             ("partition", 4): refused,
-            ("partition", 5): [marked_on("quem manda agora?", *self.servers)],
+            ("partition", 5): [marked_on("who leads now?", *self.servers)],
             ("bully", 5): [roofs(".voters", self.voters[-2])],
         }
 

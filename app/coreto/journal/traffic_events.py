@@ -171,6 +171,8 @@ class TimerSet(Snapshot, frozen=True, kw_only=True, tag="timer_set"):
     timer: str = ""
     seconds: float = 0.0
     rank: int = 0
+    host: str = ""
+    """The address of the server's machine, without a port."""
 
 
 def snapshot_subject(event: Snapshot) -> tuple[str, type[Event], bool]:

@@ -15,15 +15,16 @@ PAGES = documents()
 
 
 def test_cards_do_the_same_in_both_languages_and_have_the_printed_sheet():
+    def deeds(c):
+        action = [line if line.startswith("/") else "a message" for line in c.action]
+        return len(c.choices), c.answer, action, c.lens, c.shown, c.moves, c.script, c.facts, c.before, len(c.steps)
+
     def shape(language):
         found = lessons(PAGES, language)
         for lesson in found:
             plan = PAGES[f"{language}/lessons/{lesson.name}.md"].decode()
             assert [question for question, _answer in lesson.sheet] == questions(plan)
-        cards = [
-            [(len(c.choices), c.answer, c.action, c.lens, c.shown, c.moves, c.script, c.facts) for c in one.cards]
-            for one in found
-        ]
+        cards = [[deeds(card) for card in (*one.cards, one.challenge)] for one in found]
         return list(zip(cards, [lesson.further for lesson in found], strict=True))
 
     assert shape("en") == shape("pt")

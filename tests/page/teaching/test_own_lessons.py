@@ -77,7 +77,7 @@ def test_file_as_people_save_it_reads_like_a_clean_one(tmp_path, how):
 @pytest.mark.parametrize(
     ("old", "new", "line", "cause"),
     [
-        ("format 2", "format 3", 1, "use a newer Coreto"),
+        ("format 3", "format 4", 1, "use a newer Coreto"),
         ("# Um seguidor", "Um seguidor", 2, "begins with its title"),
         ("/kill {follower}", "/kill {seguidor}", 12, "there is no role seguidor"),
         ("Dois.", "{#minority}", 35, "only on a card"),
@@ -207,8 +207,8 @@ def test_roles_in_a_file_without_a_format_get_the_missing_line_as_advice():
 
 def test_our_lessons_fit_any_three_voters_and_those_without_faults_fit_one():
     ours = plans(PAGES, "en")
-    assert [obstacles(plan, ("a", "b", "c"), 3) for plan in ours] == [[]] * 8
-    alone = [plan.lesson.name for plan in ours if not obstacles(plan, ("a",), 1)]
+    assert [obstacles(plan, ("a", "b", "c", "broker", "proxy"), 3) for plan in ours] == [[]] * 8
+    alone = [plan.lesson.name for plan in ours if not obstacles(plan, ("a", "broker", "proxy"), 1)]
     assert alone == ["two-coordinators", "vector-clocks", "own-client"]
 
 

@@ -135,7 +135,7 @@ class Node:
         """The epoch that we had promised before the last restart. Requests forwarded in this epoch are ignored, because
         they were meant for this server before its restart."""
         self._publisher = Publisher(context, self.replica, self.chat)
-        self._state_reports = StateReports(context, self.replica, self.election)
+        self._state_reports = StateReports(context, self.replica, self.election, environment.address)
         self._opening: dict[int, str] = {}
         self._announced_epoch = Epoch(0, "")
         self._last_turn = float("-inf")
@@ -324,6 +324,7 @@ class Node:
         self._contact.change_address(address)
         self.membership.change_address(address)
         self._introduction.change_address(address)
+        self._state_reports.address = address
 
     def leave(self) -> None:
         """Prepare a normal shutdown; the next `take` returns the messages that announce it."""

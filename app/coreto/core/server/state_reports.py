@@ -20,7 +20,8 @@ REPORTS_PER_SECOND, REPORTS_AT_ONCE = 30.0, 100.0
 class StateReports:
     """Compares a server's log and timer with its previous reports."""
 
-    def __init__(self, context: Context, replica: Replica, election: Election) -> None:
+    def __init__(self, context: Context, replica: Replica, election: Election, address: str) -> None:
+        self.address = address
         self._name = context.identity.name
         self._log = context.log
         self._outbox = context.outbox
@@ -31,7 +32,7 @@ class StateReports:
         """The position of the last of `_entries`."""
         self._progress = (-1, -1)
         """The durable index and the commit index in the previous report."""
-        self._timer: tuple[str, float, int] | None = None
+        self._timer: tuple[str, float, int, str] | None = None
         self._allowed, self._allowed_at = REPORTS_AT_ONCE, 0.0
 
     def report(self, now: float) -> None:
@@ -80,10 +81,13 @@ class StateReports:
     def _report_timer(self, now: float) -> None:
         timer, value = self._current_timer()
         rank = self._election.rank
-        if (timer, value, rank) != self._timer:
-            self._timer = (timer, value, rank)
+        if (timer, value, rank, self.address) != self._timer:
+            self._timer = (timer, value, rank, self.address)
             seconds = value if timer in ("", "heartbeat") else max(0.0, value - now)
-            self._outbox.report(TimerSet(role="server", name=self._name, timer=timer, seconds=seconds, rank=rank))
+            host = self.address.removeprefix("tcp://").rpartition(":")[0] if self.address.startswith("tcp://") else ""
+            self._outbox.report(
+                TimerSet(role="server", name=self._name, timer=timer, seconds=seconds, rank=rank, host=host)
+            )
 
     def _current_timer(self) -> tuple[str, float]:
         """Return the kind of the timer, and its deadline. A `heartbeat` timer has a length instead, because every

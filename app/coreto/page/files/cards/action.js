@@ -59,6 +59,15 @@ export function isGone(name) {
   return Boolean(role && (role.life === "down" || role.isUnreachable));
 }
 
+/** Log in under the name with which cards write, and return the error, or "". @returns {Promise<string>} */
+async function logIn() {
+  const { teacher, guest } = lessonTexts();
+  const isShared = Boolean(page.here.phone || page.here.terminal);
+  // A teacher who has tried the lesson alone before the class came is no guest.
+  if (isShared && talk.user === guest && !talk.lobby.protected.includes(teacher)) await talk.enter(teacher);
+  return logInAsTeacher(talk, isShared ? teacher : guest, isShared);
+}
+
 /** @param {string} line @returns {Promise<Outcome>} */
 async function write(line) {
   const text = line.replace(/^\/\//, "/");
@@ -94,9 +103,7 @@ export async function perform(card, { vacant, earlier, began }) {
   const outcomes = [];
   if (vacant.length) return { outcomes, surprises: [{ kind: "vacant", names: vacant }] };
   const writes = !card.action.every(isCommand);
-  let error = writes
-    ? await logInAsTeacher(talk, lessonTexts().teacher, Boolean(page.here.phone || page.here.terminal))
-    : "";
+  let error = writes ? await logIn() : "";
   for (const line of card.action) {
     if (error) break;
     if (isCommand(line)) error = await type(line, card);

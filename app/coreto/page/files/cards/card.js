@@ -4,10 +4,11 @@ import { Icon } from "../base/icons.js";
 import { unbroken } from "../base/unbroken.js";
 import { html, useState } from "../base/view.js";
 import { CardInvitation } from "../chat/register.js";
-import { page } from "../frame/app.js";
+import { app, page } from "../frame/app.js";
 import { ballotTexts, letterOf } from "../texts/ballot.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { lessonTexts } from "../texts/lessons.js";
+import { learner } from "./learner.js";
 import { saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
 import {
@@ -51,18 +52,28 @@ function Advance({ keyName }) {
     ${(isOpen() || isSurprised()) && html`<button class="lesson-skip" onClick=${skip}>${words.skip}</button>`}</div>`;
 }
 
-/** @param {{ card: Card }} props */
-function Action({ card }) {
+/** Shows or hides the parts of a lens that the card is not about. */
+export function DetailsButton() {
+  const toggle = () => {
+    learner.hasDetails = !learner.hasDetails;
+    app.draw();
+  };
+  const words = lessonTexts();
+  return html`<button class="lesson-details" onClick=${toggle}>${learner.hasDetails ? words.fewerDetails : words.details}</button>`;
+}
+
+/** @param {{ card: Card, label?: string }} props */
+export function Action({ card, label = lessonTexts().really }) {
   const words = lessonTexts();
   if (mustWait()) return html`<p class="warn">${words.notReady}</p>`;
   const lines = card.action.map((line) =>
     line.startsWith("/") ? html`<code>${unbroken(line)}</code>` : html`<q>${line}</q>`,
   );
-  return lines.length > 0 && html`<p class="soft lesson-action">${words.really} ${lines}</p>`;
+  return lines.length > 0 && html`<p class="soft lesson-action">${label} ${lines}</p>`;
 }
 
-/** Why the card's message was not stored, or "". @param {Presented} shown */
-function failureOf({ outcomes }) {
+/** Why the card's message was not stored, or "". @param {Pick<Presented, "outcomes">} shown */
+export function failureOf({ outcomes }) {
   const code = outcomes.findLast((outcome) => outcome.code)?.code;
   if (!code) return "";
   return `${code === "unknown" ? chatTexts().perhapsNotSent : chatTexts().notSent} ${sentenceOf({ code })}`;
@@ -78,7 +89,7 @@ function Surprises({ shown }) {
 }
 
 /** The answer, and why. A card without a check cannot tell whether a failed message was meant to fail. @param {{ card: Card, shown: Presented }} props */
-function Result({ card: { answer, choices, result, facts }, shown }) {
+export function Result({ card: { answer, choices, result, facts }, shown }) {
   if (isSurprised()) return html`<${Surprises} shown=${shown} />`;
   return html`<div class="lesson-result" role="status">
     ${answer !== null && html`<p class="lesson-answer ok">${ballotTexts().answer(letterOf(answer))} ${marked(choices[answer])}</p>`}
@@ -119,7 +130,7 @@ function Addresses({ shown: { most_from_one: most, is_one_each: isOneEach } }) {
 }
 
 /** @param {{ lesson: import("./types.js").Lesson }} props */
-function Sheet({ lesson }) {
+export function Sheet({ lesson }) {
   const [opened, setOpened] = useState(/** @type {number[]} */ ([]));
   /** @param {[string, string]} item @param {number} number */
   const question = ([text, answer], number) => {
@@ -148,7 +159,7 @@ function Top({ lesson, shown }) {
     ${card && card.lens !== "learn" && !isOpen() && html`<button onClick=${showCard}>${words.toLens}</button>`}
     ${!card && hasVotes && html`<button onClick=${() => saveVotes(lesson.name)}>${words.saveVotes}</button>`}
     <button disabled=${!shown.card || presenter.isWorking} onClick=${back}>${words.back}</button>
-    <button onClick=${end}>${words.end}</button></span>`;
+    <button onClick=${() => end()}>${words.end}</button></span>`;
   return html`<p class="row lesson-top"><span class="soft">${marked(lesson.title)}${card && ` · ${words.card(shown.card + 1, lesson.cards.length)}`}</span>
     ${mayPresent() && buttons}</p>`;
 }
@@ -182,9 +193,10 @@ export function Band() {
   if (!lesson || !shown) return null;
   const rest = card && (isOpen() ? html`<${Action} card=${card} />` : html`<${Result} card=${card} shown=${shown} />`);
   const hasVerdict = !isOpen() && (isSurprised() || Boolean(card?.choices.length));
-  return html`<section class="lesson-band row ${isSurprised() ? "surprised" : ""}" aria-label=${lesson.title} data-card=${shown.card}>
-    <button title=${words.toCard} onClick=${() => showPlain("learn")}><span class="unseen">${words.toCard} </span>${card ? `${shown.card + 1}/${lesson.cards.length}` : words.sheet}</button>
-    <div class="lesson-words"><p class=${hasVerdict ? "unseen" : "lesson-sentence"}>${marked(card?.sentence ?? lesson.title)}</p>${rest}</div>
+  return html`<section class="lesson-band row ${isSurprised() ? "surprised" : ""} ${learner.hasDetails ? "" : "lesson-focus"}" aria-label=${lesson.title} data-card=${shown.card}>
+    <div class="lesson-buttons"><button title=${words.toCard} onClick=${() => showPlain("learn")}><span class="unseen">${words.toCard} </span>${card ? `${shown.card + 1}/${lesson.cards.length}` : words.sheet}</button>
+      <${DetailsButton} /></div>
+    <div class="lesson-words"><p class=${hasVerdict ? "lesson-asked" : "lesson-sentence"}>${marked(card?.sentence ?? lesson.title)}</p>${rest}</div>
     ${card && hasVerdict && total(shown.votes) > 0 && html`<${Tally} card=${card} votes=${shown.votes} />`}
     <${Advance} keyName="N" />
   </section>`;

@@ -8,7 +8,16 @@ const AGAIN_MS = 2000;
 const FILE_BYTES_MAX = 100_000; // as page/teaching/own_lessons.py
 
 /** @type {import("./types.js").Listing} */
-export const listing = { en: [], pt: [], own: [], problems: [], notes: {}, voted: [], folder: "" };
+export const listing = {
+  en: [],
+  pt: [],
+  own: [],
+  problems: [],
+  notes: {},
+  voted: [],
+  folder: "",
+  progress: { lesson: "", card: 0, finished: [], solved: [] },
+};
 
 let asked = 0;
 

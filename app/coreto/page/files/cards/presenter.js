@@ -4,11 +4,13 @@ import { app, change, page, runCommand } from "../frame/app.js";
 import { clusterHistory } from "../frame/stream.js";
 import { isCardScript } from "../learn/script.js";
 import { castOf } from "../model/cast.js";
+import { commonError } from "../model/clocks.js";
 import { faultKeys } from "../model/faults.js";
-import { health, rolesOf, votersOf } from "../model/health.js";
+import { health, isPresent, rolesOf, servers, votersOf } from "../model/health.js";
 import { language } from "../texts/catalogue.js";
 import { afterCommand, clusterNow, isElectionOver, isGone, perform, undoSince, until, waiting } from "./action.js";
-import { pin, showPlain, showResult, tabOf } from "./scene.js";
+import { isAlone, learner } from "./learner.js";
+import { pin, showPlain, showQuestion, showResult, tabOf } from "./scene.js";
 
 /** @typedef {import("./types.js").Presented} Presented */
 
@@ -46,7 +48,7 @@ export function isOpen() {
 export const isSurprised = () => Boolean(presenter.shown?.surprises.length);
 
 /** Whether the class needs the code for phones: to vote, or because the lesson begins. */
-export const isInviting = () => isOpen() && Boolean(cardNow()?.choices.length || !presenter.shown?.card);
+export const isInviting = () => !isAlone() && isOpen() && Boolean(cardNow()?.choices.length || !presenter.shown?.card);
 
 /** Whether the card's action must wait. A lesson without roles expects the highest rank to coordinate at its start. */
 export function mustWait() {
@@ -63,6 +65,7 @@ export function follow(shown) {
   presenter.shown = shown;
   const placeOf = (/** @type {Presented | null} */ one) => [one?.lesson, one?.card, one?.is_answered].join();
   if (placeOf(shown) !== placeOf(before)) {
+    Object.assign(learner, { step: 0, ending: "", hasDetails: false });
     pin(shown);
     showCard();
   }
@@ -74,21 +77,22 @@ const needsAction = (card) => !card.moves.length && tabOf(card) !== "lamport";
 
 export function showCard() {
   const card = cardNow();
-  if (!card || isInviting()) showPlain("learn");
+  if (!card || isInviting() || learner.isResuming) showPlain("learn");
+  else if (isAlone() && isOpen()) showQuestion(card);
   else if ((isOpen() || isSurprised()) && needsAction(card)) showPlain(tabOf(card));
   else showResult(card);
 }
 
 /** @param {Partial<Presented>} wanted @returns {Promise<boolean>} whether Coreto has taken it */
-async function present({ lesson, card, is_answered, outcomes, is_one_each, cast, surprises, acted }) {
-  const wanted = { lesson, card, is_answered, outcomes, is_one_each, cast, surprises, acted };
-  const { error } = await app.link.post("present", wanted);
+export async function present({ lesson, card, is_answered, outcomes, is_one_each, cast, surprises, acted, is_solved }) {
+  const wanted = { lesson, card, is_answered, outcomes, is_one_each, cast, surprises, acted, is_solved };
+  const { error } = await app.link.post("present", { ...wanted, is_alone: isAlone() });
   if (error) change({ notice: error });
   return !error;
 }
 
 /** Do one thing at a time: a second press must not kill a second server. @param {() => Promise<unknown>} work */
-function working(work) {
+export function working(work) {
   if (presenter.isWorking || !mayPresent()) return;
   presenter.isWorking = true;
   app.draw();
@@ -102,9 +106,9 @@ function working(work) {
 async function goTo(wanted) {
   if (!(await present({ is_one_each: presenter.shown?.is_one_each, ...wanted }))) return;
   await until(() => {
-    const { card, is_answered: isAnswered, cast } = presenter.shown ?? {};
+    const { lesson, card, is_answered: isAnswered, cast } = presenter.shown ?? {};
     const hasCast = !wanted.cast || JSON.stringify(cast) === JSON.stringify(wanted.cast);
-    return card === wanted.card && isAnswered === Boolean(wanted.is_answered) && hasCast;
+    return lesson === wanted.lesson && card === wanted.card && isAnswered === Boolean(wanted.is_answered) && hasCast;
   });
 }
 
@@ -112,17 +116,20 @@ async function goTo(wanted) {
 async function answer() {
   const [{ shown }, card] = [presenter, cardNow()];
   if (!shown || !card) return;
-  if (card.action.length && needsAction(card)) showPlain(tabOf(card));
+  if (card.action.length && needsAction(card) && !learner.isResuming) showPlain(tabOf(card));
   const acted = clusterHistory().last;
   const seen = await perform(card, shown);
   if (!waiting.isCancelled) await goTo({ ...shown, ...seen, acted, is_answered: true });
 }
 
 /** Show a card before its action, with the servers that have its roles now. @param {string} lesson @param {number} place */
-async function open(lesson, place) {
+export async function open(lesson, place) {
   await goTo({ lesson, card: place, cast: castOf(clusterNow()) });
   const card = cardNow();
-  if (card?.facts.length && !card.action.length && !card.choices.length) await answer();
+  if (!card || card.choices.length) return;
+  const isOnlyPicture =
+    isAlone() && card.moves.length > 0 && card.action.every((line) => /^\/(show|mostrar) /.test(line));
+  if (card.action.length ? isOnlyPicture : card.facts.length) await answer();
 }
 
 /** Show another card. One whose action has happened keeps its answer. @param {number} distance */
@@ -153,17 +160,45 @@ async function obstaclesOf(lesson) {
   return obstacles ?? [error];
 }
 
-/** Check a lesson against the cluster, repair what is broken, and show the first card. @param {string} lesson */
-export const start = (lesson, isForced = false) =>
+/** End all faults. For somebody alone, also set clocks right that an unfinished lesson has left wrong. */
+export async function repair() {
+  if (health(clusterNow()).level !== "healthy") {
+    for (const line of faultKeys(clusterNow()).find(({ key }) => key === "0")?.lines ?? []) await runCommand(line);
+    await afterCommand(isElectionOver);
+  }
+  const clocks = () =>
+    servers(clusterNow())
+      .filter(isPresent)
+      .map(({ name, ahead }) => ({ name, ahead: ahead ?? 0 }));
+  const error = isAlone() ? commonError(clocks()) : 0;
+  if (!error) return;
+  await runCommand(`/skew ${clocks().map(({ name }) => name)} ${Math.round(-error * 1000)}ms`);
+  await afterCommand(() => !commonError(clocks()));
+}
+
+/** A card relies on what the cards before it did to the cluster, so they are carried out again. @param {number} place */
+async function replayUntil(place) {
+  while (cardNow() && (presenter.shown?.card ?? place) < place && !waiting.isCancelled) {
+    const before = presenter.shown?.card;
+    if (isOpen()) await recast().then(answer);
+    if (isSurprised()) return;
+    await turn(1);
+    if (presenter.shown?.card === before) return;
+  }
+}
+
+/** Check a lesson against the cluster, repair what is broken, and show a card. @param {string} lesson */
+export const start = (lesson, isForced = false, place = 0) =>
   working(async () => {
     presenter.misfit = { lesson, obstacles: isForced ? [] : await obstaclesOf(lesson) };
     if (presenter.misfit.obstacles.length) return;
     presenter.isPreparing = true;
-    if (health(clusterNow()).level !== "healthy") {
-      for (const line of faultKeys(clusterNow()).find(({ key }) => key === "0")?.lines ?? []) await runCommand(line);
-      await afterCommand(isElectionOver);
-    }
+    await repair();
+    learner.predictions.clear();
+    learner.isResuming = place > 0;
     await open(lesson, 0);
+    await replayUntil(place).finally(() => (learner.isResuming = false));
+    if (place) showCard();
   });
 
 /** Stop waiting for the cluster. The rest of an action is still typed, because it may end a fault. */
@@ -173,9 +208,9 @@ async function cancelWork() {
 }
 
 /** A card can be on the screen before the request for it is answered, so the end waits for its turn. */
-export async function end() {
+export async function end(tidyUp = async () => {}) {
   await cancelWork();
-  working(() => present({}));
+  working(() => tidyUp().then(() => present({})));
 }
 
 /** Go to the next card, whatever the state of this one. */

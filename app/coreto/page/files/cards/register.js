@@ -1,15 +1,19 @@
-// Puts the lessons into the frame: on the path under Learn, and as a band above the lenses.
+// Puts the lessons into the frame: on the path under Learn, as a band above the lenses for a class, and beside them for somebody alone.
 
 import { html, useEffect, useState } from "../base/view.js";
-import { page } from "../frame/app.js";
+import { page, showTab } from "../frame/app.js";
 import { addKey, addLearnSection, addListener, addPanel } from "../frame/registry.js";
 import { Steps } from "../learn/steps.js";
 import { language } from "../texts/catalogue.js";
+import { learnerTexts } from "../texts/learner.js";
 import { lessonTexts } from "../texts/lessons.js";
 import { Band, LargeCard, Terms } from "./card.js";
+import { bookmark, takeKey } from "./guiding.js";
+import { LearnerCard } from "./learner-card.js";
+import { isAlone } from "./learner.js";
 import { addLesson, listing, loadLessons, saveVotes } from "./listing.js";
 import { marked } from "./marked.js";
-import { advance, back, follow, isElsewhere, lessonNow, mayPresent, presenter, start } from "./presenter.js";
+import { advance, back, follow, isElsewhere, lessonNow, mayPresent, presenter, showCard, start } from "./presenter.js";
 
 /** @param {{ name: string }} props */
 function Misfit({ name }) {
@@ -18,6 +22,33 @@ function Misfit({ name }) {
   if (lesson !== name || !obstacles.length) return null;
   return html`<div class="notice lesson-misfit" role="alert"><b>${words.misfit}</b>${obstacles.map((text) => html`<p>${marked(text)}</p>`)}
     <button onClick=${() => start(name, true)}>${words.startAnyway}</button></div>`;
+}
+
+/** How far somebody alone has come in a lesson. @param {{ name: string }} props */
+function Reached({ name }) {
+  const words = learnerTexts();
+  const [{ finished, solved }, mark] = [listing.progress, bookmark()];
+  if (mark?.lesson.name === name && mark.card > 0 && mayPresent()) {
+    return html`<button class="lesson-resume" disabled=${presenter.isWorking} onClick=${() => start(name, false, mark.card)}>${words.resume(mark.card + 1)}</button>`;
+  }
+  return (
+    finished.includes(name) && html`<b class="ok">${solved.includes(name) ? words.solvedMark : words.finished}</b>`
+  );
+}
+
+/** On the first screen: the way to lesson 1, or to where the learner stopped. */
+function WayIn() {
+  const words = learnerTexts();
+  useEffect(() => void loadLessons(), []);
+  const mark = bookmark();
+  if (!mark) return null;
+  const { lesson, number, card } = mark;
+  const begin = () => {
+    showTab("learn");
+    start(lesson.name, false, card);
+  };
+  return html`<p class="row lesson-invite"><span>${listing.progress.lesson ? words.goOn : words.begin}</span>
+    <button class="primary" onClick=${begin}><span>${number > 0 && `${words.lesson(number)}: `}${marked(lesson.title)}${card > 0 && ` · ${words.place(card + 1, lesson.cards.length)}`}</span></button></p>`;
 }
 
 /** @param {{ lesson: import("./types.js").Lesson, number: number }} props `number` is 0 for a teacher's own lesson */
@@ -30,6 +61,7 @@ function Item({ lesson, number }) {
     <details><summary><h3>${marked(title)}</h3> <span class="soft">${about}</span></summary>
       <p>${marked(goal)}</p><${Terms} lesson=${lesson} /><${Steps} names=${further} />
       <p class="printed">${notes.map(([line, text]) => `${words.own.line} ${line}: ${text}`).join("\n")}</p></details>
+    ${isAlone() && html`<${Reached} name=${name} />`}
     ${listing.voted.includes(name) && html`<button onClick=${() => saveVotes(name)}>${words.saveVotes}</button>`}
     ${number ? html`<a href="guide/${language()}/${name}" target="_blank">${words.plan}</a>` : html`<code class="soft">${name}</code>`}
     ${mayPresent() && html`<button class="primary" disabled=${presenter.isWorking} onClick=${() => start(name)}>${words.start}</button>`}
@@ -37,7 +69,7 @@ function Item({ lesson, number }) {
 }
 
 function List() {
-  const words = lessonTexts();
+  const words = isAlone() ? learnerTexts() : lessonTexts();
   useEffect(() => {
     loadLessons();
     addEventListener("focus", loadLessons); // the teacher comes back from an editor
@@ -70,18 +102,31 @@ function OwnLessons() {
 
 const hasLessons = () => page.isLive && page.state.source.hasChat;
 const isPresented = () => Boolean(presenter.shown) && !isElsewhere();
+const isOnLens = () => isPresented() && page.tab !== "learn";
+const isFirstScreen = () => page.tab === "overview" && hasLessons() && isAlone() && mayPresent() && !presenter.shown;
 
-addLearnSection({ order: 10, View: () => hasLessons() && html`<${lessonNow() ? LargeCard : List} />` });
+addLearnSection({
+  order: 10,
+  View: () => hasLessons() && html`<${lessonNow() ? (isAlone() ? LearnerCard : LargeCard) : List} />`,
+});
 addLearnSection({ order: 20, View: OwnLessons });
-addPanel({ name: "card", place: "top", isShown: () => isPresented() && page.tab !== "learn", View: Band });
+addPanel({ name: "card", place: "top", isShown: () => isOnLens() && !isAlone(), View: Band });
+addPanel({ name: "learner", place: "side", isShown: () => isOnLens() && isAlone(), View: LearnerCard });
+addPanel({ name: "way in", place: "top", isShown: isFirstScreen, View: WayIn });
+
+let wasAlone = false;
 addListener((line) => {
+  if (presenter.shown && wasAlone !== isAlone()) showCard();
+  wasAlone = isAlone();
   if ("lesson" in line) presenter.lesson = line.lesson;
   if ("card" in line) follow(line.card);
+  page.isGuided = Boolean(presenter.shown) && isAlone();
 });
 
 // On a lens, Space belongs to the lens's steps. A presenter's remote control sends Page Down and Page Up.
 addKey((key) => {
   if (!isPresented() || !mayPresent()) return false;
+  if (isAlone()) return takeKey(key);
   const hasSteps = page.tab !== "learn" && !page.isScript;
   if (key === "n" || (key === " " && !hasSteps) || (key === "pagedown" && !page.walk)) advance();
   else if (key === "pageup" && !page.walk) back();

@@ -17,7 +17,7 @@ import { votersOf } from "../model/health.js";
 /** @type {Record<string, import("../model/lamport.js").Rule>} */
 const RULES = { lamport: "book", "lamport-by-course": "course", "lamport-by-vectors": "vector" };
 
-/** Tell the lenses which messages are the lesson's own. @param {Presented | null} shown */
+/** Tell the lenses which messages are the lesson's own. @param {Pick<Presented, "earlier" | "outcomes"> | null} shown */
 export function pin(shown) {
   const { earlier = [], outcomes = [] } = shown ?? {};
   const stored = [...earlier, ...outcomes].filter(({ index }) => index);
@@ -47,6 +47,14 @@ export function showResult(card) {
   else if (lens === "log-at-commit") holdCommit();
   else if (tabOf(card) === "lamport") showLamport(RULES[lens], moves);
   else if (tabOf(card) === "chat") showChat(card);
+}
+
+/** Show what a question is about, to somebody who has not answered it yet. @param {Card} card */
+export function showQuestion(card) {
+  const { before, moves, script, shown } = card;
+  if (before) showResult(script ? { ...card, script: before[0] } : { ...card, moves: before });
+  else if (shown || script || moves.length) showPlain("learn");
+  else showPlain(tabOf(card) === "chat" && !talk.user ? "overview" : tabOf(card));
 }
 
 /** Hold the first moment at which the message is committed, and a majority has reported it on disk. */

@@ -15,6 +15,22 @@ export interface Card {
   /** The name of a script and the number of a chapter, or "". */
   script: string;
   facts: Fact[];
+  /** What somebody alone reads first; of a challenge, its hint. */
+  explanation: string[];
+  why: string;
+  /** For each choice, what is wrong with it. */
+  reasons: string[];
+  /** A text for each phase of the lens. */
+  steps: string[];
+  /** The moves, or the script, that the lens shows while the question is open. */
+  before: string[] | null;
+}
+
+/** `code` is the path of a source file, or "". */
+export interface Term {
+  name: string;
+  meaning: string;
+  code: string;
 }
 
 export interface Lesson {
@@ -26,9 +42,12 @@ export interface Lesson {
   sheet: [string, string][];
   /** The names of the scenarios and scripts that go with it. */
   further: string[];
-  /** `code` is the path of a source file, or "". */
-  terms: { name: string; meaning: string; code: string }[];
+  terms: Term[];
   format: number;
+  summary: string[];
+  challenge: Card | null;
+  /** A function that does what the lesson teaches. */
+  code: Term | null;
 }
 
 /** Our lessons in each language. Only the teacher gets the rest. */
@@ -43,6 +62,8 @@ export interface Listing {
   folder: string;
   /** The lessons that have votes to save. */
   voted: string[];
+  /** How far somebody alone has come. */
+  progress: { lesson: string; card: number; finished: string[]; solved: string[] };
 }
 
 /** What became of a card's message. One that was stored has an `index` in the log, and no `code`. */
@@ -60,6 +81,9 @@ export interface Presented {
   is_answered: boolean;
   /** The card in each language, with names instead of roles. After a surprise it has no answer. */
   texts: Record<string, Card | undefined>;
+  /** After the last card, the challenge in each language. */
+  challenge: Record<string, Card | null>;
+  is_solved: boolean;
   cast: Record<string, string[]>;
   /** The roles in its action that no server has. */
   vacant: string[];

@@ -6,6 +6,7 @@ import { faultsInForce, isBlocked } from "../model/health.js";
 import { language } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { app, change, page, runCommand } from "./app.js";
+import { unknownSentences } from "./roles.js";
 
 /** Whether this browser may break what it shows, at least after returning to the present. */
 export const isTeacher = () => page.right === "teach" && page.isLive && !page.play && !page.isScript;
@@ -39,12 +40,13 @@ export function FaultKeys() {
   );
 }
 
-/** The active faults, each a button that ends it, and the latest violation of a rule. */
+/** The active faults, each a button that ends it, the servers that cannot be reached, and the latest violation of a rule. */
 export function ActiveFaults() {
   const words = frameTexts().faults;
   const faults = faultsInForce(page.state);
   const broken = page.state.broken.at(-1);
-  if (page.isScript || (!faults.length && !broken)) return null;
+  const unknown = unknownSentences().map((text) => html`<span class="fault unknown">? ${text}</span>`);
+  if (page.isScript || (!faults.length && !broken && !unknown.length)) return null;
   /** A partition is many cuts, so each has a short label. @param {import("../model/types.js").Fault} fault */
   const labelOf = ({ fault, source, target, kind, words: said }) =>
     fault === "cut" && !kind ? words.cut(`${source} ${isBlocked(page.state, target, source) ? "↔" : "→"} ${target}`) : said[language()];
@@ -54,7 +56,7 @@ export function ActiveFaults() {
       ? html`<button class="fault" title=${words.end} onClick=${() => breakIt([fault.cure])}>${labelOf(fault)} ✕</button>`
       : html`<span class="fault">${labelOf(fault)}</span>`;
   return html`<div class="active-faults row" role="group" aria-label=${words.active} tabindex="0">
-    ${broken && html`<b class="notice bad violation" role="alert">✕ ${broken.words[language()]}</b>`}${faults.map(chip)}
+    ${broken && html`<b class="notice bad violation" role="alert">✕ ${broken.words[language()]}</b>`}${unknown}${faults.map(chip)}
   </div>`;
 }
 

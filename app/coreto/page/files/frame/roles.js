@@ -1,6 +1,9 @@
 // How the lenses name a role and the state of the whole cluster.
 
-import { fate, isCutOff, isPresent, servers } from "../model/health.js";
+import { html } from "../base/view.js";
+import { fate, isCutOff, isPresent, servers, unknownServers } from "../model/health.js";
+import { hasSeveralMachines, isLearner } from "../model/machines.js";
+import { timeOfDay } from "../texts/catalogue.js";
 import { frameTexts } from "../texts/frame.js";
 import { page } from "./app.js";
 
@@ -9,17 +12,33 @@ import { page } from "./app.js";
 /** @param {Role} role */
 export const wearsRoof = (role) => isPresent(role) && role.part === "coordinator";
 
-/** "follower", "✕ down" … @param {Role} role */
+const SIGNS = { down: "✕", paused: "‖", unknown: "?" };
+
+/** "follower", "✕ down" … A learner is always called one; the sign says what has happened to it. @param {Role} role */
 export function partOf({ name, life, part }) {
   const { parts } = frameTexts();
-  if (life !== "up") return `${life === "down" ? "✕" : "‖"} ${parts[life]}`;
-  if (isCutOff(page.state, name)) return `✂ ${parts.cutOff}`;
-  if (page.state.voters?.includes(name) === false) return parts.learner;
+  const learner = isLearner(page.state, name) && parts.learner;
+  if (life !== "up") return `${SIGNS[life]} ${learner || parts[life]}`;
+  if (isCutOff(page.state, name)) return `✂ ${learner || parts.cutOff}`;
+  if (learner) return learner;
   return Object.hasOwn(parts, part) ? parts[part] : part;
 }
 
 /** The class for the text of `partOf`. @param {Role} role */
 export const partLook = (role) => (role.life !== "up" || isCutOff(page.state, role.name) ? "part bad strong" : role.part === "follower" || !role.part ? "part soft" : "part strong");
+
+/** The classes of a server's picture. @param {Role} role */
+export const lookOf = ({ name, life }) => (isLearner(page.state, name) ? `${life} learner` : life);
+
+/** "since 12:00:03" for a server that cannot be reached, or "". @param {Role} role */
+export const unknownSince = ({ life, since }) => (life === "unknown" ? frameTexts().since(timeOfDay(since)) : "");
+
+/** "lab-03: unknown since 12:00:03", for each server that cannot be reached. */
+export const unknownSentences = () => unknownServers(page.state).map(({ name, since }) => frameTexts().unknown(name, timeOfDay(since)));
+
+/** The machine of a server, if there are several. @param {{ role: Role }} props */
+export const Host = ({ role: { host } }) =>
+  host && hasSeveralMachines(page.state) && html`<span class="host soft" title=${frameTexts().machine(host)}>${host}</span>`;
 
 /** Who coordinates, who is missing, and what happens to messages. */
 export function statusSentence() {
@@ -27,9 +46,9 @@ export function statusSentence() {
   const words = frameTexts().status;
   if (state.explained?.verdict) return words.over;
   if (!state.epoch) return page.isLive || servers(state).some((one) => one.part) ? words.forming : words.onlyMessages;
-  const missing = /** @type {const} */ (["down", "paused"]).flatMap((life) => {
+  const missing = /** @type {const} */ (["down", "paused", "unknown"]).flatMap((life) => {
     const names = servers(state).filter((one) => one.life === life).map((one) => one.name);
     return names.length ? [words[life](names)] : [];
   });
-  return [state.coordinator ? words.coordinates(state.coordinator) : words.none, ...missing, page.isScript ? "" : words[fate(state)]].join(" ").trim();
+  return [state.coordinator ? words.coordinates(state.coordinator) : unknownServers(state).length ? words.noneKnown : words.none, ...missing, page.isScript ? "" : words[fate(state)]].join(" ").trim();
 }

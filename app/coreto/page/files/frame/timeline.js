@@ -72,13 +72,15 @@ function Track() {
   const share = (/** @type {number} */ time) => Math.min(1, Math.max(0, (time - from) / (to - from || 1)));
   const { ref, width, rem } = useSize();
   const parts = stretches(spans, from, to);
+  // A fault cuts an epoch into several stretches; only the longest is named, so that it does not look like two epochs.
+  const longest = new Map([...parts.stretches].sort((one, other) => one.until - one.since - (other.until - other.since)).map(({ epoch, since }) => [epoch, since]));
   /** @param {typeof parts.stretches[number]} stretch */
   const draw = ({ since, until, epoch, fault }) => {
     const number = epoch?.told.event.epoch;
     const room = ((share(until) - share(since)) * width) / rem;
     const look = `${epoch ? hueClass(number ?? spans.epochs.indexOf(epoch)) : "vacant"} ${fault ? faultLook(fault.told) : ""}`;
     const style = { left: `${100 * share(since)}%`, width: `${100 * (share(until) - share(since))}%` };
-    return html`<span class=${look} style=${style}>${room > LABEL_MARGIN && labelOf({ epoch, fault }, room)}</span>`;
+    return html`<span class=${look} style=${style}>${room > LABEL_MARGIN && labelOf({ epoch: longest.get(epoch) === since ? epoch : undefined, fault }, room)}</span>`;
   };
   /** @param {{ target: HTMLInputElement }} event */
   const seek = ({ target }) => hold(from + (Number(target.value) / POSITIONS) * (to - from));

@@ -28,7 +28,7 @@ export function walkTo(steps, place) {
   change({ walk: { tab: currentTab().name, steps, place }, notice: "" });
 }
 
-const stepsNow = () => page.walk?.steps ?? (page.isScript ? [] : (currentTab().steps?.() ?? []));
+export const stepsNow = () => page.walk?.steps ?? (page.isScript ? [] : (currentTab().steps?.() ?? []));
 
 /** Begin the steps of the open lens, or go to the next one; after the last, return to the present. Return false if there are none. */
 export function nextStep() {

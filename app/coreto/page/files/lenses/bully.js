@@ -69,7 +69,7 @@ function ByMajority({ played }) {
   const server = (name) => {
     const reached = RANKED.filter((other) => played.reaches(name, other)).length;
     return html`<div class="row"><${Server} name=${name} played=${played} follows=${played.majority[name]} otherwise=${words.waits} />
-      ${reached > 0 && html`<b class=${played.majority[name] ? "ok" : "warn"}>${frameTexts().of(reached, RANKED.length)}</b>`}</div>`;
+      ${reached > 0 && html`<b class=${played.majority[name] ? "ok" : "warn"}><span class="reaches">${words.reaches} </span>${frameTexts().of(reached, RANKED.length)}</b>`}</div>`;
   };
   return html`<section class="card" data-rule="majority"><h2>${words.majority}</h2>${RANKED.map(server)}
     <p class="soft">${words.majorityRule}</p></section>`;

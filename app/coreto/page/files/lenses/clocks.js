@@ -5,10 +5,10 @@ import { html, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { canBreak } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
-import { wearsRoof } from "../frame/roles.js";
+import { unknownSentences, wearsRoof } from "../frame/roles.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
 import { NARROW_SECONDS, NOTABLE_SECONDS, commonError, roundAt, roundOf, strays, turnedAt, withLiars } from "../model/clocks.js";
-import { servers } from "../model/health.js";
+import { servers, unknownServers } from "../model/health.js";
 import { decimal, timeOfDay } from "../texts/catalogue.js";
 import { clockTexts, signed } from "../texts/clocks.js";
 import { Dials } from "./dials.js";
@@ -37,6 +37,7 @@ function sentenceOf(round, phase, isSupposed) {
   if (phase === OVER && off.length && round?.average !== null) return words.stray(off);
   const error = phase === OVER && !isSupposed ? commonError(dialsNow()) : 0;
   if (error && !round?.liars.length) return words.allWrong(error);
+  if (!round && unknownServers(page.state).length) return words.lost(unknownServers(page.state).map(({ name }) => name));
   if (!round) return turnedAt(app.player.history, app.player.at) ? words.turned : words.noRound;
   const liars = round.liars.map(({ name }) => name);
   if (phase < STRIKE) return phase === ASK ? words.ask(round.coordinator) : words.trip;
@@ -59,7 +60,8 @@ function Picture({ real, round, phase }) {
   };
   if (!round || !real || phase === OVER) {
     const now = dialsNow().map((dial) => ({ ...dial, before: before(real, dial.name) }));
-    return html`<p class="soft dials-title">${words.dialsNow}</p><${Dials} dials=${now} markers=${[]} label=${words.dialsNow} />`;
+    return html`<p class="soft dials-title">${words.dialsNow}</p><${Dials} dials=${now} markers=${[]} label=${words.dialsNow} />
+      ${unknownSentences().map((text) => html`<p class="bad strong">? ${text}</p>`)}`;
   }
   const dials = round.clocks.flatMap((clock) => {
     const ahead = round.ahead + (clock.offset ?? 0) + (phase === ADJUST ? (clock.correction ?? 0) : 0);
@@ -132,7 +134,7 @@ function ClocksLens() {
   return html`<div class="headline"><h1 aria-live="polite">${unbroken(sentenceOf(round, phase, isSupposed))}</h1><${NextButton} begin=${words.begin} /></div>
     <${Phases} names=${words.phases} now=${round ? phase : 0} />
     <div class="with-cards">
-      <div class="card clocks ${servers(page.state).length > ROOMY_MAX ? "many" : ""}"><${Picture} real=${real} round=${round} phase=${phase} />${round && html`<${Table} round=${round} phase=${phase} />`}</div>
+      <div class="card clocks ${servers(page.state).length > ROOMY_MAX ? "many" : ""} ${phase < OVER ? "walking" : ""}"><${Picture} real=${real} round=${round} phase=${phase} />${round && html`<${Table} round=${round} phase=${phase} />`}</div>
       <div class="cards">
         ${round && html`<div class="card average">
           ${phase < AVERAGE || round.average === null

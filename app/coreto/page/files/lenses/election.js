@@ -7,11 +7,12 @@ import { html, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { toggleRole } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
-import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
+import { Host, lookOf, partLook, partOf, statusSentence, unknownSince, wearsRoof } from "../frame/roles.js";
 import { hold } from "../frame/timeline.js";
 import { NextButton, Phases, currentStep } from "../frame/walk.js";
 import { ANNOUNCEMENT, PRE_VOTE, ballotOf, exchangeOf, phaseOf, stepsOf, storyAt, timerOf } from "../model/election.js";
 import { isCut, majorityOf, quorum, servers, votersOf } from "../model/health.js";
+import { drawnServers } from "../model/machines.js";
 import { decimal, language, withUnits } from "../texts/catalogue.js";
 import { electionTexts } from "../texts/election.js";
 import { frameTexts } from "../texts/frame.js";
@@ -41,9 +42,14 @@ function currentEvent(story) {
   const told = (page.isScript || !story ? app.player.toldUntil() : story.told).filter(({ event }) => event.time <= at && phaseOf(event) >= 0);
   if (step) return told.findLast(({ event }) => phaseOf(event) === step.phase);
   const latest = told.at(-1);
+  const isUnknown = (/** @type {string} */ name) => page.state.roles[name]?.life === "unknown";
+  if (isUnknown(story?.winner ?? "")) return undefined;
   const isSettled = page.state.coordinator && latest && phaseOf(latest.event) === ANNOUNCEMENT && (app.player.live || at > latest.event.time);
-  if (isSettled || !app.player.live || page.isScript) return isSettled ? undefined : latest;
-  return told.findLast(({ event }) => event.event !== "call_started"); // live, the result of a pre-vote must stay until the next one
+  if (isSettled) return undefined;
+  // Live, the result of a pre-vote must stay until the next one.
+  const shown = !app.player.live || page.isScript ? latest : told.findLast(({ event }) => event.event !== "call_started");
+  const { name, candidate, answered = [], denied = [] } = shown?.event ?? { name: "", candidate: "", answered: [], denied: [] };
+  return [name, candidate, ...answered, ...denied].some(isUnknown) ? undefined : shown;
 }
 
 /** Coreto's words for an event, as a sentence. A role's name keeps its small letter. @param {Told} told */
@@ -82,17 +88,17 @@ function Voter({ role, full, speaks }) {
   const said = speaks && role.life === "up" && role.said ? textFor(words.says, role.said) : "";
   const reign = app.player.history.spans.epochs.findLast(({ key, since }) => key === role.name && since <= app.player.at);
   const runs = role.life === "up" && role.part !== "follower" && role.part !== "";
-  return html`<li class="voter ${role.life} ${runs ? `runs ${hueClass(role.epoch)}` : ""}" data-server=${role.name}>
+  return html`<li class="voter ${lookOf(role)} ${runs ? `runs ${hueClass(role.epoch)}` : ""}" data-server=${role.name}>
     <p class="says ${said ? "" : "nothing"} ${role.said?.event === "promised" ? "ok" : ""}">${unbroken(said)}</p>
     <button class="ring" style=${{ "--letters": role.name.length }} aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}>
       <svg viewBox="0 0 100 100" aria-hidden="true"><circle class="whole" cx="50" cy="50" r="46" />
         ${timer && html`<circle class="left" cx="50" cy="50" r="46" pathLength="100" stroke-dasharray="${(100 * timer.left) / full} 100" />`}</svg>
       ${wearsRoof(role) && html`<${Roof} />`}<b>${role.name}</b>${role.rank > 0 && html`<span class="soft">${words.rank(role.rank)}</span>`}
-    </button>
+    </button><${Host} role=${role} />
     <p class=${partLook(role)}>${partOf(role)}</p>
     <p class="soft wait">${timer
-      ? html`${words.timers[timer.kind] ?? ""} <b class="warn">${decimal(timer.left, 1)} s</b>`
-      : wearsRoof(role) ? frameTexts().epoch(role.epoch) : !runs && reign && words.coordinated(reign.told.event.epoch)}</p>
+      ? html`<span class="timer">${words.timers[timer.kind] ?? ""} <b class="warn">${decimal(timer.left, 1)} s</b></span>`
+      : unknownSince(role) || (wearsRoof(role) ? frameTexts().epoch(role.epoch) : !runs && reign && words.coordinated(reign.told.event.epoch))}</p>
   </li>`;
 }
 
@@ -115,9 +121,9 @@ function Exchange({ ends, middle, told, look = "" }) {
 
 /** The servers keep their places. Up to three have arrows to the winner, or to the highest rank that runs. @param {{ story?: Story, told?: Told, full: number, hasArrows: boolean }} props */
 function Voters({ story, told, full, hasArrows }) {
-  const all = servers(page.state);
+  const all = drawnServers(page.state);
   const highest = all.filter(({ life }) => life === "up").sort((one, other) => one.rank - other.rank).at(-1);
-  const middle = all.find(({ name }) => name === story?.winner) ?? highest;
+  const middle = all.find(({ name, life }) => name === story?.winner && life !== "unknown") ?? highest;
   const speaks = told !== undefined && (!hasArrows || (phaseOf(told.event) > 0 && phaseOf(told.event) <= PRE_VOTE));
   const hasFar = hasArrows && all.length === IN_A_ROW_MAX;
   return html`<ul class="voters ${hasArrows ? "linked" : ""}">${all.flatMap((role, place) => [
@@ -147,12 +153,12 @@ function ElectionLens() {
   const won = story?.told.findLast(({ event }) => event.state === "coordinator" && event.time <= app.player.at)?.event;
   const phase = told ? phaseOf(told.event) : page.state.coordinator ? ANNOUNCEMENT + 1 : 0;
   const since = story?.times[0] ?? 0;
-  const time = !story || page.isScript ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
+  const time = !story || page.isScript || !(told || page.state.coordinator) ? "" : won ? words.took(won.time - since) : currentStep() && phase ? words.passed(app.player.at - since) : "";
   const full = Math.ceil(Math.max(RING_SECONDS_MIN, ...all.map(({ timer }) => timer?.seconds ?? 0)));
   return html`<${Phases} names=${words.phases} now=${phase} />
     <div class="election ${all.length > ROOMY_MAX || showsEvents ? "many" : ""}">
       <div class="arena">
-        <p class="soft hint">${voters > 0 && words.rules(majorityOf(voters), voters)[Math.min(phase, ANNOUNCEMENT)]}</p><${Promises} />
+        <p class="soft hint">${voters > 0 && words.rules(majorityOf(voters), voters)[told ? Math.min(phase, ANNOUNCEMENT) : ANNOUNCEMENT]}</p><${Promises} />
         <p class="soft hint">${all.some(({ timer }) => timer) && words.rings(full)} <b class="elapsed">${time}</b></p>
         <${Voters} story=${story} told=${told} full=${full} hasArrows=${all.length <= IN_A_ROW_MAX && !showsEvents} />
       </div>

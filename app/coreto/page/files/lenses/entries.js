@@ -28,7 +28,7 @@ export function labelOf(entry) {
   const text =
     page.isScript && entry.kind !== "noop" && entry.kind !== "open"
       ? scriptEntries.labels.get(`${entry.index} ${entry.epoch}.${entry.owner}`)
-      : textOf(entry) || ownText(entry);
+      : !(page.isGuided && isBot(entry)) && (textOf(entry) || ownText(entry));
   const kind = Object.hasOwn(kinds, entry.kind) ? kinds[entry.kind] : entry.kind;
   const about = ["join", "leave"].includes(entry.kind) ? `${kind} #${entry.topic}` : kind;
   return { text: text || about, isText: Boolean(text) };

@@ -41,6 +41,8 @@ export function showLamport(rule, moves) {
   choose({ source, rule, moves, selected: "", holdsCard: true });
 }
 
+export const sandboxMoves = () => chosen.moves;
+
 /** A script and an older journal do not tell what people did. */
 const hasPeople = () =>
   !page.isScript && (page.isLive || app.player.history.writes.all.some(({ entry }) => entry.user));
@@ -138,7 +140,7 @@ function Cards({ events, selected, lanes }) {
   const other = rule() === "book" ? "course" : "book";
   return html`<div class="cards">
     ${selected && html`<${SumCard} event=${selected} events=${events} lanes=${lanes} />`}
-    <div class="card"><p class="either" role="group" aria-label=${words.rule}>
+    <div class="card rule-choice"><p class="either" role="group" aria-label=${words.rule}>
       ${rules().map((one) => html`<button aria-pressed=${one === rule()} onClick=${() => choose({ rule: one })}>${words.rules[one]}</button>`)}</p>
       ${selected?.sent && rule() !== "vector" && html`<p class="other-rule">${words.other[rule()]} <b>${receiptSum(selected, other)} = ${Math.max(selected.before, selected.came) + (other === "book" ? 1 : 0)}</b></p>`}</div>
     ${

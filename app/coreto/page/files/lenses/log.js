@@ -8,14 +8,15 @@ import { html, useSize, useState } from "../base/view.js";
 import { app, page } from "../frame/app.js";
 import { toggleRole } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
-import { partLook, partOf, wearsRoof } from "../frame/roles.js";
+import { lookOf, partLook, partOf, unknownSince, wearsRoof } from "../frame/roles.js";
 import { NextButton, currentStep } from "../frame/walk.js";
-import { isCut, isCutOff, majorityOf, quorum, servers } from "../model/health.js";
+import { hasUnknownVoter, isCut, isCutOff, majorityOf, quorum, servers } from "../model/health.js";
 import { columnsOf, commitOf, entryOf, focusOf, isMessage, lengthOf, standingAt, standingOf } from "../model/log.js";
+import { hasSeveralMachines, isLearner, machinesOf } from "../model/machines.js";
 import { pinnedColumns } from "../model/pinned.js";
 import { frameTexts } from "../texts/frame.js";
 import { logTexts } from "../texts/log.js";
-import { journeySteps, labelOf, pinned, pinnedEntry } from "./entries.js";
+import { isBot, journeySteps, labelOf, pinned, pinnedEntry } from "./entries.js";
 
 /** @typedef {import("../model/types.js").Role} Role */
 /** @typedef {import("../model/types.js").Entry} Entry */
@@ -101,9 +102,11 @@ function Row({ role, above, picture }) {
   const { state, indexes, refused } = picture;
   const held = indexes.filter((index) => index <= lengthOf(role));
   const lacking = indexes.slice(held.length);
-  const owed = lacking.filter((index) => index <= commitOf(state));
-  const lack =
-    !held.length && role.log ? words.endsAt(lengthOf(role)) : role.life === "down" ? words.copiesLater : words.lacks;
+  const isUnknown = role.life === "unknown";
+  const owed = lacking.filter((index) => isUnknown || index <= commitOf(state));
+  const reason = role.life === "down" ? words.copiesLater : words.lacks;
+  const short = !held.length && role.log ? words.endsAt(lengthOf(role)) : reason;
+  const lack = isUnknown ? `${frameTexts().parts.unknown} ${unknownSince(role)}` : short;
   /** @param {number} index */
   const cell = (index) => {
     const entry = entryOf(state, role, index);
@@ -111,7 +114,7 @@ function Row({ role, above, picture }) {
   };
   const isApart = isCutOff(state, role.name);
   const isParted = above && (isCut(state, above.name, role.name) || isCutOff(state, above.name) !== isApart);
-  return html`<tr class="${isParted ? "parted" : ""} ${isApart ? "cut-off" : ""}" data-server=${role.name}>
+  return html`<tr class="${lookOf(role)} ${isParted ? "parted" : ""} ${isApart ? "cut-off" : ""}" data-server=${role.name}>
     <th scope="row"><button class="server" onClick=${() => toggleRole(role.name)} aria-pressed=${page.selected === role.name}>
       <b>${role.name}</b>${wearsRoof(role) && html`<${Roof} />`}<span class=${partLook(role)}>${partOf(role)}</span></button></th>
     ${held.map(cell)}
@@ -130,7 +133,7 @@ function Count({ index, picture }) {
   const standing = isLost ? own : standingAt(state, index);
   const isCommitted = standing?.verdict === "committed";
   return html`<td class="count strong ${isCommitted ? "ok" : "warn"} ${lineAt(index, picture)}" data-index=${index}>
-    ${isCommitted && "✓ "}${isLost && `${labelOf(own.entry).text}: `}${standing && frameTexts().of(standing.disks.length, standing.voters)}</td>`;
+    ${isCommitted && "✓ "}${isLost && `${labelOf(own.entry).text}: `}${standing && hasUnknownVoter(state) && "≥ "}${standing && frameTexts().of(standing.disks.length, standing.voters)}</td>`;
 }
 
 /** @param {number[]} indexes @param {number} place */
@@ -148,23 +151,30 @@ function columnStyle(index, picture) {
 function Grid({ picture, scroll }) {
   const words = logTexts();
   const { state, indexes, refused } = picture;
-  const all = servers(state);
+  const all = machinesOf(state).flat();
   const commit = commitOf(state);
+  const row = (/** @type {Role} */ role) =>
+    html`<${Row} key=${role.name} role=${role} above=${all[all.indexOf(role) - 1]} picture=${picture} />`;
+  /** @param {Role[]} roles */
+  const machine = (roles) =>
+    hasSeveralMachines(state)
+      ? html`<tbody class="on-machine" title=${frameTexts().machine(roles[0].host)}>${roles.map(row)}</tbody>`
+      : html`<tbody>${roles.map(row)}</tbody>`;
   const done = indexes.filter((index) => index <= commit).length;
   /** @param {number} index @param {number} place */
   const heading = (index, place) =>
     html`<th scope="col" class="${lineAt(index, picture)} ${isJump(indexes, place) ? "jump" : ""}">${index}</th>`;
-  return html`<table class="log-grid ${all.length > ROOMY_MAX ? "tight" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${words.table}>
+  return html`<table class="log-grid ${all.length > ROOMY_MAX ? "tight" : ""} ${picture.epochs.length === 1 ? "one-epoch" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${words.table}>
     <colgroup><col class="names" />${indexes.map((index) => html`<col style=${columnStyle(index, picture)} />`)}${refused && html`<col />`}</colgroup>
     <thead>
       <tr class="zones"><td>${scroll}</td>
-        ${done > 0 && html`<td colspan=${done} class="commit ok strong ${lineAt(indexes[done - 1], picture)}"><span>${words.committedUpTo(commit)}</span></td>`}
+        ${done > 0 && html`<td colspan=${done} class="commit ok strong ${lineAt(indexes[done - 1], picture)}"><span>${page.isGuided ? words.committed : words.committedUpTo(commit)}</span></td>`}
         ${done < indexes.length && html`<td colspan=${indexes.length - done} class="soft strong">${words.mayBeLost}</td>`}
         ${refused && html`<td class="turned-away bad strong">${words.wasRefused}</td>`}</tr>
       <tr><th scope="col" class="soft">${words.index}</th>${indexes.map(heading)}
         ${refused && html`<th scope="col" class="turned-away bad">${quoted(refused)}</th>`}</tr>
     </thead>
-    <tbody>${all.map((role, place) => html`<${Row} key=${role.name} role=${role} above=${all[place - 1]} picture=${picture} />`)}</tbody>
+    ${machinesOf(state).map(machine)}
     <tfoot><tr><th scope="row" class="soft">${words.onDisks}</th>${indexes.map((index) => html`<${Count} index=${index} picture=${picture} />`)}
       ${refused && html`<td class="turned-away bad strong">${frameTexts().of(0, quorum(state).voters)}</td>`}</tr></tfoot>
   </table>`;
@@ -177,12 +187,14 @@ function Legend({ picture, warning }) {
   const verdicts = entries.map((entry) => standingOf(state, entry).verdict);
   const bare = /** @type {const} */ (["noop", "open"]).filter((kind) => entries.some((entry) => entry.kind === kind));
   return html`<ul class="legend">
-    ${epochs.map((entry) => entry.epoch > 0 && html`<li><i class="entry ${hueOf(entry, picture)}" />${words.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
+    ${epochs.map((entry) => entry.epoch > 0 && html`<li class="of-epoch"><i class="entry ${hueOf(entry, picture)}" />${words.epoch(epochOf(entry, picture), entry.owner)}</li>`)}
     ${verdicts.some((verdict) => verdict !== "committed") && html`<li><i class="entry open" />${words.uncommitted}</li>`}
     ${verdicts.includes("replaced") && html`<li><s>abc</s>${words.replaced}</li>`}
     ${servers(state).some(({ life }) => life === "down") && html`<li><i class="entry off" />${words.down}</li>`}
+    ${servers(state).some(({ name }) => isLearner(state, name)) && html`<li class="learner"><i class="entry" />${words.learner}</li>`}
+    ${hasSeveralMachines(state) && html`<li><i class="bracket" />${words.machine}</li>`}
     ${servers(state).some(({ name }) => isCutOff(state, name)) && html`<li><i class="parting" />${words.partition}</li>`}
-    ${page.isScript && bare.map((kind) => html`<li><b>${kind}</b>${words[kind]}</li>`)}
+    ${page.isScript && bare.map((kind) => html`<li class="of-kind"><b>${kind}</b>${words[kind]}</li>`)}
     ${indexes.some((_index, place) => isJump(indexes, place)) && html`<li class="soft">${words.skipped}</li>`}
     ${warning && html`<li class="bad strong">${warning}</li>`}
   </ul>`;
@@ -218,6 +230,9 @@ function sentencesOf(picture) {
   return [focus ? sentenceOf(focus, picture) : words.empty, refusal];
 }
 
+/** Whether an entry would only distract somebody alone from those of a card. @param {Entry} entry */
+const isNoise = (entry) => page.isGuided && (isBot(entry) || !entry.user);
+
 function LogLens() {
   const words = logTexts();
   const { ref, width, rem } = useSize();
@@ -233,7 +248,7 @@ function LogLens() {
   const marked = (pin && !refused) || page.isScript ? pinnedEntry() : undefined;
   const columns = columnsOf(page.state, count, followed || end);
   const { state, indexes } = pin
-    ? pinnedColumns(app.player.history, page.state, pin.stored, count - (refused ? 1 : 0))
+    ? pinnedColumns(app.player.history, page.state, pin.stored, count - (refused ? 1 : 0), isNoise)
     : { state: page.state, indexes: columns.indexes };
   const line = pin ? (indexes.findLast((index) => index <= commitOf(state)) ?? 0) : commitOf(state);
   const picture = pictureOf({ state, indexes, line, marked, refused });

@@ -7,11 +7,12 @@ import { html } from "../base/view.js";
 import { app, change, page, runCommand, showTab } from "../frame/app.js";
 import { breakByKey, canBreak, toggleRole } from "../frame/breaking.js";
 import { addTab } from "../frame/registry.js";
-import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
+import { Host, lookOf, partLook, partOf, statusSentence, unknownSince, wearsRoof } from "../frame/roles.js";
 import { NextButton, currentStep, nextStep } from "../frame/walk.js";
-import { health, majorityOf, servers, votersOf } from "../model/health.js";
+import { hasUnknownVoter, health, majorityOf, servers, votersOf } from "../model/health.js";
 import { isSame } from "../model/log-tail.js";
 import { entryOf, isReported, standingOf } from "../model/log.js";
+import { hasSeveralMachines, isLearner, machinesOf } from "../model/machines.js";
 import { logTexts } from "../texts/log.js";
 import { journeySteps, labelOf, latestMessage } from "./entries.js";
 
@@ -100,8 +101,8 @@ const isOnDisk = (role, standing) =>
 /** @param {{ role: Role, standing?: Standing }} props */
 function Server({ role, standing }) {
   const has = isOnDisk(role, standing);
-  const text = !standing ? "" : has ? labelOf(standing.entry).text : logTexts().overview.notYet;
-  return html`<div class="machine ${role.life}" data-server=${role.name}>
+  const text = unknownSince(role) || (!standing ? "" : has ? labelOf(standing.entry).text : logTexts().overview.notYet);
+  return html`<div class="machine ${lookOf(role)}" data-server=${role.name}>
     ${wearsRoof(role) ? html`<${Roof} />` : html`<${Copy} role=${role} standing=${standing} />`}
     <button class="server" aria-pressed=${page.selected === role.name} onClick=${() => toggleRole(role.name)}><b>${role.name}</b><span class=${partLook(role)}>${partOf(role)}</span></button>
     <div class="disk ${has ? "has" : ""}">
@@ -129,13 +130,17 @@ function Picture() {
   const standing = write && standingOf({ ...state, settled }, write.entry);
   const all = servers(state);
   const isCommitted = standing?.verdict === "committed";
+  const draw = (/** @type {Role} */ role) => html`<${Server} role=${role} standing=${standing} />`;
+  const framed = (/** @type {Role[]} */ roles) => html`<div class="computer" style=${{ "--servers": roles.length }}>${roles.map(draw)}<${Host} role=${roles[0]} /></div>`;
+  const hasLearners = all.some(({ name }) => isLearner(state, name));
+  const onDisks = hasUnknownVoter(state) ? words.onKnownDisks : hasLearners ? words.onVotersDisks : words.onDisks;
   return html`<div class="card journey">
     <p class="bubble">${standing
       ? html`<b class="tinted ${personClass(standing.entry.user)}">${standing.entry.user}</b><span>${labelOf(standing.entry).text}</span>
           <span class=${isCommitted ? "ok" : "soft"}><${Icon} name=${isCommitted ? "ok" : "wait"} /></span>`
       : words.nobody}</p>
-    <div class="machines ${all.length > ROOMY_MAX ? "many" : ""}">${all.map((role) => html`<${Server} role=${role} standing=${standing} />`)}</div>
-    ${standing && html`<p class="outcome"><b class=${isCommitted ? "ok" : "warn"}>${words.onDisks(standing.disks.length, standing.voters)}</b> ${words.because[standing.verdict]}</p>`}
+    <div class="machines ${all.length > ROOMY_MAX ? "many" : ""}">${hasSeveralMachines(state) ? machinesOf(state).map(framed) : machinesOf(state).flat().map(draw)}</div>
+    ${standing && html`<p class="outcome"><b class=${isCommitted ? "ok" : "warn"}>${onDisks(standing.disks.length, standing.voters)}</b> ${words.because[standing.verdict]}</p>`}
     <p class="status soft" role="status">${unbroken(statusSentence())}</p>
   </div>`;
 }

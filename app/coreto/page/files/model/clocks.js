@@ -1,6 +1,6 @@
 // A round of Berkeley's algorithm, as a table that can be checked by hand.
 
-import { inOrder } from "./health.js";
+import { inOrder, unknownServers } from "./health.js";
 
 /** @typedef {import("./types.js").JournalEvent} JournalEvent */
 
@@ -81,13 +81,13 @@ export const turnedAt = ({ spans }, moment) => spans.faults.findLast(({ told, si
 
 /**
  * The round to show at a moment: the latest one with a large correction, because a quiet one follows within seconds.
- * A round says nothing about a clock that was turned after it.
+ * A round says nothing about a clock that was turned after it, or whose server was lost after it.
  * @param {import("./history.js").History} history
  * @param {number} moment
  */
 export function roundAt(history, moment) {
-  const turned = turnedAt(history, moment);
-  const rounds = history.rounds.filter(({ time }) => time > turned);
+  const since = Math.max(turnedAt(history, moment), ...unknownServers(history.stateAt(moment)).map((role) => role.since));
+  const rounds = history.rounds.filter(({ time }) => time > since);
   const recent = rounds.filter(({ time }) => time <= moment && time > moment - REMEMBERED_SECONDS);
   const latest = rounds.findLast(({ time }) => time <= moment);
   const large = Math.max(NOTABLE_SECONDS, Math.max(...recent.map(largestCorrection)) / 2);

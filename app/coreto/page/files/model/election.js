@@ -1,6 +1,6 @@
 // An election as phases, promises and timers. Which events explain it is decided by Coreto (page/stories.py).
 
-import { isCut, majorityOf, votersOf } from "./health.js";
+import { isCut, majorityOf, unknownServers, votersOf } from "./health.js";
 import { entryAt } from "./log-tail.js";
 
 /** @typedef {import("./types.js").JournalEvent} JournalEvent */
@@ -63,7 +63,9 @@ export function ballotOf(state) {
   if (!ballot) return undefined;
   const voters = votersOf(state);
   const promised = voters.filter((name) => ballot.promised.includes(name));
-  return { ...ballot, voters, promised, hasMajority: promised.length >= majorityOf(voters.length) };
+  const hasMajority = promised.length >= majorityOf(voters.length);
+  // A coordinator may go on after the servers that elected it were lost; a short count would deny that it was elected.
+  return hasMajority || state.roles[ballot.candidate].part === "candidate" || !unknownServers(state).length ? { ...ballot, voters, promised, hasMajority } : undefined;
 }
 
 /**

@@ -2,7 +2,9 @@
 
 import { claimants } from "./cast.js";
 import { NARROW_SECONDS, turnedAt } from "./clocks.js";
+import { movesOf } from "./happenings.js";
 import { inOrder, isPresent, majorityOf, servers, votersOf } from "./health.js";
+import { count } from "./lamport.js";
 import { entryOfStored } from "./pinned.js";
 
 /** @typedef {import("./history.js").History} History */
@@ -12,12 +14,14 @@ import { entryOfStored } from "./pinned.js";
 /**
  * @typedef {object} Evidence
  * @property {History} history
- * @property {number} began when the lesson began
+ * @property {number} began when the lesson, or the attempt at its challenge, began
+ * @property {string[]} [moves] those in the sandbox of the Lamport lens
  * @property {import("./pinned.js").Stored & { code: string }} [message] the lesson's latest one
  */
 
 const UNCERTAIN = ["unknown", "no_contact", "silence"]; // codes of errors after which a message may be stored
-const FATES = ["stored", "refused", "waiting", "unwritten"];
+const FINAL = ["stored", "refused", "waiting", "unwritten", "everywhere", "touched", "stopped", "running", "killed"];
+const LATE_SECONDS = 0.5; // a death may be reported after the election that it caused
 export const SAME_TIME_SECONDS = 0.5;
 
 /** @param {{ code: string } | undefined} message */
@@ -28,7 +32,7 @@ export function fateOf(message) {
 }
 
 /** Whether waiting cannot change this surprise. @param {Surprise} surprise */
-export const isFinal = ({ kind }) => FATES.includes(kind);
+export const isFinal = ({ kind }) => FINAL.includes(kind);
 
 /**
  * The first moment at which a write is committed and a majority has reported it on disk, and the voters that had it then.
@@ -104,6 +108,71 @@ function judgeAhead({ value }, { history, began }) {
   return off ? { kind: "ahead", names: [off.name], text: String(off.seconds) } : null;
 }
 
+/** @type {Judge} */
+function judgeMissing({ value }, { history: { newest }, message }) {
+  if (!message?.index) return { kind: fateOf(message) };
+  const lacking = votersOf(newest).filter((name) => (newest.roles[name]?.log?.durable ?? 0) < message.index);
+  return lacking.length >= Number(value) ? null : { kind: "everywhere" };
+}
+
+/** The faults of single programs since the beginning; a death has the name `kill`. @param {Evidence} evidence */
+const harmsIn = ({ history, began }) =>
+  history.told.flatMap(({ event: { event, time, name, fault, source, target, on = true } }) => {
+    if (time <= began) return [];
+    if (event === "role_ended") return [{ time, name, fault: "kill" }];
+    return event === "fault_changed" && on && !source ? [{ time, name: target, fault }] : [];
+  });
+
+/** @param {string} kind @param {string[]} names @returns {Surprise | null} */
+const unlessNobody = (kind, names) => (names.length ? { kind, names: [...new Set(names)].sort(inOrder) } : null);
+
+/** @type {Judge} */
+function judgeKilled({ value }, evidence) {
+  const deaths = harmsIn(evidence).filter(({ fault }) => fault === "kill");
+  const ended = evidence.history.spans.epochs.filter(({ key, since, until }) =>
+    deaths.some(({ name, time }) => name === key && since <= time && time <= (until ?? time) + LATE_SECONDS),
+  );
+  return ended.length >= Number(value) ? null : { kind: "killed", text: String(ended.length) };
+}
+
+/** @type {Judge} */
+function judgeUntouched({ value }, evidence) {
+  const harmed = harmsIn(evidence).map(({ name }) => name);
+  return unlessNobody(
+    "touched",
+    harmed.filter((name) => namesIn(value).includes(name)),
+  );
+}
+
+/** @type {Judge} */
+function judgeAlive(_fact, evidence) {
+  const stops = harmsIn(evidence).filter(({ fault }) => fault === "kill" || fault === "pause");
+  return unlessNobody(
+    "stopped",
+    stops.map(({ name }) => name),
+  );
+}
+
+/** @type {Judge} */
+const judgeDown = ({ value }, { history }) =>
+  unlessNobody(
+    "running",
+    namesIn(value).filter((name) => history.newest.roles[name]?.life !== "down"),
+  );
+
+/** A paused server keeps its belief. @type {Judge} */
+function judgeBelievers({ value }, { history }) {
+  const believers = servers(history.newest).filter(({ part }) => part === "coordinator");
+  return believers.length >= Number(value) ? null : { kind: "believers", names: believers.map(({ name }) => name) };
+}
+
+/** @type {Judge} */
+function judgeVector({ value }, { moves = [] }) {
+  const wanted = value.split(",").map(Number).join();
+  const events = count(movesOf(moves, ""), "vector", ["ana", "bia", "caio"]);
+  return events.some(({ vector }) => vector.join() === wanted) ? null : { kind: "vector", text: wanted };
+}
+
 /** @type {Record<string, Judge>} */
 const JUDGES = {
   stored: judgeFate,
@@ -115,6 +184,13 @@ const JUDGES = {
   coordinator: judgeCoordinator,
   corrected: judgeCorrected,
   ahead: judgeAhead,
+  missing: judgeMissing,
+  killed: judgeKilled,
+  untouched: judgeUntouched,
+  alive: judgeAlive,
+  down: judgeDown,
+  believers: judgeBelievers,
+  vector: judgeVector,
 };
 
 /** What speaks against a card's answer now; one surprise of each kind. @param {{ facts: Fact[], answer: number | null }} card @param {Evidence} evidence */

@@ -22,11 +22,17 @@ export const majorityOf = (voters) => Math.floor(voters / 2) + 1;
 /** Whether no message gets from one role to the other. @param {State} state @param {string} source @param {string} target */
 export const isBlocked = ({ faults }, source, target) => `cut ${source} ${target} ` in faults;
 
+/** The servers that cannot be reached. @param {State} state */
+export const unknownServers = (state) => servers(state).filter(({ life }) => life === "unknown");
+
+/** Whether a count of disks is only a lower limit. @param {State} state */
+export const hasUnknownVoter = (state) => unknownServers(state).some(({ name }) => votersOf(state).includes(name));
+
 /** Whether a role runs, and can be reached. @param {import("./types.js").Role} role */
-export const isPresent = ({ life, isUnreachable }) => life === "up" && !isUnreachable;
+export const isPresent = ({ life }) => life === "up";
 
 /** @param {State} state @param {string} one @param {string} other */
-export const isCut = (state, one, other) => [one, other].some((name) => state.roles[name]?.isUnreachable) || isBlocked(state, one, other) || isBlocked(state, other, one);
+export const isCut = (state, one, other) => isBlocked(state, one, other) || isBlocked(state, other, one);
 
 /** The groups of running servers that reach each other, as lists of names. A learner relays nothing, so it connects no groups. @param {State} state */
 export function groups(state) {

@@ -2,6 +2,7 @@
 //
 // A state is kept every few seconds; any other is computed from the last one before it.
 
+import { known } from "./known.js";
 import { Spans } from "./spans.js";
 import { NOTHING, fold, pass } from "./state.js";
 import { Writes } from "./writes.js";
@@ -34,14 +35,16 @@ const itemsOf = ({ told, reports = [] }) => [...told, ...reports.map((event) => 
 const after = (state, frame) => pass(itemsOf(frame).reduce(fold, state), frame);
 
 export class History {
+  /** The state after the last frame, with the last reports of unreachable servers. @type {State} */
+  #reported;
+
   /** @param {Told[]} standing the state events from before the first frame that still hold */
   constructor(standing = []) {
     /** @type {(Frame | Packed)[]} */
     this.frames = [];
     /** The state events of all frames. @type {Told[]} */
     this.told = [];
-    /** The state after the last frame. */
-    this.newest = standing.reduce(fold, NOTHING);
+    this.#reported = standing.reduce(fold, NOTHING);
     /** The state before every 50th frame. @type {State[]} */
     this.kept = [];
     /** @type {import("./types.js").Story[]} */
@@ -54,6 +57,11 @@ export class History {
     this.spans = new Spans();
     this.cursor = { place: -1, state: NOTHING };
     standing.forEach((told) => this.spans.note(told));
+  }
+
+  /** The state after the last frame. */
+  get newest() {
+    return known(this.#reported);
   }
 
   get first() {
@@ -70,11 +78,12 @@ export class History {
     if (frame.number <= (this.frames.at(-1)?.number ?? 0)) return false;
     const closing = this.frames.length - FRAMES_OPEN;
     if (closing >= 0) this.frames[closing] = packed(this.frames[closing]);
-    if (this.frames.length % KEEP_EVERY === 0) this.kept.push(this.newest);
+    if (this.frames.length % KEEP_EVERY === 0) this.kept.push(this.#reported);
     this.frames.push(frame);
     this.told.push(...frame.told);
-    this.newest = after(this.newest, frame);
+    this.#reported = after(this.#reported, frame);
     this.spans.add(frame);
+    this.spans.noteAbsences(Object.values(this.#reported.roles), frame.time);
     this.rounds.push(...frame.told.map(({ event }) => event).filter(({ event }) => event === "clock_round"));
     this.deliveries.push(...(frame.deliveries ?? []));
     for (const report of frame.reports ?? []) if (report.event === "log_changed") this.writes.add(report);
@@ -118,7 +127,7 @@ export class History {
     const start = this.cursor.place >= nearest && this.cursor.place <= place ? this.cursor : { place: nearest, state: this.kept[nearest / KEEP_EVERY] };
     this.cursor = { place, state: this.frames.slice(start.place, place).map(opened).reduce(after, start.state) };
     const items = this.frames.slice(place, place + LATE_FRAMES).flatMap((frame) => itemsOf(opened(frame)));
-    return items.filter(({ event }) => event.time <= moment).reduce(fold, this.cursor.state);
+    return known(items.filter(({ event }) => event.time <= moment).reduce(fold, this.cursor.state));
   }
 
   /** The sample messages that were sent after one moment, up to another. @param {number} since @param {number} until */

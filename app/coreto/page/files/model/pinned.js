@@ -28,15 +28,18 @@ export function entryOfStored(history, { index, user }) {
  * @param {import("./types.js").State} state
  * @param {Stored[]} messages of the lesson so far
  * @param {number} count how many columns fit
+ * @param {(entry: Entry) => boolean} [isNoise] whether another entry is no use beside them
  */
-export function pinnedColumns(history, state, messages, count) {
+export function pinnedColumns(history, state, messages, count, isNoise = () => false) {
   const written = messages.map((message) => entryOfStored(history, message));
   const commit = commitOf(state);
   const [first, last] = [written[0]?.index ?? commit, written.at(-1)?.index ?? commit + 1];
   const noops = noopsOf(history).filter(({ index }) => index >= first && index <= commit);
   const latestFirst = (/** @type {Entry} */ one, /** @type {Entry} */ other) => other.index - one.index;
   const before = history.writes.all
-    .filter(({ entry, committed }) => committed < Infinity && entry.index < last && entry.kind !== "place")
+    .filter(
+      ({ entry, committed }) => committed < Infinity && entry.index < last && entry.kind !== "place" && !isNoise(entry),
+    )
     .map(({ entry }) => entry);
   const wanted = [...written.slice(-1), ...[...written, ...noops].sort(latestFirst), ...before.sort(latestFirst)];
   /** @type {Map<number, Entry>} */

@@ -17,6 +17,8 @@ export class Spans {
     this.epochs = [];
     /** @type {Span[]} */
     this.faults = [];
+    /** When each server could not be reached. @type {Omit<Span, "told">[]} */
+    this.absences = [];
     /** Requests in each second. @type {Map<number, number>} */
     this.counts = new Map();
   }
@@ -28,6 +30,15 @@ export class Spans {
     if (count) this.counts.set(second, (this.counts.get(second) ?? 0) + count);
     if (this.counts.size > SECONDS_MAX) this.counts.delete(Math.min(...this.counts.keys()));
     frame.told.forEach((told) => this.note(told));
+  }
+
+  /** @param {import("./types.js").Role[]} roles @param {number} time */
+  noteAbsences(roles, time) {
+    for (const { name, isUnreachable, since } of roles) {
+      if (!isUnreachable) end(this.absences, name, time);
+      else if (!this.absences.some(({ key, until }) => key === name && until === null)) this.absences.push({ key: name, since, until: null });
+    }
+    if (this.absences.length > SPANS_MAX) this.absences.shift();
   }
 
   /** @param {import("./types.js").Told} told */
@@ -57,27 +68,30 @@ function begin(spans, key, told) {
   if (spans.length > SPANS_MAX) spans.shift();
 }
 
-/** @param {Span[]} spans @param {string} key @param {number} time */
+/** @param {Omit<Span, "told">[]} spans @param {string} key @param {number} time */
 function end(spans, key, time) {
   const open = spans.findLast((span) => span.key === key && span.until === null);
   if (open) open.until = time;
 }
 
 /**
- * Cut a period into stretches in which neither the coordinator nor the latest fault changes.
+ * Cut a period into stretches in which neither the coordinator nor the latest fault changes. A coordinator that
+ * cannot be reached is none.
  * @param {Spans} spans
  * @param {number} from
  * @param {number} to
  */
-export function stretches({ epochs, faults }, from, to) {
+export function stretches({ epochs, faults, absences }, from, to) {
   const [reigns, troubles] = [epochs, faults].map((spans) => spans.filter(({ since, until }) => since <= to && (until ?? to) >= from));
-  const times = [...reigns, ...troubles].flatMap(({ since, until }) => [since, until ?? to]).filter((time) => time > from && time < to);
+  const times = [...reigns, ...troubles, ...absences].flatMap(({ since, until }) => [since, until ?? to]).filter((time) => time > from && time < to);
   const cuts = [...new Set([from, ...times, to])].sort((one, other) => one - other);
   /** @type {{ since: number, until: number, epoch?: Span, fault?: Span }[]} */
   const found = [];
   cuts.slice(1).forEach((until, place) => {
     const since = cuts[place];
-    const [epoch, fault] = [reigns, troubles].map((spans) => spans.findLast((span) => span.since <= since && (span.until ?? to) >= until));
+    const covers = (/** @type {Omit<Span, "told">} */ span) => span.since <= since && (span.until ?? to) >= until;
+    const epoch = reigns.findLast((span) => covers(span) && !absences.some((one) => one.key === span.key && covers(one)));
+    const fault = troubles.findLast(covers);
     const last = found.at(-1);
     if (last && last.epoch === epoch && last.fault === fault) last.until = until;
     else found.push({ since, until, epoch, fault });

@@ -2,6 +2,7 @@
 
 import { routeOf } from "./routes.js";
 import { rolesOf, servers } from "./health.js";
+import { drawnServers } from "./machines.js";
 import { STREAM } from "./state.js";
 import { sortOf, total } from "./traffic.js";
 
@@ -21,7 +22,7 @@ const LABEL_SHARES = [0.5, 0.42, 0.58, 0.34, 0.66, 0.26, 0.74, 0.18, 0.82]; // o
 
 /** Coreto's own cluster: the servers in an arc, so that a line can be drawn between any of them. @param {State} state @param {number} room @param {number} height @returns {Plan} */
 function ownPlan(state, room, height) {
-  const all = servers(state);
+  const all = drawnServers(state);
   const isMany = all.length > 5;
   const width = Math.max(room, isMany ? 52 : WIDTH_MIN);
   /** @type {Map<string, Box>} */

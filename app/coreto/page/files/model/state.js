@@ -15,6 +15,7 @@ export const STREAM = "stream";
 const BROKEN_MAX = 20;
 const BALLOTS_MAX = 8;
 const LAST_REPORT_SECONDS = 1; // a server that stops sends its last report after it has left the broker
+const SILENCE = { seconds: 6, frames: 10 }; // after both, a server is unreachable even if no broker says so
 const SERVICES = ["broker", "proxy", "reference"];
 const KINDS = new Map([...SERVICES.map((name) => /** @type {const} */ ([name, name])), ["view", "view"], ["n1", "nats"], ["n2", "nats"], ["n3", "nats"]]);
 
@@ -53,6 +54,8 @@ const newRole = (name) => ({
   timer: null,
   log: null,
   said: null,
+  host: "",
+  silence: null,
   isUnreachable: false,
   isGuess: false,
 });
@@ -83,7 +86,7 @@ const HANDLERS = {
   promise_refused: (state, event) => voted(spoke(state, event), event.candidate, event.epoch, "refused", [event.name]),
   role_changed: partTaken,
   // A view is drawn only once something has happened to it.
-  role_started: (state, { name, time }) => !state.roles[name] && newRole(name).kind === "view" ? state : change(state, name, { life: "up", since: time, isUnreachable: false }),
+  role_started: (state, { name, time }) => !state.roles[name] && newRole(name).kind === "view" ? state : change(state, name, { life: "up", since: time, isUnreachable: false, silence: null }),
   role_ended: (state, { name, time }) => ended(state, name, time),
   halted: (state, { name, time }) => ended(state, name, time),
   fault_changed: faultChanged,
@@ -147,16 +150,31 @@ function logChanged(state, event) {
 }
 
 /** @param {State} state @param {JournalEvent} event */
-function timerSet(state, { name, timer = "", seconds = 0, time, rank = 0 }) {
+function timerSet(state, { name, timer = "", seconds = 0, time, rank = 0, host = "" }) {
   const role = state.roles[name];
   if (role && time < Math.max(role.timer?.time ?? 0, role.life === "down" ? role.since : 0)) return state;
-  return change(state, name, { timer: { kind: timer, seconds, time }, rank: rank || (role?.rank ?? 0) });
+  return change(state, name, { timer: { kind: timer, seconds, time }, rank: rank || (role?.rank ?? 0), host });
 }
 
 /** Whether a frame has a report that a server sent after the broker lost it. @param {Role} role @param {import("./types.js").Frame} frame */
 function isBack({ name, since }, { clocks = {}, told, time }) {
   const isLostHere = told.some(({ event }) => event.event === "server_lost" && event.name === name);
   return Object.hasOwn(clocks, name) && !isLostHere && time > since + LAST_REPORT_SECONDS;
+}
+
+/**
+ * Notice a pulled cable that the broker does not report: it may be down itself, or a fault may have cut that link before.
+ * A running server reports its heartbeats several times a second, and also those that an injected fault swallows.
+ * @param {Role} role
+ * @param {import("./types.js").Frame} frame
+ * @returns {Role}
+ */
+function afterSilence(role, { clocks = {}, ways, time }) {
+  if (role.life !== "up" || role.isUnreachable || Object.hasOwn(clocks, role.name)) return role.silence ? { ...role, silence: null } : role;
+  if (!ways.length) return role;
+  const { since = time, frames = 0 } = role.silence ?? {};
+  const isLost = frames >= SILENCE.frames && time - since >= SILENCE.seconds;
+  return isLost ? { ...role, isUnreachable: true, since, silence: null } : { ...role, silence: { since, frames: frames + 1 } };
 }
 
 /** @param {State} state @param {import("./types.js").Frame} frame @returns {State} */
@@ -169,6 +187,8 @@ export function pass(state, frame) {
     for (const [name, value] of Object.entries(values ?? {})) if (roles[name]) roles[name] = { ...roles[name], [field]: value };
   }
   for (const role of Object.values(roles)) if (role.isUnreachable && isBack(role, frame)) roles[role.name] = { ...role, isUnreachable: false };
+  const placed = Object.values(roles).filter(({ host }) => host);
+  if (placed.some(({ host }) => host !== placed[0].host)) for (const role of placed) roles[role.name] = afterSilence(role, frame);
   const hasStream = state.hasStream || frame.ways.some(([, target]) => target === STREAM);
   const pairs = !state.source.hasFixedRoles ? frame.ways.filter(([source, target]) => source !== target).map(([source, target]) => [source, target].sort().join("\n")) : [];
   const talked = pairs.every((pair) => state.talked.includes(pair)) ? state.talked : [...new Set([...state.talked, ...pairs])];

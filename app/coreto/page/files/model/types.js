@@ -57,7 +57,7 @@
  * @typedef {object} Role
  * @property {string} name
  * @property {string} kind server, broker, proxy, reference, client, view, nats or unknown
- * @property {"up" | "down" | "paused"} life
+ * @property {"up" | "down" | "paused" | "unknown"} life
  * @property {number} since when `life` changed, or it became unreachable
  * @property {string} part follower, candidate, establishing, coordinator, or ""
  * @property {number} epoch
@@ -69,7 +69,9 @@
  * @property {{ kind: string, seconds: number, time: number } | null} timer
  * @property {Log | null} log
  * @property {JournalEvent | null} said its latest event in an election
- * @property {boolean} isUnreachable whether the broker has lost it and it has not reported since, as when its cable is pulled
+ * @property {string} host the address of its machine, or ""
+ * @property {{ since: number, frames: number } | null} silence the frames in which others reported messages, and it did not
+ * @property {boolean} isUnreachable whether its reports have stopped, as when its cable is pulled; see known.js
  * @property {boolean} isGuess whether the tap has inferred `kind`
  */
 

@@ -8,7 +8,7 @@ import { html, useSize, useState } from "../base/view.js";
 import { app, change, page } from "../frame/app.js";
 import { breakIt, canBreak, toggleRole } from "../frame/breaking.js";
 import { panels } from "../frame/registry.js";
-import { partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
+import { Host, lookOf, partLook, partOf, statusSentence, wearsRoof } from "../frame/roles.js";
 import { faultsInForce, groups, servers } from "../model/health.js";
 import { CLIENTS, cornersOf, labelBox, linesOf, planOf, sidesOf } from "../model/stage.js";
 import { namedCoordinators } from "../tap/shown.js";
@@ -46,7 +46,7 @@ function Node({ name, box, named }) {
   const isNamed = named.includes(name);
   const isTall = box.height > 2;
   const hasPart = role.life !== "up" || (role.kind === "server" && page.state.source.hasParts);
-  return html`<button class="node ${role.life} ${role.kind} ${isTall ? "" : "flat"} ${page.state.source.hasFixedRoles ? "" : "container"}" style=${styleOf(box)} title=${name}
+  return html`<button class="node ${lookOf(role)} ${role.kind} ${isTall ? "" : "flat"} ${page.state.source.hasFixedRoles ? "" : "container"}" style=${styleOf(box)} title=${name}
     aria-pressed=${page.selected === name} data-role=${name} onClick=${() => toggleRole(name)}>
     ${(wearsRoof(role) || isNamed) && html`<${Roof} />`}<b>${!isTall && role.life !== "up" && `${partOf(role)[0]} `}${name}</b>
     ${hasPart && html`<span class=${isTall ? partLook(role) : "unseen"}>${partOf(role)}</span>`}
@@ -108,11 +108,17 @@ function Floor() {
     const isGuess = Object.values(page.state.roles).some((role) => role.kind === frame.kind && role.isGuess);
     return html`<div class="group ${isGuess ? "guess" : ""}" style=${styleOf(frame)}>${isGuess && "≈ "}${networkTexts().tap.kinds[frame.kind]}</div>`;
   };
+  /** @param {import("../model/types.js").Role} role */
+  const hostOf = (role) => {
+    const box = plan.boxes.get(role.name);
+    return box && role.host && html`<p class="below" style=${{ left: `${box.x}rem`, top: `${box.y + box.height / 2}rem` }}><${Host} role=${role} /></p>`;
+  };
   return html`<div class="floor" ref=${ref} tabindex="0" role="group" aria-label=${networkTexts().views.stage}>
     ${width > 0 && html`<div class="stage ${canBreak() ? "cuts" : ""}" style=${{ width: `${Math.floor(plan.width * rem)}px` }} onPointerDown=${grab}
       onPointerMove=${(/** @type {PointerEvent} */ event) => cut && setCut([cut[0], pointOf(event)])} onPointerUp=${drop} onPointerLeave=${drop}>
       ${plan.frames.map(frameOf)}<${Lines} plan=${plan} cut=${cut} /><${Dots} plan=${plan} rem=${rem} />
       ${[...plan.boxes].map(([name, box]) => html`<${Node} key=${name} name=${name} box=${box} named=${named} />`)}
+      ${servers(page.state).map(hostOf)}
     </div>`}
   </div>`;
 }

@@ -9,6 +9,7 @@ const en = {
   headline: (/** @type {string[]} */ bullies, /** @type {string[]} */ elected) =>
     `Bully has ${["no coordinator", "one coordinator", "two coordinators", "three coordinators"][bullies.length]}` +
     `${bullies.length ? `: ${listOf(bullies)}` : ""}. By majority, ${elected[0] ?? "nobody"} coordinates.`,
+  reaches: "reaches",
   majorityRule: "In the end, the highest rank that reaches 2 of 3 coordinates.",
   coordinates: "coordinator",
   follows: (/** @type {string} */ name) => `follows ${name}`,
@@ -39,6 +40,7 @@ const pt = {
   headline: (bullies, elected) =>
     `O Bully ${["não tem coordenador", "tem um coordenador", "tem dois coordenadores", "tem três coordenadores"][bullies.length]}` +
     `${bullies.length ? `: ${listOf(bullies)}` : ""}. Por maioria, ${elected[0] ?? "ninguém"} coordena.`,
+  reaches: "alcança",
   majorityRule: "No fim, coordena o maior rank que alcança 2 de 3.",
   coordinates: "coordenador",
   follows: (name) => `segue ${name}`,

@@ -17,11 +17,11 @@ const en = {
   begin: "step by step",
   rank: (/** @type {number} */ rank) => `rank ${rank}`,
   promisesFor: "promises for",
-  rings: (/** @type {number} */ seconds) => `A ring is the time left to wait; full\u00a0is\u00a0${seconds}\u00a0s.`,
+  rings: (/** @type {number} */ seconds) => `Each server waits until its orange timer runs out. A full circle is\u00a0${seconds}\u00a0s.`,
   /** The reason for each phase; the first is for the cause. */
   rules: (/** @type {number} */ majority, /** @type {number} */ voters) => [
     "The others do not know yet. They can only wait for heartbeats.",
-    "A server suspects when the connection breaks, or its ring runs out.",
+    "A server suspects when the connection breaks, or its timer runs out.",
     "Of those that answer, the highest rank runs.",
     `${majority} of ${voters} suffice: the dead promise nothing, and any two majorities share a server.`,
     "With the noop on a majority, all entries before it are safe too.",
@@ -81,10 +81,10 @@ const pt = {
   begin: "passo a passo",
   rank: (rank) => `rank ${rank}`,
   promisesFor: "promessas para",
-  rings: (seconds) => `O anel é o tempo que falta; cheio,\u00a0são\u00a0${seconds}\u00a0s.`,
+  rings: (seconds) => `Cada servidor espera o seu timer laranja acabar. A volta inteira são\u00a0${seconds}\u00a0s.`,
   rules: (majority, voters) => [
     "Os outros ainda não sabem. Só podem esperar pelos heartbeats.",
-    "Um servidor suspeita se a conexão cai, ou se o anel dele acaba.",
+    "Um servidor suspeita se a conexão cai, ou se o timer dele acaba.",
     "Entre os que respondem, concorre o de maior rank.",
     `Bastam ${majority} de ${voters}: morto não promete, e duas maiorias sempre têm um servidor em comum.`,
     "Com o noop na maioria, as entradas anteriores também estão seguras.",

@@ -1,0 +1,72 @@
+"""What somebody alone needs from a lesson's file, and the bookmark that Coreto keeps."""
+
+import pytest
+
+from coreto.page.teaching.progress import FILE_NAME, Progress, ProgressFile
+from coreto.teaching.lesson_file import lessons, read_plan
+from coreto.teaching.manual import documents, function_in, source_of
+from coreto.texts.user_text import UnreadableError
+
+OURS = {language: lessons(documents(), language) for language in ("en", "pt")}
+CARD = "# Title\n\n### Which?\n\n- A: This\n- B: That\n\n{}\n\n**Answer A · Log.** This.\n\n{}\n"
+
+
+@pytest.mark.parametrize("lesson", [*OURS["en"], *OURS["pt"]], ids=lambda lesson: lesson.name)
+def test_our_lesson_explains_every_wrong_choice_and_ends_with_summary_challenge_and_code(lesson):
+    for card in (card for card in lesson.cards if card.choices):
+        assert card.explanation
+        assert [place for place, reason in enumerate(card.reasons) if not reason] == [card.answer]
+    assert lesson.summary
+    assert lesson.challenge.facts
+    assert function_in(source_of(lesson.code.code).decode(), lesson.code.name).count("\n") > 2
+
+
+def test_english_cards_write_other_messages_than_portuguese_ones():
+    en, pt = (
+        {line for lesson in ours for card in (*lesson.cards, lesson.challenge) for line in card.action}
+        for ours in OURS.values()
+    )
+    assert [line for line in en & pt if not line.startswith("/")] == []
+
+
+@pytest.mark.parametrize(
+    ("first_line", "before", "after", "needed"),
+    [
+        ("", "```\n> /kill {follower}\n```", "", 2),
+        ("", "```check\nA: stored\n```", "", 2),
+        ("", "", "**Why not B?** Because.", 3),
+        ("<!-- lesson format 2 -->\n", "", "**Why not B?** Because.", 3),
+    ],
+)
+def test_file_that_was_written_for_a_newer_format_names_the_line_that_it_lacks(first_line, before, after, needed):
+    ((_line, warning),) = read_plan("a.md", first_line + CARD.format(before, after)).warnings
+    assert f"<!-- lesson format {needed} -->" in warning
+    assert read_plan("a.md", f"<!-- lesson format {needed} -->\n{CARD.format(before, after)}").warnings == ()
+
+
+@pytest.mark.parametrize(
+    ("after", "reason"),
+    [
+        ("**Why not A?** Because.", "A is the right answer"),
+        ("**Why not D?** Because.", "no choice D"),
+        ("## Challenge\n\nDo it.\n\n**Log.** Done.", "needs a block `check`"),
+    ],
+)
+def test_mistake_in_the_texts_for_somebody_alone_is_named(after, reason):
+    with pytest.raises(UnreadableError, match=reason):
+        read_plan("a.md", "<!-- lesson format 3 -->\n" + CARD.format("", after))
+
+
+@pytest.mark.parametrize("before", [None, b"", b"{", b'{"format":1,"card":-1}'])
+def test_bookmark_survives_a_restart_even_if_its_file_was_damaged(tmp_path, before):
+    if before is not None:
+        (tmp_path / FILE_NAME).write_bytes(before)
+    ProgressFile(tmp_path).note("bully", 7, is_finished=True, is_solved=True)
+    ProgressFile(tmp_path).note("clocks", 2, is_finished=False, is_solved=False)
+    assert ProgressFile(tmp_path).read() == Progress(1, "clocks", 2, ("bully",), ("bully",))
+
+
+def test_bookmark_of_a_newer_version_is_left_alone(tmp_path):
+    (file := tmp_path / FILE_NAME).write_bytes(b'{"format":2}')
+    ProgressFile(tmp_path).note("bully", 1, is_finished=False, is_solved=False)
+    assert file.read_bytes() == b'{"format":2}'

@@ -1,0 +1,168 @@
+"""Takes a lesson alone in a browser, only by mouse or only by keyboard, and looks at every screen."""
+
+import os
+import re
+from pathlib import Path
+
+from playwright.sync_api import expect
+
+from coreto.teaching.lesson_file import LETTERS
+from tests.support.browser import accessibility_problems, unreadable_texts
+from tests.support.classroom import PICTURES, PROJECTOR
+from tests.support.lesson_cards import LESSONS, with_any_names
+
+LAPTOP = (1440, 900)
+TABS_MAX = 150
+OF_A_CLASS = re.compile(r"\bclass\b|\bvoted\b|\bprotect|\bstudent|\bteacher|\bphones?\b|\bprof\b", re.IGNORECASE)
+WRONG_SOLUTIONS = {
+    "first-chat": (["all have this"], "Too many voters have the message."),
+    "failover": (["/kill coordinator", "one down"], "Coordinators killed so far: 1."),
+    "clocks": (["/skew s1,s2,s3 -8s"], "You must leave s"),
+    "partition": (["/kill s1", "/kill s2", "hello?"], "You killed or paused s1 and s2."),
+    "two-coordinators": (["/kill coordinator", "who is it?"], "believes that it coordinates"),
+    "bully": (["/kill s1", "/kill s2", "/kill s3"], "You must leave s"),
+    "vector-clocks": (["event ana", "event ana", "event bia", "event bia"], "No event has the vector (2,2,2)."),
+    "own-client": (["still heard"], "proxy is still running."),
+}
+"""For each challenge, a plausible attempt and why it is refused."""
+
+
+class LoneLearner:
+    """Predicts wrongly at first, and tries a wrong solution of the challenge before the right one."""
+
+    def __init__(self, window, *, by_keyboard, looks=False):
+        """`looks`: whether each screen must also be readable and accessible, which takes a second."""
+        self.window, self.page = window, window.page
+        self.by_keyboard, self.looks = by_keyboard, looks
+        self.card = self.page.locator(".lesson-alone")
+        self.problems = []
+        self._name, self._screens = "", 0
+
+    def activate(self, target):
+        expect(target).to_be_enabled()
+        if not self.by_keyboard:
+            return target.click()
+        self._tab_to(target)
+        return self.page.keyboard.press("Enter")
+
+    def _tab_to(self, target):
+        for _press in range(TABS_MAX):
+            if target.evaluate("(element) => element === document.activeElement"):
+                return
+            self.page.keyboard.press("Tab")
+        raise AssertionError(f"Tab does not reach {target}")
+
+    def button(self, name):
+        return self.card.get_by_role("button", name=name)
+
+    def go_on(self, label):
+        """Press the card's main button, or Space."""
+        button = self.card.locator(".lesson-buttons .primary:enabled", has_text=label)
+        expect(button).to_be_visible()
+        return self.page.keyboard.press("Space") if self.by_keyboard else button.click()
+
+    def take(self, name):
+        """Begin at the first card, and end on the lesson's last page."""
+        lesson = LESSONS[name]
+        self._name, self._screens = name, 0
+        for number, card in enumerate(lesson.cards):
+            expect(self.card).to_have_attribute("data-card", str(number))
+            self.answer(card, number)
+            self.go_on("Finish" if card is lesson.cards[-1] else "Next card")
+        expect(self.card.locator(".lesson-summary li")).to_have_count(len(lesson.summary))
+        self.look()
+        self.go_on("Challenge")
+        self.solve(name)
+        self.go_on("The code")
+        expect(self.card.locator(".lesson-source")).to_contain_text(f"{lesson.code.name}(")
+        self.look()
+        self.go_on("Test yourself")
+        expect(self.card.locator(".lesson-sheet li")).to_have_count(len(lesson.sheet))
+        self.look()
+
+    def answer(self, card, number):
+        expect(self.card.locator("h1")).to_have_text(with_any_names(card.sentence))
+        is_open = bool(card.choices or (card.action and not card.moves))
+        if is_open:
+            expect(self.card.locator(".lesson-advance:enabled")).to_be_visible()
+            expect(self.card.locator(".lesson-result")).to_have_count(0)
+            self.look()
+        if card.choices:
+            self._predict(card, (card.answer + (1 + number if self.by_keyboard else -1)) % len(card.choices))
+        elif is_open:
+            self.go_on("Do it")
+        expect(self.card.locator(".lesson-why")).to_be_visible()
+        expect(self.card.locator(".lesson-why")).to_contain_text(with_any_names(card.result), timeout=1000)
+        expect(self.card.locator("h1")).to_have_text(with_any_names(card.sentence))
+        self.look()
+        for place, step in enumerate(card.steps):
+            self.go_on("Next step" if place else "Step by step")
+            expect(self.card.locator(".lesson-step")).to_have_text(with_any_names(step))
+            expect(self.page.locator(".phases [aria-current]")).to_contain_text(step.split("*")[1].rstrip("."))
+            self.look()
+
+    def _predict(self, card, choice):
+        if self.by_keyboard:
+            self.page.keyboard.press(LETTERS[choice].lower())
+        else:
+            self.card.locator(".lesson-choice").nth(choice).click()
+        reason = "You predicted it." if choice == card.answer else card.reasons[choice]
+        assert reason
+        expect(self.card.locator(".lesson-verdict")).to_contain_text(with_any_names(reason))
+
+    def solve(self, name):
+        moves, objection = WRONG_SOLUTIONS[name]
+        expect(self.button("Check")).to_be_enabled()
+        self.look()
+        self._try(moves)
+        expect(self.card.locator(".lesson-verdict.wrong")).to_contain_text(objection)
+        self.activate(self.button("Hint"))
+        self.look()
+        self.activate(self.button("Start over"))
+        expect(self.card.locator(".lesson-verdict")).to_have_count(0)
+        expect(self.button("Check")).to_be_enabled()
+        self.activate(self.button("Show a solution"))
+        self._try(self.card.locator(".lesson-solution code").all_text_contents())
+        expect(self.card.locator(".lesson-verdict")).to_be_visible()
+        expect(self.card.locator(".lesson-verdict")).to_have_text("Solved.", timeout=1000)
+        self.look()
+
+    def _try(self, moves):
+        field = self.card.locator("input")
+        for move in moves:
+            if not field.count():
+                self.activate(self._sandbox_button(*move.split()))
+                continue
+            self._tab_to(field) if self.by_keyboard else field.click()
+            self.page.keyboard.type(move)
+            self.page.keyboard.press("Enter") if self.by_keyboard else self.button("Send").click()
+            expect(field).to_have_value("")
+            expect(self.button("Check")).to_be_enabled()
+        self.activate(self.button("Check"))
+
+    def _sandbox_button(self, kind, who, to=""):
+        sandbox = self.page.locator(".sandbox")
+        if kind == "deliver":
+            return sandbox.locator(".transit button", has_text=f"{who} → {to}")
+        return sandbox.locator(f'.row:has(> b:text-is("{who}")) button', has_text=f"→ {to}" if to else "●")
+
+    def look(self):
+        """Note what is wrong with the screen. With a folder for pictures, photograph it in each size and language."""
+        self._screens += 1
+        label = f"{self._name}-{self._screens:02}"
+        expect(self.card.locator("[aria-busy=true]")).to_have_count(0)
+        found = OF_A_CLASS.findall(self.page.inner_text("body"))
+        if self.looks:
+            found += self._unreadable() + accessibility_problems(self.page)
+        if self.looks and os.environ.get(PICTURES):
+            for size, language in ((PROJECTOR, "en"), (PROJECTOR, "pt"), (LAPTOP, "en"), (PROJECTOR, "")):
+                self.page.set_viewport_size({"width": size[0], "height": size[1]})
+                self.page.locator(".choices button", has_text=language.upper() or "EN").dispatch_event("click")
+                if language:
+                    self.window.picture(f"{label}.{size[0]}.{language}")
+                    found += [f"{size[0]} {language}: {text}" for text in self._unreadable()]
+            Path(os.environ[PICTURES], f"{label}.txt").write_text("".join(f"{one}\n" for one in found), "utf-8")
+        self.problems += [(label, one) for one in found]
+
+    def _unreadable(self):
+        return unreadable_texts(self.page, ".chat *, .transit, .lesson-source, .lesson-alone.sheet .lesson-text")
