@@ -46,7 +46,12 @@ def test_replaced_first_machine_returns_without_harm(lab):
     old = lab.first.open("up", "--plain", "--user", "prof")
     old.shows(f"{lab.second.address} has replaced this machine")
     lab.student.comes_to("status", "--host", lab.first.address)
+    old.shows("You are in geral")
     lab.write(lab.chat(lab.first, "davi"), lab.teacher, old)
+    lab.write(old, lab.teacher)
+    old.type("/class close", "Only the teacher")
+    old.type("/invite", "has replaced this machine: type /invite there")
+    assert "lab-02" in lab.first.does("members")
 
     for window in [window for machine in lab.machines for window in machine.running]:
         window.end()
@@ -118,6 +123,37 @@ def test_join_code_alone_moves_no_server_and_gives_no_right(lab):
     lab.teacher.type("/status", "lab-03: role")
     lab.teacher.type("/quit", "Terminal chats go on")
     assert not any("follows it" in machine.running[0].text for machine in lab.servers.values())
+
+
+def test_machine_replaced_without_the_teachers_code_steps_down_and_can_take_the_lab_back(lab):
+    def move_servers(first):
+        for name, machine in lab.servers.items():
+            machine.running[0].end()
+            machine.open("server", "--host", first.address, "--name", name)
+
+    lab.write(lab.teacher)
+    lab.first.power_off()
+    lab.write(lab.chat(lab.second))
+    lab.start_teacher("--take-over", lab.second.address, *lab.joining[2:], on=lab.student).shows("no server follows")
+    wait_until(lambda: lab.student.ask(f"{lab.student.address}:5560", "list"), "the new reference", SECONDS)
+    move_servers(lab.student)
+    lab.teacher.shows("You are in geral")
+
+    lab.first.hosts.plug("h1")
+    old = lab.first.open("up", "--plain", "--user", "prof")
+    host = old.shows(r"has replaced this machine.*--take-over ([\d.]+\d)")[1]
+    old.shows("You are in geral")
+    old.type("/class close", "Only the teacher")
+    lab.write(old, lab.teacher)
+
+    old.end()
+    replaced = lab.teacher
+    lab.start_teacher("--take-over", host).shows("no server follows")
+    wait_until(lambda: lab.first.ask(f"{lab.first.address}:5560", "list"), "the old reference", SECONDS)
+    move_servers(lab.first)
+    replaced.shows(f"{lab.first.address} has replaced this machine")
+    lab.write(replaced, lab.teacher)
+    lab.check_history(lab.third, lab.first.address)
 
 
 @pytest.mark.parametrize("flags", [(), ("--listen", "10.77.0.1", "--processes")], ids=["double click", "one address"])

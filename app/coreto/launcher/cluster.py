@@ -205,7 +205,9 @@ class Cluster:
 
     def room(self) -> Room:
         places = self.description.addresses
-        return Room(places.is_open, self._network.host, places.base_port, self._awaited())
+        return Room(
+            places.is_open, self._network.host, places.base_port, self._awaited(), self.description.successor_roles
+        )
 
     def info(self) -> dict[str, Any]:
         """Return the addresses of this cluster, and the id of each role that is a process."""
@@ -223,6 +225,7 @@ class Cluster:
             ],
             "data": str(self.folder.path),
             **({"near": msgspec.to_builtins(endpoints(cluster))} if cluster.lab else {}),
+            **({"successor": cluster.successor_roles} if cluster.successor else {}),
             **({"page": self._page.address} if self._page and self._page.address else {}),
             **({"processes": self._supervisor.runner.process_ids() | nats} if cluster.processes else {}),
         }

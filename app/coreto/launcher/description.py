@@ -90,6 +90,11 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
         return self.lab.successor if self.lab else ""
 
     @property
+    def successor_roles(self) -> dict[str, str]:
+        """The addresses of the successor's roles (see `ServerList.roles`); empty without a successor."""
+        return self.lab.order.roles if self.lab and self.lab.successor else {}
+
+    @property
     def is_translated(self) -> bool:
         """Whether the proxy's default port carries publications in another dialect."""
         return (self.settings.dialect or PLAIN).publications != PLAIN.publications

@@ -14,7 +14,7 @@
     history          lines typed at the prompt
     people/          the latest user of the prompt, and the users that each user ignores
     cluster.key      the cluster key; created when the cluster is first opened to other machines
-    teacher.key      the key with which another machine can replace this one (see `first_machine`)
+    teacher.key      the key with which another machine can replace this one (see `core.take_over`)
     lab.json         how this machine served a lab the last time (see `lab_state`)
 
 Genesis, the creation of the first servers, happens only if the data folders of all servers are empty (replication.md

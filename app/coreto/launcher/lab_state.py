@@ -7,13 +7,13 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.net.role_commands import FirstMachine
+from coreto.core.take_over import FirstMachine
 from coreto.store.files import write_whole
 from coreto.texts import ExplainedError, _
 from coreto.texts.user_text import UnreadableError, read_file
 
 LAB_FILE = "lab.json"
-FORMAT = 1
+FORMAT = 2
 BYTES_MAX = 16_384
 
 
@@ -28,8 +28,8 @@ class LabState(msgspec.Struct, frozen=True):
     has_joined: bool = False
     """Whether this folder was made by `--take-over`, so that the cluster's first servers never were in it."""
     is_teachers: bool = True
-    """False after `--take-over` without the teacher's code. Then this folder's servers recognise no teacher, and its
-    broker serves only once somebody has pointed the coordinator at it, which the join code has always allowed."""
+    """Whether this folder's servers recognise its user as the teacher. False after `--take-over` without the teacher's
+    code, because any student with the join code can run that."""
     format: int = FORMAT
 
 
@@ -54,4 +54,6 @@ def read_lab_state(folder: Path, cluster: str) -> LabState | None:
 
 def write_lab_state(folder: Path, state: LabState) -> None:
     with suppress(OSError):  # the servers report a full disk; the next start then needs its flags
-        write_whole(folder / LAB_FILE, msgspec.json.format(msgspec.json.encode(state)))
+        write_whole(
+            folder / LAB_FILE, msgspec.json.format(msgspec.json.encode(msgspec.structs.replace(state, format=FORMAT)))
+        )

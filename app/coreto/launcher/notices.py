@@ -96,7 +96,8 @@ def awaiting(names: Sequence[str]) -> str:
 def replaced_by(host: str) -> str:
     return _(
         "{host} has replaced this machine: it runs the broker, the proxy and the reference, and has the teacher's "
-        "window. Only the servers go on here. To take the lab back, start Coreto with --take-over {host}.",
+        "window. Here the servers go on, and you can chat like a student. To take the lab back, quit, and start Coreto "
+        "with --take-over {host}.",
         host=host,
     )
 

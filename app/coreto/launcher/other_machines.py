@@ -3,6 +3,7 @@ servers of a lab."""
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -44,8 +45,6 @@ class OtherMachines:
         self._opening: Opening | None = None
         self._described: tuple[ports.Addresses, float] | None = None
         """The addresses and the client rate that `lab.json` has."""
-        self._seeds: list[str] = []
-        """Where the calls begin; empty while nobody calls."""
         self._successor = ""
         self._journal: JoinedServers | None = None
         self._journal_place: tuple[str, ClusterKey | None] | None = None
@@ -71,11 +70,6 @@ class OtherMachines:
             self._leave_lab()
         if self._opening is None:
             return
-        seeds = [*endpoints(cluster).servers.values(), *cluster.seeds]
-        if seeds != self._seeds:
-            self._seeds = seeds
-            self._opening.stop_calling()
-            self._opening.start_calling(self._supervisor.server_names, seeds)
         for name in self._supervisor.joined:
             self._greet(name)
         if cluster.successor != self._successor:
@@ -85,9 +79,11 @@ class OtherMachines:
 
     def look(self, cluster: ClusterDescription) -> ClusterDescription:
         """Return the description that fits what the calls have found out: another machine may have taken over."""
-        if self._opening is not None and self._opening.accept_successor():
-            return replace(cluster, lab=_part_of(self._opening))
-        return cluster
+        if self._opening is None or cluster.lab is None:
+            return cluster
+        own, seeds = list(endpoints(cluster).servers.values()), [cluster.lab.order.roles["broker"], *cluster.seeds]
+        self._opening.look(own, seeds, self._supervisor.server_names(), time.monotonic())
+        return replace(cluster, lab=self._opening.part)
 
     def stop(self) -> None:
         """Stop calling and listening. Call this before the roles stop."""
@@ -102,16 +98,19 @@ class OtherMachines:
     def _enter_lab(self, cluster: ClusterDescription) -> LabPart:
         assert cluster.data is not None
         if self._opening is None:
-            self._opening = Opening(self._context, cluster.data, cluster.cluster_id)
+            self._opening = Opening(self._context, cluster.data, cluster.cluster_id, self._wake)
             if warning := exposure(cluster.data):
                 self._events.say(warning)
         if self._described != (cluster.addresses, cluster.settings.client_rate):
             self._described = cluster.addresses, cluster.settings.client_rate
             self._opening.describe(*self._described)
-        return _part_of(self._opening)
+        return self._opening.part
+
+    def _wake(self) -> None:
+        self._submit(lambda: None)  # the control thread calls `look` after its jobs
 
     def _leave_lab(self) -> None:
-        opening, self._opening, self._described, self._seeds = self._opening, None, None, []
+        opening, self._opening, self._described = self._opening, None, None
         if opening is not None:
             opening.close()
 
@@ -143,16 +142,10 @@ class OtherMachines:
         server = self._journal.find(name) if self._journal else None
         self._supervisor.joined_changed(name, server)
         if server is None and self._opening is not None:
-            self._opening.call_soon()
+            self._opening.hurry()
         elif server is not None and server.is_alive():
             self._greet(name)
 
     def _greet(self, name: str) -> None:
         if self._opening is not None:
-            self._supervisor.joined[name].tell(write_order(self._opening.arrangement.first))
-
-
-def _part_of(opening: Opening) -> LabPart:
-    known = opening.arrangement
-    successor = known.first.host if known.is_replaced else ""
-    return LabPart(opening.key, opening.order(), successor, known.has_joined, known.is_teachers)
+            self._supervisor.joined[name].tell(write_order(self._opening.first))

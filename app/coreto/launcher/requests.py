@@ -66,6 +66,8 @@ class Room(msgspec.Struct, frozen=True):
     base_port: int
     awaited: tuple[str, ...]
     """The voters that the cluster has been waiting for since its start."""
+    successor: dict[str, str] = {}
+    """Once another machine has replaced this one: the addresses of its roles (see `ServerList.roles`)."""
 
 
 EVENTS_TOLD_MAX = 2_000

@@ -5,36 +5,32 @@ from __future__ import annotations
 import itertools
 import secrets
 
-import msgspec
-
 from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, UnreachableError
 from coreto.client.reference_list import Listed
 from coreto.core.broker.rate_limit import CLIENT_RATE
 from coreto.core.consensus.bootstrap import Newcomer
+from coreto.core.take_over import FirstMachine, Survey, next_with_key, next_without_key
 from coreto.launcher import addresses as ports
-from coreto.launcher.first_machine import call, next_generation
+from coreto.launcher.first_machine import ask_whom_they_follow, new_tie_break, sealing_key
 from coreto.launcher.folder import DataFolder, FolderError
-from coreto.launcher.key_file import TEACHER_KEY_FILE, keep_key
+from coreto.launcher.key_file import TEACHER_KEY_FILE, keep_key, read_key
 from coreto.launcher.lab_state import LabState, read_lab_state, write_lab_state
-from coreto.net.role_commands import FirstMachine
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.store.server import Birth, opened
 from coreto.texts import ExplainedError, Sentence, _
 
-REPLACED_MAX = 16
-"""Maximum addresses of earlier first machines that are remembered."""
-
 
 def take_over(
     context: Context, folder: DataFolder, host: str, base_port: int, key: ClusterKey, teacher: ClusterKey | None
-) -> list[Listed]:
-    """Store the keys, the next generation and a new learner in a locked folder, and return the lab's live servers.
+) -> tuple[list[Listed], bool]:
+    """Store the keys, the next generation and a new learner in a locked folder. Return the lab's live servers, and
+    whether they will follow by themselves.
 
-    `host`: any machine with a server. Without `teacher`, no server will follow by itself. If this raises
-    `ExplainedError`, the folder is unchanged.
+    `host`: any machine with a server. `teacher`: the key that the user has given; without it, the folder's own is
+    tried. If this raises `ExplainedError`, the folder is unchanged.
     """
     directory = Directory()
     live = directory.ask_servers(context, [f"tcp://{host}:{base_port + port}" for port in ports.SERVER_PORTS])
@@ -52,17 +48,19 @@ def take_over(
                 folder=folder.path,
             )
         )
-    first = FirstMachine(newcomer.cluster, "", base_port, CLIENT_RATE, "", next_generation(1))
+    before = read_lab_state(folder.path, newcomer.cluster)
+    own = before.first if before else FirstMachine(newcomer.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
+    answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live})
+    voters = directory.latest.servers if directory.latest else {}
+    first, teacher = _claim(Survey(answers, voters), own, teacher, folder)
     if teacher is not None:
-        first = _succeed(call(context, live, key, teacher, None))
         keep_key(folder.path, teacher, TEACHER_KEY_FILE)
     keep_key(folder.path, key)
-    before = read_lab_state(folder.path, newcomer.cluster)
     has_joined = before.has_joined if before else not births
     write_lab_state(folder.path, LabState(first, has_joined=has_joined, is_teachers=teacher is not None))
     if not births:
         _add_learner(folder, newcomer, live, set(directory.servers), base_port)
-    return live
+    return live, teacher is not None
 
 
 def _ask_members(context: Context, live: list[Listed], key: ClusterKey) -> Newcomer:
@@ -87,11 +85,16 @@ def _ask_members(context: Context, live: list[Listed], key: ClusterKey) -> Newco
     return newcomer
 
 
-def _succeed(former: FirstMachine | None) -> FirstMachine:
-    if former is None:
+def _claim(
+    survey: Survey, own: FirstMachine, given: ClusterKey | None, folder: DataFolder
+) -> tuple[FirstMachine, ClusterKey | None]:
+    """Return the description of the next first machine, and the teacher's key if the servers accept it."""
+    teacher = given or read_key(folder.path, TEACHER_KEY_FILE)
+    if teacher and (first := next_with_key(survey, sealing_key(teacher), own, new_tie_break())):
+        return first, teacher
+    if given is not None:
         raise ExplainedError(_("No server accepts the code in --teacher: use the one that /invite teacher showed."))
-    replaced = (*former.replaced, former.host)[-REPLACED_MAX:]
-    return msgspec.structs.replace(former, generation=next_generation(former.generation[0]), replaced=replaced)
+    return next_without_key(survey, own, new_tie_break()), None  # the lab may have had another key since ours
 
 
 def _add_learner(folder: DataFolder, cluster: Newcomer, live: list[Listed], names: set[str], base_port: int) -> None:

@@ -7,10 +7,14 @@ from __future__ import annotations
 
 import msgspec
 
+from coreto.core.take_over import FirstMachine
 from coreto.faults.fault import Request
 from coreto.faults.links import AnyLinkFault
 from coreto.faults.roles import AnyRoleFault
 from coreto.wire.codec import typed_decoder
+
+WHOM_DO_YOU_FOLLOW = b"?"
+"""Any program with the cluster's key may send this to a server's port for peers (take-over.md)."""
 
 
 class PutFaults(Request, frozen=True, tag="put_faults"):
@@ -38,23 +42,6 @@ class Moved(Request, frozen=True, tag="moved"):
     host: str
 
 
-class FirstMachine(Request, frozen=True, tag="first_machine"):
-    """The machine that runs a lab's broker, proxy, reference and journal, and the rules that it sets."""
-
-    cluster: str
-    host: str
-    base_port: int
-    client_rate: float
-    teacher: str
-    """The public half of the teacher's key."""
-    generation: tuple[int, str]
-    """How often the first machine has been replaced, and a random text that breaks a tie. The highest one counts."""
-    replaced: tuple[str, ...] = ()
-    """The addresses of earlier first machines."""
-    seal: str = ""
-    """An HMAC of the other fields with the teacher's key, so that no server can invent a replacement."""
-
-
 class Follow(Request, frozen=True, tag="follow"):
     """Tell clients these `roles` (see `ServerList`), and limit them to `client_rate`. Unless `host` is empty, connect
     to broker, proxy and reference there."""
@@ -62,6 +49,8 @@ class Follow(Request, frozen=True, tag="follow"):
     host: str
     roles: dict[str, str]
     client_rate: float
+    first: FirstMachine | None = None
+    """The answer to `WHOM_DO_YOU_FOLLOW`."""
 
 
 class RecordMessages(Request, frozen=True, tag="record_messages"):
@@ -103,7 +92,7 @@ AnyOrder = (
 )
 
 
-def write_order(order: Request) -> bytes:
+def write_order(order: Request | FirstMachine) -> bytes:
     """Return a command as one line, without the trailing newline."""
     return msgspec.json.encode(order)
 

@@ -18,7 +18,7 @@ user can read (`OwnerSecret`). Servers derive the routing ids of their connectio
 peers on any other connection.
 
 A lab has a second key pair, the *teacher's key*. Joined servers know only its public half. A connection that proves it
-may tell them where the lab's first machine is now (see `launcher.first_machine`).
+may tell them where the lab's first machine is now (see `core.take_over`).
 
 With `--no-key`, the user declares a network private, such as that of a compose project (`trust_network`). The role then
 needs neither key nor secret, and the tap can read its traffic.

@@ -17,7 +17,7 @@ from coreto.core.server.node import Node, Stored
 from coreto.faults.roles import RoleFault
 from coreto.journal.events import ClockSet, ClusterRefused, Halted
 from coreto.journal.recorder import Recorder
-from coreto.net.role_commands import AnyOrder, Follow, HoldClockRounds, Moved, RecordMessages
+from coreto.net.role_commands import AnyOrder, Follow, HoldClockRounds, Moved, RecordMessages, write_order
 from coreto.net.sockets import Socket
 from coreto.roles.role import HaltError, Role, Shared
 from coreto.roles.server_phases import Founding, Joining, Repairing, Serving, WithoutCluster
@@ -96,7 +96,7 @@ class ServerRole(Role):
         self._store = ServerStore(self._folder)
         self._lines = ServerSockets(self, self._context, self._addresses, self._shared.settings)
         self._lines.on_unproven = self._report_unproven
-        self._lines.on_teacher = self.on_teacher
+        self._lines.on_teacher, self._lines.whom_it_follows = self.on_teacher, self._whom_it_follows
         self.address = self._lines.address
         try:
             self._phase = self._first_phase(self._store, self._lines)
@@ -166,6 +166,9 @@ class ServerRole(Role):
 
     def drift(self, ppm: float) -> None:
         self.clock.drift(time.monotonic(), ppm)
+
+    def _whom_it_follows(self) -> bytes:
+        return write_order(self._followed.first) if self._followed and self._followed.first else b""
 
     def _follow(self, order: Follow) -> None:
         self._followed = order

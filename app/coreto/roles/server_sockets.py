@@ -15,6 +15,7 @@ from coreto.net.links import Link
 from coreto.net.own_address import host_of, with_host
 from coreto.net.port_pair import NO_PEER_PORT, bind_entrances
 from coreto.net.request_frames import DELIMITER, UnframedError, split
+from coreto.net.role_commands import WHOM_DO_YOU_FOLLOW
 from coreto.net.security import BROKER, PEER_PORT_STEP, TEACHER_ID, ClusterKey, OwnerSecret, has_proof, inner_address
 from coreto.net.sockets import ANSWERS_QUEUE, AddressError, Context, Socket, bind_soon, connected_socket, inner_socket
 from coreto.net.worker import Worker
@@ -113,6 +114,8 @@ class ServerSockets:
         self._usual = {self._router, self._door, self._broker and self._broker.socket}
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
         """Returns the reply to a message from a connection with the teacher's key."""
+        self.whom_it_follows: Callable[[], bytes] = bytes
+        """Returns the reply to `WHOM_DO_YOU_FOLLOW`."""
         self._teacher = b""
         """The routing id of the latest such connection."""
         if self._key is not None:
@@ -132,6 +135,9 @@ class ServerSockets:
                 self._worker.send(self._router, (frames[0], self.on_teacher(frames[-1])))
                 continue
             message = read_peer(frames[1]) if len(frames) == 2 else None
+            if message is None and self._key is not None and frames[1:] == [WHOM_DO_YOU_FOLLOW]:
+                self._worker.send(self._router, (frames[0], self.whom_it_follows()))
+                continue
             if message is not None and not self._is_proven(frames[0]):
                 self.on_unproven(message.sender, not has_proof(frames[0]))
                 message = None

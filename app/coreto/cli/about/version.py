@@ -38,7 +38,7 @@ def formats() -> dict[str, int]:
         "lesson": 3,
         "progress.json": 1,
         "system.record": 3,
-        "lab.json": 1,
+        "lab.json": 2,
     }
 
 

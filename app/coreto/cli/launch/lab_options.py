@@ -13,7 +13,7 @@ from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.launcher.description import EVERYWHERE
 from coreto.launcher.folder import DataFolder
-from coreto.launcher.key_file import KEY_FILE, TEACHER_KEY_FILE, read_key
+from coreto.launcher.key_file import KEY_FILE, read_key
 from coreto.launcher.lab_state import read_lab_state
 from coreto.launcher.taking_over import take_over
 from coreto.net.own_address import LOOPBACK, has_address, room_host
@@ -64,7 +64,6 @@ def _recall(options: UpOptions, folder: DataFolder) -> UpOptions:
 def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, ...]:
     """Prepare the folder, and return the addresses of the lab's live servers."""
     key = options.lab_key or read_key(folder.path)
-    teacher = options.teacher or read_key(folder.path, TEACHER_KEY_FILE)
     if key is None:
         message = _(
             "--take-over needs the codes that /invite teacher showed: add --join CODE --teacher CODE. The join code "
@@ -73,11 +72,11 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
         raise CommandError(message, USAGE)
     context = make_context()
     try:
-        live = take_over(context, folder, host, options.base_port, key, teacher)
+        live, do_follow = take_over(context, folder, host, options.base_port, key, options.teacher)
     finally:
         end_context(context)
     names = ", ".join(server.name for server in live)
-    if teacher is not None:
+    if do_follow:
         say(_("This is the first machine of the lab now. These servers are told to follow it: {names}.", names=names))
     else:
         say(

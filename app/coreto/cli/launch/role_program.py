@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Callable
 from datetime import datetime
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -16,13 +17,14 @@ from coreto.cli.launch.role_options import journal_there, secret_file
 from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, INTERNAL
 from coreto.cli.viewing.journal_output import journal_to
+from coreto.core.take_over import FirstMachine, Follower
 from coreto.journal.events import AddressChanged, Event, FilesScarce, VoterMissing
 from coreto.journal.file import fan_out
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.launcher.child import ChildEnded, ChildMarked, ChildReady, Steering
 from coreto.launcher.collector import tune_collector
-from coreto.launcher.first_machine import Following
+from coreto.launcher.following import Following
 from coreto.launcher.host_monitor import HostMonitor
 from coreto.launcher.key_file import own_secret
 from coreto.launcher.notices import notice
@@ -42,7 +44,7 @@ from coreto.net.own_address import (
     own_host,
     with_host,
 )
-from coreto.net.role_commands import FirstMachine, Moved, read_order, write_order
+from coreto.net.role_commands import Moved, read_order, write_order
 from coreto.net.security import PEER_PORT_STEP, Gatekeeper
 from coreto.net.sockets import AddressError, end_context, make_context, mark_restarted, was_bound
 from coreto.net.worker import STOP, KilledError, Worker
@@ -56,19 +58,20 @@ SLICE_SECONDS = 1.0
 Described = Callable[[Worker], str]
 
 
-def run_role(config: RoleConfig, options: RoleOptions, describe: Described, following: Following | None = None) -> int:
+def run_role(config: RoleConfig, options: RoleOptions, describe: Described, follower: Follower | None = None) -> int:
     """Run a role until it is stopped, and return the exit status.
 
     `describe` returns a notice with the role's address. A server that joined a running `coreto up` reports to it, and
-    `following` knows where that machine is.
+    `follower` knows where that machine is.
     """
     config = replace(config, detailed=options.detailed or options.journal is not None)
     if options.steered:
         return run_steered(config, options, Steering())
     folder = config.folder if isinstance(config, ServerConfig | ReferenceConfig) else None
     monitor = HostMonitor(options.command, folder, *_address_to_watch(config, options))
-    if following is None:
+    if follower is None or folder is None:
         return _run(_OnScreen(config, describe, monitor), options)
+    following = partial(Following, folder, follower, options.client_rate)
     return _run(_Joined(config, describe, monitor, journal_there(options, None), following), options)
 
 
@@ -234,13 +237,19 @@ class _Joined(_OnScreen):
     server."""
 
     def __init__(
-        self, config: RoleConfig, describe: Described, monitor: HostMonitor, journal: str, following: Following
+        self,
+        config: RoleConfig,
+        describe: Described,
+        monitor: HostMonitor,
+        journal: str,
+        following: Callable[[Callable[[], None]], Following],
     ) -> None:
+        """`following` makes the server's `Following` from its `on_change`."""
         super().__init__(config, describe, monitor)
         self._name = config.name
         self._journal = journal
-        self._following = following
-        self._host = following.host
+        self._following = following(self._follow)
+        self._host = self._following.host
         """The first machine that this server reports to."""
         self._was_ended = False
         """Whether a command has stopped the server since its latest start."""
@@ -251,7 +260,6 @@ class _Joined(_OnScreen):
         self._reporting = Reporting(self._context, self._name, self._journal, self._key, owner, self._obey)
         self._reporting.on_contact = self._say_contact
         self._reporting.on_alone = self._go_on_alone
-        self._following.on_change = self._follow
         return fan_out(self._say_notice, self._reporting.record)
 
     def _say_notice(self, event: Event) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import socket
+import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from functools import partial
@@ -32,14 +33,15 @@ from coreto.cli.launch.role_options import (
     unreachable,
 )
 from coreto.cli.launch.role_program import run_role, run_steered
-from coreto.cli.operate.find_cluster import first_machine_host
+from coreto.cli.operate.find_cluster import first_machine_host, runs_broker
 from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.client.directory import Directory
 from coreto.core.settings import Settings
+from coreto.core.take_over import Follower
 from coreto.launcher import addresses as ports
 from coreto.launcher.child import Steering
-from coreto.launcher.first_machine import Following, roles_at
+from coreto.launcher.first_machine import roles_at
 from coreto.launcher.folder import FolderLock
 from coreto.launcher.key_file import keep_key, own_secret
 from coreto.launcher.lab_state import read_lab_state
@@ -206,7 +208,7 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
         )
     if birth is not None:
         upgrade(folder, say)
-    options, following = _find_first_machine(options, folder, birth if key else None)
+    options, follower = _find_first_machine(options, folder, birth if key else None)
     places = _server_addresses(options, birth.rank if birth else 0, key, claims)
     reports = not options.genesis and bool(journal_there(options, options.reference))
     config = ServerConfig(
@@ -219,19 +221,21 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
         has_launcher=options.steered or reports,
     )
     describe = partial(_server_bound, config, is_new=birth is None)
-    return run_role(config, options, describe, following if reports else None)
+    return run_role(config, options, describe, follower if reports else None)
 
 
-def _find_first_machine(options: RoleOptions, folder: Path, birth: Birth | None) -> tuple[RoleOptions, Following]:
+def _find_first_machine(options: RoleOptions, folder: Path, birth: Birth | None) -> tuple[RoleOptions, Follower]:
     """Return the options with the lab's first machine as `host`, if that names a replaced one or any other with a
     server."""
     lab = read_lab_state(folder, birth.cluster) if birth else None
-    first, host = lab.first if lab else None, options.host
-    if first and host in first.replaced:
-        host = first.host
-    elif not (options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub):
-        host = first_machine_host(options, Directory())
-    return replace(options, host=host), Following(folder, host, first, options.client_rate)
+    first = lab.first if lab else None
+    has_addresses = options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub
+    if not has_addresses and not (first and options.host in first.replaced):
+        options = replace(options, host=first_machine_host(options, Directory()))
+    is_unusual = first is not None and options.host != first.host  # only then does the answer matter
+    has_broker = is_unusual and runs_broker(options)
+    follower = Follower(options.host, first, time.monotonic(), has_broker=has_broker)
+    return replace(options, host=follower.host), follower
 
 
 def _matches_genesis(birth: Birth, count: int) -> bool:

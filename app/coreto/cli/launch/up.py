@@ -136,6 +136,7 @@ def _serve(cluster: Cluster, options: UpOptions, script: TextIO | None, page: Li
         if options.no_repl and script is None:
             _wait_for_signal()
         chat = teacher_chat(cluster.folder, cluster.info(), cluster.context)
+        chat.directory.successor = lambda: cluster.description.successor_roles
         welcome = (
             [] if options.ready_json or cluster.description.successor else [*news, *_welcome(cluster.info(), options)]
         )

@@ -51,7 +51,8 @@ def find_cluster(options: argparse.Namespace, given: Sequence[str]) -> None:
                 _("No cluster is running on the folder {folder}: start it with `coreto up`.", folder=folder.path)
             )
         return
-    options.host, options.base_port = host_of(found["broker"]), int(found["broker"].rpartition(":")[2])
+    broker = found.get("successor", found)["broker"]
+    options.host, options.base_port = host_of(broker), int(broker.rpartition(":")[2])
     if hasattr(options, "join") and options.join is None:
         options.join = running_key(folder.path, found["broker"])
 
@@ -66,10 +67,14 @@ def follow_host(options: argparse.Namespace) -> None:
         options.host = first_machine_host(options, options.directory)
 
 
+def runs_broker(where: Where) -> bool:
+    return bool(listening([there(where, None, BROKER)]))
+
+
 def first_machine_host(where: Where, directory: Directory) -> str:
     """Return the host in `where`, or the lab's first machine if that host runs a server but no broker."""
     broker, *servers = (there(where, None, port) for port in (BROKER, *SERVER_PORTS))
-    if is_loopback(where.host) or listening([broker]):
+    if is_loopback(where.host) or runs_broker(where):
         return where.host
     if broker in (up := listening([broker, *servers], is_patient=True)):  # the network is slow
         return where.host
@@ -99,6 +104,8 @@ def teacher_chat(folder: DataFolder, info: dict[str, Any], context: Context | No
     """Connect to the cluster that runs on a folder, with the teacher's rights. `info`: its reply to `Info`."""
     servers = {server["name"]: server["address"] for server in info["servers"]}
     near = msgspec.convert(info.get("near") or info | {"servers": servers}, Endpoints)
+    directory = Directory.of_servers(near.servers)
+    directory.successor = lambda: info.get("successor", {})
     return NetworkChat(
         broker=near.broker,
         proxy=near.proxy,
@@ -106,5 +113,5 @@ def teacher_chat(folder: DataFolder, info: dict[str, Any], context: Context | No
         context=context,
         key=ControlClient(folder.control).key,
         name=own_routing_id,
-        directory=Directory.of_servers(near.servers),
+        directory=directory,
     )

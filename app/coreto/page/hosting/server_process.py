@@ -85,7 +85,8 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
     server.invitation.is_wanted = setup.is_shared
     server.start(first, setup.others, also=others)
     # The cluster may be busy for a while, and this thread must notice at once when it ends.
-    threading.Thread(target=_follow_room, args=(server, control, events.ended), name="coreto-room", daemon=True).start()
+    follow_room = partial(_follow_room, server, control, inbox.directory, events.ended)
+    threading.Thread(target=follow_room, name="coreto-room", daemon=True).start()
     while server.is_running and not events.ended.wait(CHECK_SECONDS):
         pass
     server.stop()
@@ -96,10 +97,12 @@ def serve_live(folder: Path, requests: IO[bytes], answers: IO[bytes]) -> None:
     end_context(context)
 
 
-def _follow_room(server: PageServer, control: ControlClient, ended: threading.Event) -> None:
+def _follow_room(server: PageServer, control: ControlClient, directory: Directory, ended: threading.Event) -> None:
     while not ended.is_set():
         with suppress(ClientError):
-            server.invitation.follow(control.open())
+            room = control.open()
+            directory.successor = room.successor.copy
+            server.invitation.follow(room)
         ended.wait(CHECK_SECONDS)
 
 

@@ -9,6 +9,7 @@ from coreto.launcher.addresses import BASE_PORT, joining_command
 from coreto.launcher.control_client import ControlClient
 from coreto.launcher.key_file import TEACHER_KEY_FILE, own_key
 from coreto.launcher.requests import Room, ShowPage
+from coreto.net.own_address import host_of
 from coreto.output.results import Fact, Facts
 from coreto.prompt.errors import ChatError
 from coreto.texts import _
@@ -16,12 +17,16 @@ from coreto.texts import _
 
 def invite(control: ControlClient, whom: str, host: str) -> Facts:
     """Open the cluster as far as this invitation needs. `host`: the address to show, if the teacher has chosen one."""
-    was_open = control.open().is_open
+    before = control.open()
+    if before.successor:
+        raise ChatError(
+            _("{host} has replaced this machine: type /invite there.", host=host_of(before.successor["broker"]))
+        )
     room = control.open(host, terminals=whom in ("terminal", "server"))
     if whom == "teacher":
         return _for_teacher(control, room)
     title, facts = {"screen": _for_screen, "server": _for_server}.get(whom, _for_chat)(control, room)
-    if room.is_open and not was_open:
+    if room.is_open and not before.is_open:
         facts.append(Fact("opened", _("from now on"), _("anybody on this network can connect, until Coreto ends")))
     if others := control.other_addresses(room):
         choices = " · ".join(f"/invite {whom} {other}" for other in others)

@@ -1,0 +1,273 @@
+"""Decides which computer is the *first machine* of a lab, and lets every server follow it (take-over.md).
+
+Theory of operation. In a lab, servers run on several computers. One computer, the first machine, also runs the broker,
+the proxy and the reference, and its user is the teacher. If it is lost, a person starts `coreto up --take-over` on
+another one. Two people may do that at once, calls get lost, and the lost machine may return and believe that it is
+still the first. Yet the lab must end with one first machine, and so with one teacher.
+
+There is no election. Each take-over has a *generation*: the newest number that the servers know plus one, and a random
+text that breaks a tie. The highest generation wins. Servers store the description of the machine that they follow
+(`FirstMachine`), and show it to anybody in the lab who asks. So machines learn of each other only through servers.
+
+Three parts decide:
+
+- `next_with_key` and `next_without_key` make the description with which a take-over begins (T1).
+- `Claimant` runs in every `coreto up` of a lab. In rounds, it *asks* all servers whom they follow. It steps down if it
+  believes in a higher generation (T4, T5), and it *calls* the servers that must change (T6).
+- `Follower` runs in every server that was started with `coreto server`. It follows a caller that is not outdated (T2),
+  and the machine at which its operator has started it (T3).
+
+There are two secrets. Everybody who runs a server has the *join code*, which is enough to ask. Only the teacher has the
+*teacher's key*. A call must prove that key, and the key *seals* descriptions. So a student with the join code can
+neither move a server nor invent a successor. A take-over without the teacher's key makes a new key. No server accepts
+its calls, so people must restart the servers by hand, and the former first machine steps down when a majority of the
+voters has moved.
+
+For a while two machines may both be first. That loses no message, because two brokers may serve one cluster
+(replication.md §7). Nothing here has a socket or a clock: drivers pass in what has arrived, and perform the effects in
+order.
+"""
+
+from __future__ import annotations
+
+import hmac
+from collections.abc import Collection, Mapping
+from math import inf
+
+import msgspec
+from msgspec.structs import replace
+
+PAUSE_STEP, PAUSE_MAX = 1.0, 10.0
+"""The pause between two rounds grows by `PAUSE_STEP` seconds while nothing changes, up to `PAUSE_MAX` seconds."""
+GREETING_SECONDS = 10.0
+"""Maximum wait of a server for the greeting of the machine at which its operator has started it."""
+REPLACED_MAX = 16
+"""Maximum addresses of earlier first machines that a description holds."""
+
+
+class FirstMachine(msgspec.Struct, frozen=True, tag_field="command", tag="first_machine"):
+    """The description of a first machine."""
+
+    cluster: str
+    """The id of the cluster. Descriptions from other clusters are ignored."""
+    host: str
+    base_port: int
+    client_rate: float
+    """The requests per second that servers allow each client."""
+    teacher: str
+    """The public half of the teacher's key."""
+    generation: tuple[int, str]
+    """A number that each take-over raises, and a random text. Tuples compare by the number first. A machine keeps its
+    generation when its address changes; otherwise a replaced machine could win by moving."""
+    replaced: tuple[str, ...] = ()
+    """The addresses of earlier first machines."""
+    seal: str = ""
+    """An HMAC of the other fields, made with the secret half of the teacher's key."""
+    revision: int = 0
+    """Counts the changes of address or settings, so that a late message cannot bring an old address back."""
+
+
+def _version(first: FirstMachine) -> tuple[tuple[int, str], int]:
+    return first.generation, first.revision
+
+
+def is_newer(one: FirstMachine, other: FirstMachine) -> bool:
+    """Whether `one` has the higher generation, or is a later description of the same machine."""
+    return _version(one) > _version(other)
+
+
+class TeacherKey(msgspec.Struct, frozen=True):
+    """Both halves of the teacher's key."""
+
+    public: str
+    secret: bytes
+
+    def __repr__(self) -> str:
+        return f"TeacherKey({self.public!r})"
+
+    def sealed(self, first: FirstMachine) -> FirstMachine:
+        fields = msgspec.to_builtins(replace(first, seal=""))
+        if not first.revision:
+            del fields["revision"]  # files of format 1 lack this field, and their seals must stay valid
+        return replace(first, seal=hmac.new(self.secret, msgspec.json.encode(fields), "sha256").hexdigest())
+
+    def has_sealed(self, first: FirstMachine) -> bool:
+        return hmac.compare_digest(first.seal.encode(), self.sealed(first).seal.encode())
+
+
+class Survey(msgspec.Struct, frozen=True):
+    """The result of asking every reachable server which machine it follows."""
+
+    answers: Mapping[str, FirstMachine]
+    """The description that each server has stored, by the server's name."""
+    voters: Collection[str]
+    """The names of all voters, reachable or not; empty if they are unknown."""
+
+    def credible(self, key: TeacherKey) -> list[FirstMachine]:
+        """Return the answers that no single server can have invented, the newest first (T4): those that this key has
+        sealed, and one that a majority of the voters gives."""
+        of_voters = [first for name, first in self.answers.items() if name in self.voters]
+        found = [
+            first
+            for first in self.answers.values()
+            if key.has_sealed(first) or 2 * of_voters.count(first) > len(self.voters)
+        ]
+        return sorted(found, key=_version, reverse=True)
+
+
+# Effects.
+
+
+class Store(msgspec.Struct, frozen=True):
+    """Write this to the data folder, before any later effect. The next start begins with it."""
+
+    first: FirstMachine
+    is_replaced: bool = False
+
+
+class Call(msgspec.Struct, frozen=True):
+    """Prove the teacher's key to this server, and send it the description. If the call is lost, a later round repeats
+    it."""
+
+    server: str
+    first: FirstMachine
+
+
+class StepDown(msgspec.Struct, frozen=True):
+    """Stop broker, proxy and reference, give up the teacher's rights, and send servers and user to `successor`."""
+
+    successor: FirstMachine
+
+
+class Reconnect(msgspec.Struct, frozen=True):
+    """Connect the server to the broker, the proxy and the reference at this address."""
+
+    host: str
+
+
+# The start of a take-over.
+
+
+def next_with_key(survey: Survey, key: TeacherKey, own: FirstMachine, tie_break: str) -> FirstMachine | None:
+    """Return the description with which a machine takes over, or None if `key` is not this lab's teacher's key (T1).
+
+    `own`: what this machine has stored. The survey may have missed its generation, for example that of its own last
+    take-over. `Claimant.on_address` later fills in the address, and seals the description.
+    """
+    # A student can make a learner follow any key, by starting it there.
+    if not any(key.has_sealed(first) for name, first in survey.answers.items() if name in survey.voters):
+        return None
+    former = survey.credible(key)[0]
+    if not key.has_sealed(former):  # most voters have moved to another key
+        return None
+    highest = max(own.generation[0], former.generation[0])
+    replaced = (*former.replaced, former.host)[-REPLACED_MAX:]
+    return replace(former, generation=(highest + 1, tie_break), replaced=replaced)
+
+
+def next_without_key(survey: Survey, own: FirstMachine, tie_break: str) -> FirstMachine:
+    """The same for a take-over with the join code alone. It can check no seal, so it outbids every answer."""
+    highest = max(first.generation[0] for first in (own, *survey.answers.values()))
+    return replace(own, generation=(highest + 1, tie_break), replaced=())
+
+
+class Claimant:
+    """A machine that is the first one, or was. At `deadline`, its driver surveys the servers and calls `on_survey`."""
+
+    def __init__(self, stored: Store, key: TeacherKey) -> None:
+        self.first = stored.first
+        """The newest first machine that we believe in: this one, unless `is_replaced`."""
+        self.is_replaced = stored.is_replaced
+        """Once true, only a new take-over makes this machine the first one again (T5)."""
+        self._key = key
+        self._pause = 0.0
+        self.deadline = 0.0
+        """When the next round is due, on the clock of `now`."""
+
+    def on_address(self, host: str, base_port: int, client_rate: float) -> list[Store]:
+        """Handle the start of this machine, or a change of its address."""
+        self.hurry()
+        if not self.is_replaced:
+            own = replace(self.first, host=host, base_port=base_port, client_rate=client_rate, teacher=self._key.public)
+            self.first = self._key.sealed(replace(own, revision=own.revision + (own != self.first)))
+        return [Store(self.first, self.is_replaced)]
+
+    def hurry(self) -> None:
+        """Begin the next round at once, for example because a server has disconnected."""
+        self._pause = self.deadline = 0.0
+
+    def on_survey(self, survey: Survey, connected: Collection[str], now: float) -> list[Store | StepDown | Call]:
+        """Handle the answers of one round. `connected`: the servers that are connected to this machine."""
+        self._pause = min(self._pause + PAUSE_STEP, PAUSE_MAX)
+        self.deadline = now + self._pause
+        answers = {name: first for name, first in survey.answers.items() if first.cluster == self.first.cluster}
+        effects = self._learn(Survey(answers, survey.voters).credible(self._key))
+        due = [name for name, theirs in answers.items() if self._needs_call(theirs, is_connected=name in connected)]
+        return [*effects, *(Call(name, self.first) for name in due)]
+
+    def _learn(self, credible: list[FirstMachine]) -> list[Store | StepDown]:
+        """Step down for a higher generation, or follow our successor to its new address (T5)."""
+        if not credible or not is_newer(credible[0], self.first):
+            return []
+        ours, newest = self.first, credible[0]
+        has_our_ports = (newest.host, newest.base_port) == (ours.host, ours.base_port)
+        if not self.is_replaced and (has_our_ports or newest.generation == ours.generation):
+            # That is this machine itself: its file was deleted, or replaced with an old copy (T7).
+            ours = replace(ours, generation=newest.generation, revision=newest.revision + 1, replaced=newest.replaced)
+            self.first = self._key.sealed(ours)
+            return [Store(self.first)]
+        self.first, self.is_replaced = newest, True
+        return [Store(newest, is_replaced=True), StepDown(newest)]
+
+    def _needs_call(self, theirs: FirstMachine, *, is_connected: bool) -> bool:
+        """Whether to call a server that follows `theirs` (T6)."""
+        if not theirs.teacher == self.first.teacher == self._key.public:
+            return False  # the server would refuse our key, or our successor has another one
+        if self.is_replaced:
+            # Servers that had followed us must not stay behind, even if the successor cannot reach them just now.
+            return is_newer(self.first, theirs)
+        return theirs != self.first or not is_connected
+
+
+class Follower:
+    """A server that joined the lab. Its driver answers every question with `first`."""
+
+    def __init__(self, host: str, first: FirstMachine | None, now: float, *, has_broker: bool) -> None:
+        """`host`: the address that the server's operator gave. `has_broker`: whether a broker listens there. `first`:
+        what the server has stored, if anything."""
+        self.first = first
+        """The machine that the server follows; None until the first greeting."""
+        self.host = first.host if first and host in first.replaced and not has_broker else host
+        """Where the server connects (T3). Yesterday's command may name a machine that has been replaced since. If that
+        machine runs a broker, it may have taken the lab back: its greeting will show."""
+        is_moved_by_hand = has_broker and first is not None and host != first.host
+        self._ignores_calls_until = now + GREETING_SECONDS if is_moved_by_hand else now
+        """Otherwise the former machine could call the server back before the chosen one has greeted it."""
+
+    def on_call(self, caller: FirstMachine, now: float) -> list[Store | Reconnect]:
+        """Handle a call, which has proved the key in `first.teacher` (T2). The caller may be the machine that we
+        follow already, and whose address the server's operator got wrong."""
+        if self.first is None or caller.cluster != self.first.cluster or now < self._ignores_calls_until:
+            return []
+        if is_newer(self.first, caller):
+            return []
+        return [*self._keep(caller), *self._connect(caller.host)]
+
+    def on_greeting(self, greeter: FirstMachine) -> list[Store | Reconnect]:
+        """Handle the description that the machine at `host` sends when the server has connected to it (T3).
+
+        A greeter with another teacher's key is accepted, because the operator has chosen that machine. This is how
+        servers move after a take-over without the key.
+        """
+        known, self._ignores_calls_until = self.first, -inf
+        if known and known.teacher == greeter.teacher and is_newer(known, greeter):
+            return [*self._connect(known.host)]  # the greeter is replaced, and its next round will show it that
+        return [*self._keep(greeter)]
+
+    def _keep(self, first: FirstMachine) -> list[Store]:
+        before, self.first = self.first, first
+        return [Store(first)] if first != before else []
+
+    def _connect(self, host: str) -> list[Reconnect]:
+        before, self.host = self.host, host
+        return [Reconnect(host)] if host != before else []

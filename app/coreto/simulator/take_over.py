@@ -1,0 +1,249 @@
+"""A lab in virtual time whose first machine is replaced again and again (take-over.md).
+
+A run has two phases. First, machines crash, return, change their address and take over, also two at once, while
+messages are late or lost. Then the network heals and every machine returns. The checks read only what the effects have
+done: disks, connections and running brokers. The replicated log is left out, because no rule of the take-over reads it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from coreto.core.take_over import (
+    Call,
+    Claimant,
+    FirstMachine,
+    Follower,
+    Reconnect,
+    StepDown,
+    Store,
+    Survey,
+    TeacherKey,
+    next_with_key,
+    next_without_key,
+)
+from coreto.simulator.virtual_time import Alarm, World
+
+FAULT_SECONDS, CALM_SECONDS = 120.0, 60.0
+"""The lengths of the two phases."""
+SURVEY_SECONDS = 2.0
+"""How long a machine waits for the answers of one round."""
+CONNECT_SECONDS = 1.0
+"""Seconds between two attempts of a server to connect to its first machine."""
+CALM_DELAY = 0.01
+
+_BLANK = FirstMachine("lab", "", 0, 0.0, "", (1, "founder"))
+
+
+class Computer:
+    """A computer that can run `coreto up`. It has a server too, which answers with the computer's description."""
+
+    def __init__(self, lab: Lab, name: str) -> None:
+        self._lab = lab
+        self.name = self.host = name
+        self.disk: Store | None = None
+        self.key = TeacherKey(f"key of {name}", name.encode())
+        self.claimant: Claimant | None = None
+        """None while the computer is off."""
+        self.is_teacher = False
+        """Whether it runs a broker that gives its user the teacher's rights."""
+        self._alarm = Alarm(lab.world, self._begin_round)
+
+    def start(self) -> None:
+        if self.claimant is None and self.disk is not None:
+            self.claimant, self.is_teacher = Claimant(self.disk, self.key), not self.disk.is_replaced
+            self.move(self.host)
+
+    def crash(self) -> None:
+        self.claimant, self.is_teacher = None, False
+
+    def move(self, host: str) -> None:
+        self.host = host
+        if self.claimant is not None:
+            self._perform(self.claimant.on_address(host, 5555, 25.0))
+
+    def take_over(self, key: TeacherKey | None) -> None:
+        """Run `coreto up --take-over`, with the teacher's key or without."""
+        self.crash()
+        self._lab.survey(partial(self._claim, key))
+
+    def _claim(self, key: TeacherKey | None, survey: Survey) -> None:
+        tie_break = f"{self._lab.chance.getrandbits(64):016x}"
+        own = self.disk.first if self.disk else _BLANK
+        first = next_with_key(survey, key, own, tie_break) if key else next_without_key(survey, own, tie_break)
+        if survey.answers and first:
+            self.crash()
+            self.disk, self.key = Store(first), key or TeacherKey(f"key {tie_break}", tie_break.encode())
+            self._lab.claims.append((first.generation, self))
+            self.start()
+
+    def _begin_round(self) -> None:
+        if self.claimant is not None:
+            self._lab.survey(partial(self._end_round, self.claimant))
+
+    def _end_round(self, claimant: Claimant, survey: Survey) -> None:
+        if claimant is self.claimant:
+            connected = [server.name for server in self._lab.servers if server.connected_to is self]
+            self._perform(claimant.on_survey(survey, connected, self._lab.world.now))
+
+    def _perform(self, effects: Sequence[Store | StepDown | Call]) -> None:
+        assert self.claimant is not None
+        for effect in effects:
+            match effect:
+                case Store():
+                    self.disk = effect
+                case StepDown():
+                    self.is_teacher = False
+                case Call(name, first):
+                    for server in self._lab.servers:
+                        if server.name == name:
+                            self._lab.send(partial(server.on_call, self.key.public, first))
+        self._alarm.set(self.claimant.deadline)
+
+
+class JoinedServer:
+    """A computer that runs `coreto server`."""
+
+    def __init__(self, lab: Lab, name: str, given: str) -> None:
+        self._lab = lab
+        self.name = name
+        self.given = given
+        """The `--host` in its operator's command."""
+        self.disk: FirstMachine | None = None
+        self.follower: Follower | None = None
+        """None while the server is off."""
+        self._host = given
+        self.connected_to: Computer | None = None
+        self._connect()
+
+    def start(self) -> None:
+        if self.follower is None:
+            has_broker = self._lab.broker_at(self.given) is not None
+            self.follower = Follower(self.given, self.disk, self._lab.world.now, has_broker=has_broker)
+            self._host = self.follower.host
+
+    def crash(self) -> None:
+        self.follower = self.connected_to = None
+
+    def restart_at(self, host: str) -> None:
+        self.crash()
+        self.given = host
+        self.start()
+
+    def on_call(self, key: str, first: FirstMachine) -> None:
+        if self.follower is not None and self.disk is not None and self.disk.teacher == key:
+            self._perform(self.follower.on_call(first, self._lab.world.now))
+
+    def _connect(self) -> None:
+        self._lab.world.after(CONNECT_SECONDS, self._connect)
+        there = self._lab.broker_at(self._host)
+        if there is None or self.follower is None:
+            self.connected_to = None
+        elif there is not self.connected_to and there.disk is not None:
+            self._lab.send(partial(self._on_greeting, there, there.disk.first))
+
+    def _on_greeting(self, there: Computer, first: FirstMachine) -> None:
+        if self.follower is not None and first.host == self._host:
+            self.connected_to = there
+            self._perform(self.follower.on_greeting(first))
+
+    def _perform(self, effects: Sequence[Store | Reconnect]) -> None:
+        for effect in effects:
+            if isinstance(effect, Reconnect):
+                self._host, self.connected_to = effect.host, None
+                continue
+            before, self.disk = self.disk, effect.first
+            if before and before.teacher == effect.first.teacher and before.generation > effect.first.generation:
+                self._lab.violations.append(f"{self.name} went back to the replaced {effect.first.host}")
+
+
+class Lab:
+    """One run. `run` returns the broken promises, as sentences."""
+
+    def __init__(self, seed: int) -> None:
+        self.world = World(seed)
+        self.chance = self.world.stream("take-over")
+        self.violations: list[str] = []
+        self.computers = [Computer(self, f"up{number}") for number in range(self.chance.randint(3, 4))]
+        founder = self.computers[0]
+        self.servers = [JoinedServer(self, f"s{number}", founder.host) for number in range(self.chance.randint(2, 4))]
+        self._voters = [founder.name, *(server.name for server in self.servers)]
+        self.claims = [(_BLANK.generation, founder)]
+        """Every take-over that has begun, with its generation."""
+        self._kept_key = founder.key
+        self._loses_key = self.chance.random() < 0.3
+        """Whether some take-overs of this run lack the teacher's key."""
+        self._loss, self._delay = 0.0, CALM_DELAY
+        founder.disk = Store(_BLANK)
+
+    def run(self) -> list[str]:
+        self._start_all()
+        self.world.run_until(5.0)
+        self._loss, self._delay = self.chance.choice([0.0, 0.2, 0.5]), self.chance.choice([0.1, 1.0, 3.0])
+        while self.world.now < FAULT_SECONDS:
+            self._inject_fault()
+            self.world.run_until(self.world.now + self.chance.expovariate(1 / 5))
+        self.world.run_until(self.world.now + SURVEY_SECONDS)
+        self._loss, self._delay = 0.0, CALM_DELAY
+        self._start_all()
+        self.world.run_until(self.world.now + CALM_SECONDS)
+        winner = max(self.claims, key=lambda claim: claim[0])[1]
+        for server in self.servers:
+            if server.disk and server.disk.teacher != winner.key.public:  # only after a take-over without the key
+                server.restart_at(winner.host)
+        self.world.run_until(self.world.now + CALM_SECONDS if self._loses_key else self.world.now)
+        return self.violations + self._judge(winner)
+
+    def broker_at(self, host: str) -> Computer | None:
+        return next((one for one in self.computers if one.is_teacher and one.host == host), None)
+
+    def send(self, deliver: Callable[[], None]) -> None:
+        if self.chance.random() >= self._loss:
+            self.world.after(self.chance.uniform(0, self._delay), deliver)
+
+    def survey(self, on_end: Callable[[Survey], None]) -> None:
+        """Ask every server whom it follows. Questions and answers may be lost, or come too late."""
+        answers: dict[str, FirstMachine] = {}
+
+        def answer(asked: Computer | JoinedServer) -> None:
+            machine = asked.claimant if isinstance(asked, Computer) else asked.follower
+            if machine is not None and machine.first is not None:
+                self.send(partial(answers.__setitem__, asked.name, machine.first))
+
+        for asked in self._everybody:
+            self.send(partial(answer, asked))
+        self.world.after(SURVEY_SECONDS, lambda: on_end(Survey(dict(answers), self._voters)))
+
+    @property
+    def _everybody(self) -> list[Computer | JoinedServer]:
+        return [*self.computers, *self.servers]
+
+    def _start_all(self) -> None:
+        for one in self._everybody:
+            one.start()
+
+    def _inject_fault(self) -> None:
+        chance = self.chance
+        computer, other = chance.sample(self.computers, 2)
+        match chance.choice(["crash", "return", "return", "move", "restart", "take over", "take over twice"]):
+            case "crash":
+                chance.choice(self._everybody).crash()
+            case "return":
+                chance.choice(self._everybody).start()
+            case "move":
+                computer.move(f"{computer.name} at {self.world.now:.3f}")
+            case "restart":
+                chance.choice(self.servers).restart_at(computer.host)
+            case "take over":
+                computer.take_over(None if self._loses_key else self._kept_key)
+            case _:
+                computer.take_over(self._kept_key)
+                other.take_over(self._kept_key)
+
+    def _judge(self, winner: Computer) -> list[str]:
+        teachers = [one.name for one in self.computers if one.is_teacher]
+        wrong = [] if teachers == [winner.name] else [f"the teachers are {teachers}, and {winner.name} took over last"]
+        wrong += [f"{one.name} is not connected to {winner.name}" for one in self.servers if one.connected_to != winner]
+        sent_to = {one.name: one.disk.first.host for one in self.computers if one.disk}
+        return wrong + [f"{name} sends its user to {host}" for name, host in sent_to.items() if host != winner.host]

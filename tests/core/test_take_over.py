@@ -1,0 +1,143 @@
+"""The rules by which a lab replaces its first machine (take-over.md)."""
+
+import pytest
+from msgspec.structs import replace
+
+from coreto.core.take_over import (
+    GREETING_SECONDS,
+    PAUSE_MAX,
+    Call,
+    Claimant,
+    FirstMachine,
+    Follower,
+    Reconnect,
+    StepDown,
+    Store,
+    Survey,
+    TeacherKey,
+    next_with_key,
+    next_without_key,
+)
+
+KEY, STUDENTS = TeacherKey("teacher", b"secret"), TeacherKey("student", b"other")
+OLD = KEY.sealed(FirstMachine("lab", "old", 5555, 25.0, KEY.public, (2, "m")))
+NEW = KEY.sealed(replace(OLD, host="new", generation=(3, "a"), replaced=("old",)))
+KEYLESS = STUDENTS.sealed(replace(OLD, host="keyless", generation=(9, "z"), teacher=STUDENTS.public))
+BLANK = FirstMachine("lab", "", 5555, 25.0, "", (1, ""))
+VOTERS = ("a", "b", "c")
+
+
+def survey(**answers):
+    return Survey(answers, VOTERS)
+
+
+def follower(host="old", first=OLD, *, has_broker=True):
+    return Follower(host, first, 0.0, has_broker=has_broker)
+
+
+def test_t1_take_over_outbids_the_newest_generation_and_remembers_the_replaced_machines():
+    first = next_with_key(survey(a=OLD, b=NEW, learner=KEYLESS), KEY, BLANK, "x")
+    assert (first.generation, first.replaced) == ((4, "x"), ("old", "new"))
+
+
+def test_t1_take_over_outbids_its_own_last_one_that_no_server_has_seen():
+    assert next_with_key(survey(a=OLD), KEY, NEW, "0").generation == (4, "0")
+
+
+@pytest.mark.parametrize(
+    ("answers", "key"),
+    [({"a": OLD, "learner": KEYLESS}, STUDENTS), ({"a": OLD, "b": KEYLESS, "c": KEYLESS}, KEY), ({}, KEY)],
+    ids=["known only to a learner", "left by most voters", "no answer"],
+)
+def test_t1_key_that_is_not_the_labs_is_rejected(answers, key):
+    assert next_with_key(survey(**answers), key, BLANK, "x") is None
+
+
+def test_t1_take_over_without_the_key_outbids_every_answer():
+    assert next_without_key(survey(a=OLD, learner=KEYLESS), BLANK, "x").generation == (10, "x")
+
+
+@pytest.mark.parametrize(
+    ("change", "follows"),
+    [
+        ({"revision": 1}, True),
+        ({"generation": (3, "a")}, True),
+        ({"generation": (2, "z")}, True),
+        ({"generation": (2, "a"), "revision": 7}, False),
+        ({"generation": (1, "z")}, False),
+        ({"generation": (3, "a"), "cluster": "other"}, False),
+    ],
+)
+def test_t2_server_follows_only_a_caller_that_is_not_outdated(change, follows):
+    caller = replace(OLD, host="there", **change)
+    assert follower().on_call(caller, 0.0) == ([Store(caller), Reconnect("there")] if follows else [])
+
+
+def test_t2_call_corrects_a_wrong_address_in_the_command():
+    assert follower("mistyped", has_broker=False).on_call(OLD, 0.0) == [Reconnect("old")]
+
+
+@pytest.mark.parametrize(("has_broker", "host"), [(False, "new"), (True, "old")])
+def test_t3_command_that_names_a_replaced_machine_leads_to_the_successor_unless_a_broker_is_there(has_broker, host):
+    assert follower("old", NEW, has_broker=has_broker).host == host
+
+
+def test_t3_greeting_of_a_replaced_machine_sends_the_server_to_the_successor():
+    assert follower("old", NEW).on_greeting(OLD) == [Reconnect("new")]
+
+
+def test_t3_server_that_is_moved_by_hand_is_not_called_back_before_its_greeting():
+    server = follower("keyless")
+    assert server.on_call(OLD, 1.0) == []
+    assert server.on_greeting(KEYLESS) == [Store(KEYLESS)]
+    assert follower("keyless").on_call(OLD, GREETING_SECONDS) == [Reconnect("old")], "no greeting came"
+
+
+@pytest.mark.parametrize(
+    ("answers", "successor"),
+    [
+        ({"learner": NEW}, NEW),
+        ({"a": KEYLESS, "b": KEYLESS}, KEYLESS),
+        ({"a": KEYLESS, "learner": KEYLESS, "other": KEYLESS}, None),
+        ({"a": replace(OLD, host="forged", generation=(9, ""))}, None),
+        ({"a": KEY.sealed(replace(NEW, cluster="restored"))}, None),
+    ],
+    ids=["sealed", "majority", "minority", "broken seal", "another cluster"],
+)
+def test_t4_machine_steps_down_only_for_a_seal_or_a_majority(answers, successor):
+    effects = Claimant(Store(OLD), KEY).on_survey(survey(**answers), answers, 0.0)
+    decided = [effect for effect in effects if not isinstance(effect, Call)]
+    assert decided == ([Store(successor, is_replaced=True), StepDown(successor)] if successor else [])
+
+
+def test_t5_replaced_machine_stays_replaced_and_follows_its_successors_address():
+    claimant = Claimant(Store(NEW, is_replaced=True), KEY)
+    assert claimant.on_address("elsewhere", 5555, 25.0) == [Store(NEW, is_replaced=True)]
+    moved = KEY.sealed(replace(NEW, host="moved", revision=1))
+    assert claimant.on_survey(survey(a=moved), (), 0.0) == [Store(moved, is_replaced=True), StepDown(moved)]
+
+
+def test_t6_first_machine_calls_the_servers_that_are_outdated_or_not_connected():
+    effects = Claimant(Store(NEW), KEY).on_survey(survey(a=OLD, b=NEW, c=NEW, learner=KEYLESS), ("a", "b"), 0.0)
+    assert effects == [Call("a", NEW), Call("c", NEW)]
+
+
+def test_t6_replaced_machine_sends_its_former_servers_to_the_successor():
+    assert Claimant(Store(NEW, is_replaced=True), KEY).on_survey(survey(a=OLD, b=NEW), (), 0.0) == [Call("a", NEW)]
+
+
+def test_t6_pause_between_rounds_grows_to_a_limit_until_something_changes():
+    claimant, deadlines = Claimant(Store(OLD), KEY), []
+    for _round in range(20):
+        claimant.on_survey(survey(), (), 0.0)
+        deadlines.append(claimant.deadline)
+    claimant.on_address("moved", 5555, 25.0)
+    assert (deadlines[:2], deadlines[-1], claimant.deadline) == ([1.0, 2.0], PAUSE_MAX, 0.0)
+    assert (claimant.first.generation, claimant.first.revision) == (OLD.generation, 1)
+
+
+def test_t7_machine_whose_file_was_deleted_does_not_step_down_for_itself():
+    claimant = Claimant(Store(BLANK), KEY)
+    claimant.on_address(NEW.host, NEW.base_port, NEW.client_rate)
+    claimant.on_survey(survey(a=NEW), (), 0.0)
+    assert (claimant.is_replaced, claimant.first.generation) == (False, NEW.generation)
