@@ -5,11 +5,15 @@ from contextlib import closing
 
 import pytest
 
-from coreto.launcher.folder import DataFolder, FolderError
-from coreto.store.database import StoreError
-from coreto.store.server import FILE_NAME, ServerStore, read_birth
+from coreto.launcher.folder import DataFolder, FolderError, conceive
+from coreto.launcher.folder_contents import read_contents
+from coreto.launcher.key_file import own_key
+from coreto.launcher.own_servers import prepare_servers
+from coreto.launcher.runner import StartError
+from coreto.store.server import FILE_NAME, ServerStore, opened, read_birth
 from coreto.wire.log import Config, Entry, Voter
 from tests.support.logs import after, logged
+from tests.support.running import plan
 
 
 @pytest.fixture
@@ -20,6 +24,15 @@ def folder(tmp_path):
     made.release()
 
 
+def births_in(folder):
+    return read_contents(folder).births
+
+
+def prepared(folder, servers, say=lambda sentence: None):
+    """Return the servers that a start with `--servers` runs."""
+    return list(prepare_servers(folder, plan(servers=servers), say).births)
+
+
 def content(path):
     return {str(each.relative_to(path)): each.read_bytes() for each in path.rglob("*") if each.is_file()}
 
@@ -27,7 +40,7 @@ def content(path):
 def test_new_folder_is_created_and_locked(folder):
     assert folder.take()
     assert folder.path.is_dir()
-    assert folder.births() == []
+    assert births_in(folder) == []
 
 
 def test_locked_folder_is_refused_until_it_is_released(folder):
@@ -86,7 +99,7 @@ def test_new_servers_have_unique_identities(folder):
 def test_created_servers_are_found_in_order_of_rank(folder):
     folder.take()
     births = folder.genesis(3)
-    assert DataFolder(folder.path).births() == births
+    assert births_in(DataFolder(folder.path)) == births
     assert [read_birth(folder.server(birth.name)) for birth in births] == births
 
 
@@ -104,9 +117,9 @@ def test_interrupted_creation_of_a_cluster_can_be_repeated(folder):
     folder.take()
     lost = folder.genesis(3)
     (folder.path / "servers").rename(folder.path / "servers.new")
-    assert folder.births() == []
+    assert births_in(folder) == []
     births = folder.genesis(2)
-    assert folder.births() == births
+    assert births_in(folder) == births
     assert {birth.cluster for birth in births}.isdisjoint(birth.cluster for birth in lost)
     assert sorted(entry.name for entry in folder.path.iterdir()) == ["lock", "servers"]
 
@@ -115,7 +128,7 @@ def test_server_folder_with_an_empty_database_is_not_counted_as_a_server(folder)
     folder.take()
     (folder.server("s1")).mkdir(parents=True)
     (folder.server("s1") / FILE_NAME).touch()
-    assert folder.births() == []
+    assert births_in(folder) == []
     assert len(folder.genesis(3)) == 3
 
 
@@ -124,7 +137,7 @@ def test_server_is_created_again_if_its_creation_was_interrupted(folder):
     born = folder.genesis(3)
     folder.wipe_role(folder.server("s2"))
     ServerStore(folder.server("s2")).close()
-    complete = folder.complete(folder.births(), 3)
+    complete = prepared(folder, 3)
     assert [birth.name for birth in complete] == ["s1", "s2", "s3"]
     assert complete[1].replica != born[1].replica
 
@@ -134,7 +147,7 @@ def test_first_servers_of_the_cluster_are_created_again_if_their_folders_are_los
     born = folder.genesis(5)
     shutil.rmtree(folder.server("s2"))
     shutil.rmtree(folder.server("s5"))
-    complete = folder.complete(folder.births(), 3)
+    complete = prepared(folder, 3)
     assert [(birth.name, birth.rank) for birth in complete] == [(birth.name, birth.rank) for birth in born]
     assert [birth.name for birth in complete if birth not in born] == ["s2", "s5"]
 
@@ -146,10 +159,19 @@ def test_lost_majority_is_reported_and_its_folders_are_not_created_again(folder,
     for name in lost.split():
         shutil.rmtree(folder.server(name))
     before = content(folder.path)
-    with pytest.raises(FolderError, match=lost.replace(" ", ", ")) as caught:
-        folder.complete(folder.births(), servers)
+    with pytest.raises(StartError, match=lost.replace(" ", ", ")) as caught:
+        prepared(folder, servers)
     assert "coreto recover" in str(caught.value)
     assert content(folder.path) == before
+
+
+def test_lost_majority_is_reported_although_its_servers_were_created_again(folder):
+    assert folder.take()
+    for birth in folder.genesis(3)[1:]:
+        folder.wipe_role(folder.server(birth.name))
+        folder.give_birth(birth.name, birth.rank, birth)
+    with pytest.raises(StartError, match="The data of s2, s3 is missing"):
+        prepared(folder, 3)
 
 
 def change_voters(folder, name, config):
@@ -163,7 +185,7 @@ def test_voters_on_other_machines_are_counted_when_folders_are_lost(folder):
     change_voters(folder, "s1", Config((*founders, Voter("id-lab1", "lab1"), Voter("id-lab2", "lab2"))))
     shutil.rmtree(folder.server("s2"))
     shutil.rmtree(folder.server("s3"))
-    assert [birth.name for birth in folder.complete(folder.births(), 3)] == ["s1", "s2", "s3"]
+    assert [birth.name for birth in prepared(folder, 3)] == ["s1", "s2", "s3"]
 
 
 def test_deleted_server_that_was_no_longer_a_voter_is_not_created_again(folder):
@@ -171,13 +193,13 @@ def test_deleted_server_that_was_no_longer_a_voter_is_not_created_again(folder):
     founders = folder.genesis(5)[0].genesis.voters
     change_voters(folder, "s1", Config(founders[:4]))
     shutil.rmtree(folder.server("s5"))
-    assert [birth.name for birth in folder.complete(folder.births(), 3)] == ["s1", "s2", "s3", "s4"]
+    assert [birth.name for birth in prepared(folder, 3)] == ["s1", "s2", "s3", "s4"]
 
 
 def test_more_servers_than_before_are_learners_after_the_others(folder):
     assert folder.take()
     born = folder.genesis(3)
-    complete = folder.complete(born, 5)
+    complete = prepared(folder, 5)
     assert complete[:3] == born
     assert [(birth.name, birth.rank) for birth in complete[3:]] == [("s4", 4), ("s5", 5)]
 
@@ -193,7 +215,7 @@ def test_reset_is_advised_for_one_damaged_server_of_three(folder):
     folder.genesis(3)
     damage(folder, "s2")
     said: list[str] = []
-    assert [birth.name for birth in folder.births(said.append)] == ["s1", "s3"]
+    assert [birth.name for birth in prepared(folder, 3, said.append)] == ["s1", "s3"]
     assert len(said) == 1
     assert "coreto reset s2" in said[0]
 
@@ -203,12 +225,47 @@ def test_reset_is_not_advised_if_the_other_servers_cannot_replace_the_data(folde
     assert folder.take()
     folder.genesis(servers)
     damage(folder, *(f"s{number}" for number in range(1, damaged + 1)))
-    said: list[str] = []
-    try:
-        folder.births(said.append)
-    except StoreError as error:
-        said.append(str(error))
-    assert said
-    for sentence in said:
-        assert "coreto reset" not in sentence
-        assert "coreto restore" in sentence
+    with pytest.raises(StartError, match="coreto restore") as caught:
+        prepared(folder, servers)
+    assert "coreto reset" not in str(caught.value)
+
+
+@pytest.mark.parametrize("trace", ["lab.json", "teacher.key", "cluster.key"])
+def test_wiped_folder_of_a_lab_is_refused_and_left_unchanged(folder, trace):
+    assert folder.take()
+    folder.genesis(1)
+    (folder.path / trace).write_text("of the lab")
+    folder.wipe_role(folder.server("s1"))
+    before = content(folder.path)
+    with pytest.raises(StartError, match="--take-over"):
+        prepared(folder, 1)
+    assert content(folder.path) == before
+    folder.wipe()
+    assert len(prepared(folder, 1)) == 1
+
+
+def test_join_code_that_was_made_before_the_first_start_does_not_prevent_it(folder):
+    assert folder.take()
+    own_key(folder.path)
+    assert len(prepared(folder, 3)) == 3
+
+
+def test_link_to_a_disk_that_is_not_there_founds_no_cluster(folder, tmp_path):
+    assert folder.take()
+    folder.server("s1").parent.mkdir()
+    folder.server("s1").symlink_to(tmp_path / "unplugged")
+    with pytest.raises(StartError, match="connect that disk"):
+        prepared(folder, 1)
+    assert folder.server("s1").is_symlink()
+
+
+def test_start_finishes_an_interrupted_founding_from_a_restored_server(folder, monkeypatch):
+    assert folder.take()
+    with opened(folder.path) as store:
+        store.store_birth(conceive(1)[0])
+    with monkeypatch.context() as patch:
+        patch.setattr(DataFolder, "retire_single_server", lambda self: None)
+        births = prepared(folder, 3)
+    assert (folder.path / FILE_NAME).exists()
+    assert prepared(folder, 3) == births
+    assert not (folder.path / FILE_NAME).exists()

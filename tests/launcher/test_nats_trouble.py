@@ -12,17 +12,13 @@ from coreto.faults.roles import Kill, Restart
 from coreto.journal.events import Halted, StreamTrouble
 from coreto.launcher.addresses import NATS, Addresses
 from coreto.launcher.control_client import ControlClient
-from coreto.launcher.folder import FolderError
 from coreto.launcher.nats import OWN, LogStream, NatsError, check_client, end_orphans
 from coreto.launcher.nats_server import NatsServer, find_program
-from coreto.launcher.offline.locked_folder import OfflineFolder
-from coreto.launcher.offline.move_log import move_to_disk
-from coreto.launcher.offline.recovery import recover, survivor
-from coreto.launcher.offline.reset import refuse_too_few
 from coreto.net.nats_address import read_addresses, shown
 from coreto.roles.nats_offline import NoStreamError
 from coreto.roles.nats_stream import Troubles
 from coreto.texts import ExplainedError, Sentence
+from tests.support.advice import advised, follow
 from tests.support.nats import Nats
 from tests.support.plain import NoAnswerError, PlainClient
 from tests.support.ports import accepts, free_base_port, free_port
@@ -72,12 +68,11 @@ def refusal(data, *log, servers=3):
     return str(caught.value)
 
 
-def moved_to_disk(data):
-    said = list[str]()
-    with OfflineFolder(data) as offline:
-        move_to_disk(offline, lambda share: None, said.append)
+def after_following(call, data, commands):
+    """Run the advised commands; return the history of the next start, and what the commands said."""
+    said = "".join(follow(call, command).stderr for command in commands)
     with chat(data, servers=1) as again:
-        return again.history(), " ".join(said)
+        return again.history(), said
 
 
 @pytest.fixture
@@ -113,7 +108,7 @@ def test_older_stream_stops_writes_and_the_newer_one_lets_them_go_on(nats, data)
 
 
 @with_nats
-def test_cluster_does_not_start_on_an_older_stream_and_its_servers_files_rescue_it(nats, data):
+def test_cluster_does_not_start_on_an_older_stream_and_its_servers_files_rescue_it(nats, data, call):
     with chat(data, nats.url) as one:
         one.write("old")
         one.control.ask(Kill("s3"))
@@ -123,10 +118,10 @@ def test_cluster_does_not_start_on_an_older_stream_and_its_servers_files_rescue_
         one.wait_stored("s1", "s2")
         wait_until(lambda: _has_stored(one, "s2", b"acknowledged"), "s2 has written its log", SECONDS)
     nats.restore(older)
-    assert "runs on an older copy" in refusal(data)
-    with OfflineFolder(data) as offline, pytest.raises(FolderError, match="only copy of the last messages"):
-        refuse_too_few(offline, ["s1", "s2"])
-    history, said = moved_to_disk(data)
+    commands = advised(refusal(data), "NATS has lost messages, or runs on an older copy", FOLDER=data)
+    kept = call("reset", "s1", "s2", "--yes", "--data", data).stderr
+    assert advised(kept, "may have the only copy of the last messages") == commands
+    history, said = after_following(call, data, commands)
     assert history == ["old", "old too", "acknowledged"]
     assert "older than the files" in said
 
@@ -136,19 +131,19 @@ def _has_stored(one, name, text):
 
 
 @with_nats
-def test_deleted_stream_is_named_and_not_created_again(nats, data):
+def test_deleted_stream_is_named_and_not_created_again(nats, data, call):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")
         nats.operate(lambda jetstream, config: jetstream.delete_stream(config.name))
         one.wait_told("no longer has the stream")
         wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
-    assert "no longer has the stream" in refusal(data, servers=1)
+    commands = advised(refusal(data, servers=1), "NATS no longer has the stream", FOLDER=data)
     assert nats.operate(lambda jetstream, _config: jetstream.streams_info()) == []
-    assert moved_to_disk(data)[0] == ["kept"]
+    assert after_following(call, data, commands)[0] == ["kept"]
 
 
 @with_nats
-def test_server_that_lacks_a_removed_message_halts_and_the_others_go_on(nats, data):
+def test_server_that_lacks_a_removed_message_halts_and_the_others_go_on(nats, data, call):
     with chat(data, nats.url) as one:
         one.write("first")
         with pytest.raises(Exception, match="not permitted"):
@@ -163,7 +158,40 @@ def test_server_that_lacks_a_removed_message_halts_and_the_others_go_on(nats, da
         assert [event.reason for event in one.control.events() if isinstance(event, Halted)] == ["stream_gap"]
         one.write("fourth")
         assert one.history() == ["first", "second", "third", "fourth"]
-    assert moved_to_disk(data)[0] == ["first", "second", "third", "fourth"]
+    commands = advised(" ".join(one.said), "so a server that lacks it cannot go on", FOLDER=data)
+    assert advised(" ".join(one.said), "so new or wiped servers cannot copy the log", FOLDER=data) == commands
+    assert after_following(call, data, commands)[0] == ["first", "second", "third", "fourth"]
+
+
+@with_nats
+def test_messages_are_recovered_after_another_program_has_written_to_the_stream(nats, data, call):
+    with chat(data, nats.url, servers=1) as one:
+        one.write("kept")
+        wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
+        nats.operate(lambda jetstream, config: jetstream.publish(config.subjects[0], b"of another program"))
+        one.wait_told("stopped for good")
+    commands = advised(" ".join(one.said), "another program writes to it", NAME="s1", FOLDER=data)
+    assert after_following(call, data, commands)[0] == ["kept"]
+
+
+@with_nats
+def test_commands_that_need_the_log_on_disk_name_the_move_that_keeps_the_messages(nats, data, call, tmp_path):
+    with chat(data, nats.url, servers=1) as one:
+        one.write("kept")
+    commands = advised(call("backup", tmp_path / "copy", "--data", data).stderr, "the latest messages may be missing")
+    assert advised(call("erase", "x", "--data", data).stderr, "which Coreto cannot rewrite", FOLDER=data) == commands
+    assert advised(call("recover", "--new-cluster", "--data", data).stderr, "If the stream still works") == commands
+    assert after_following(call, data, commands)[0] == ["kept"]
+
+
+@with_nats
+def test_advised_moves_bring_the_log_from_another_nats_to_our_own(nats, data, call):
+    with chat(data, nats.url, servers=1) as one:
+        one.write("kept")
+    to_disk, to_stream = advised(refusal(data, *OWN, servers=1), "To move it here", FOLDER=data)
+    follow(call, to_disk)
+    assert advised(refusal(data, *OWN, servers=1), "keep the log on their own disks: leave out --log") == [to_stream]
+    assert after_following(call, data, [to_stream])[0] == ["kept"]
 
 
 @with_nats
@@ -195,16 +223,13 @@ def test_wrong_log_flag_changes_nothing_and_a_new_address_of_the_same_stream_is_
 
 
 @with_nats
-def test_cluster_whose_nats_is_gone_for_good_can_be_recovered(tmp_path, data):
+def test_cluster_whose_nats_is_gone_for_good_can_be_recovered(tmp_path, data, call):
     with Nats(tmp_path) as nats, chat(data, nats.url, servers=1) as one:
         one.write("kept")
         wait_until(lambda: _has_stored(one, "s1", b"kept"), "s1 has written its log", SECONDS)
-    with OfflineFolder(data) as offline:
-        with pytest.raises(FolderError, match=r"cannot be reached.*coreto recover"):
-            move_to_disk(offline, lambda share: None)
-        recover(offline, survivor(offline, None).chosen, lambda share: None)
-    with chat(data, servers=1) as again:
-        assert again.history() == ["kept"]
+    said = call("move-log", "--to", "disk", "--data", data).stderr
+    assert "cannot be reached" in said
+    assert after_following(call, data, advised(said, "Nothing was moved"))[0] == ["kept"]
 
 
 @with_nats

@@ -16,11 +16,13 @@ from coreto.launcher import nats_server
 from coreto.launcher.folder import DataFolder
 from coreto.launcher.key_file import KEY_FILE, KeyFileError, exposure, own_key, read_key
 from coreto.launcher.offline.backup import back_up
+from coreto.launcher.own_servers import prepare_servers
 from coreto.store.database import StoreError
 from coreto.store.files import write_whole
 from coreto.store.server import ServerStore
 from coreto.teaching.manual import documents
 from coreto.tools.check.programs.limits import process_table
+from tests.support.running import plan
 
 
 def test_files_of_file_managers_are_neither_servers_nor_somebody_elses_data(tmp_path):
@@ -33,7 +35,7 @@ def test_files_of_file_managers_are_neither_servers_nor_somebody_elses_data(tmp_
         (folder.path / "servers" / name).touch()
     for name in ("@eaDir", ".stfolder", "New folder"):
         (folder.path / "servers" / name).mkdir()
-    assert folder.complete(folder.births(pytest.fail), 3) == births
+    assert prepare_servers(folder, plan(), pytest.fail).births == tuple(births)
     folder.release()
     manifest, problems = back_up(folder.path, tmp_path / "copy", lambda share: None)
     assert (sorted(server.name for server in manifest.servers), problems) == (["s1", "s2", "s3"], [])

@@ -5,9 +5,9 @@ from contextlib import closing
 
 import pytest
 
-from coreto.launcher.folder import DataFolder, FolderError, FolderLock
+from coreto.launcher.folder import SERVER_LOCK, DataFolder, FolderError, FolderLock
 from coreto.launcher.offline.backup import back_up, restore
-from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, SERVER_LOCK, OfflineFolder
+from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, OfflineFolder
 from coreto.launcher.offline.reset import refuse_too_few
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, ServerStore

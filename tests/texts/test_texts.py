@@ -53,7 +53,7 @@ def test_every_text_is_translated_into_portuguese():
 
 def test_no_text_suggests_wiping_every_server():
     for text in SENTENCES.values():
-        assert not re.search(r"coreto reset(?! (NAME|\{name\}|reference))", text), text
+        assert not re.search(r"coreto reset(?! (NAME|\{name\}|reference|--data \"\{folder\}\"))", text), text
 
 
 def test_received_text_is_shown_in_the_language_of_the_reader():

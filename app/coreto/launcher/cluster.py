@@ -102,7 +102,10 @@ class Cluster:
 
     def take_folder(self) -> bool:
         """Lock the data folder; return False if a running cluster uses it."""
-        return self.folder.take()
+        is_taken = self.folder.take()
+        if is_taken:
+            self.folder.sign()
+        return is_taken
 
     def start(self, *, waits_for_lab: bool = True) -> None:
         """Start every role, and wait until users can log in. Without `waits_for_lab`, do not wait for voters on other

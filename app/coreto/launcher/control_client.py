@@ -204,6 +204,10 @@ class ControlClient(JournalClient):
             raise self._no_answer_error() from None
 
     def _no_answer_error(self) -> UnreachableError:
+        from coreto.launcher.folder import DataFolder, used_on  # as in `is_running`
+
+        if machine := DataFolder(self._file.parent).in_use_elsewhere():
+            return UnreachableError(used_on(machine, self._file.parent))
         if self.is_running():
             return UnreachableError(
                 _(
@@ -215,8 +219,8 @@ class ControlClient(JournalClient):
             )
         return UnreachableError(
             _(
-                "No running cluster is using the folder {folder}: start one with `coreto up`, or choose another "
-                "folder with --data.",
+                'No running cluster is using the folder {folder}: start one with `coreto up --data "{folder}"`, or '
+                "choose another folder with --data.",
                 folder=self._file.parent,
             )
         )

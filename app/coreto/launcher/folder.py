@@ -1,6 +1,7 @@
 """The data folder of a cluster on one computer: its lock, and the creation of its servers.
 
     lock             locked while a cluster uses this folder
+    lock.machine     the name of the machine that holds the lock, because several may share this folder
     control.json     address and token of the control endpoint
     reference/       data of the reference
     servers/s1/ …    one folder for each server
@@ -17,9 +18,8 @@
     teacher.key      the key with which another machine can replace this one (see `core.take_over`)
     lab.json         how this machine served a lab the last time (see `lab_state`)
 
-Genesis, the creation of the first servers, happens only if the data folders of all servers are empty (replication.md
-M0). So it happens only once. Folders are created under another name and then renamed, so a crash in between leaves an
-empty folder or the old one.
+`start_decision` decides when servers are created (replication.md M0). Folders are created under another name and then
+renamed, so a crash in between leaves an empty folder or the old one.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ import os
 import re
 import secrets
 import shutil
+import socket
 import sys
 import threading
-from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO
@@ -39,13 +39,15 @@ from typing import IO
 from coreto.core.consensus.stream import Bookmark
 from coreto.core.interfaces import DamageError
 from coreto.launcher.key_file import KEY_FILE, TEACHER_KEY_FILE
-from coreto.launcher.lab_state import LAB_FILE, read_lab_state
-from coreto.store.database import StoreError, delete_database
+from coreto.launcher.lab_state import LAB_FILE
+from coreto.store.database import DamagedFileError, StoreError, delete_database
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
-from coreto.store.server import FILE_NAME, LONE_REMEDY, Birth, ServerStore, inspected, opened, read_birth
+from coreto.store.server import FILE_NAME, Birth, ServerStore, inspected, opened, read_birth
 from coreto.texts import ExplainedError, Sentence, _
-from coreto.wire.log import Config, Voter, chain_at, majority
+from coreto.texts.user_text import UnreadableError, read_file
+from coreto.wire.log import Config, Voter, chain_at
+from coreto.wire.names import printable
 
 SERVERS = "servers"
 PEOPLE = "people"
@@ -53,10 +55,20 @@ STREAM = "stream"
 _NEW, _NEXT, _OLD = "servers.new", "servers.next", "servers.old-"
 BEFORE_UPGRADE = "before-upgrade-"
 """The name of the backup that an upgrade keeps, without the number of its format."""
+BACKUP_MANIFEST = "backup.json"
 ERASED = "erased"
 _LOCK, _RETIRED = "lock", "retired"
 _OF_A_LAB = (KEY_FILE, TEACHER_KEY_FILE, LAB_FILE)
+SERVER_LOCK = "server.lock"
+"""The lock file of a server that was started with `coreto server`."""
+SINGLE_NEW, SINGLE_OLD = "server.new", "server.old-"
+"""Like `servers.new` and `servers.old-`, in the folder of `coreto server`."""
+_MACHINE = ".machine"
 _OURS = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_OF_A_LAB})
+_OUR_PREFIXES = (
+    *(_OLD, BEFORE_UPGRADE, f".{BEFORE_UPGRADE}", _LOCK + _MACHINE),
+    *(FILE_NAME, SERVER_LOCK, SINGLE_NEW, SINGLE_OLD),
+)
 _STRAY = frozenset(
     {".ds_store", ".localized", ".directory", ".spotlight-v100", ".fseventsd", ".trashes", "__macosx", "icon\r"}
     | {"thumbs.db", "desktop.ini", "system volume information", "$recycle.bin", "lost+found", "@eadir"}
@@ -69,7 +81,7 @@ class FolderError(ExplainedError):
     """Raised if a folder cannot be used for a cluster."""
 
 
-class RetiredError(StoreError):
+class RetiredError(DamagedFileError):
     """Raised if the files of a server are from before `coreto erase`."""
 
 
@@ -117,6 +129,14 @@ class DataFolder:
             make_folder(self.path)
             foreign = sorted(entry.name for entry in self.path.iterdir() if not _is_ours(entry.name))
             foreign = [name for name in foreign if not _is_stray(name)]
+            if BACKUP_MANIFEST in foreign and not self._lock.path.exists():
+                raise FolderError(
+                    _(
+                        'The folder {folder} is a backup: make a cluster from it with `coreto restore "{folder}" '
+                        "--new-cluster --data NEW`.",
+                        folder=self.path,
+                    )
+                )
             if foreign and not self._lock.path.exists():
                 raise FolderError(
                     _(
@@ -146,44 +166,23 @@ class DataFolder:
         """Whether a cluster uses this folder."""
         return self._lock.is_held()
 
+    def sign(self) -> None:
+        """See `FolderLock.sign`."""
+        self._lock.sign()
+
+    def in_use_elsewhere(self) -> str:
+        """See `FolderLock.held_elsewhere`."""
+        return self._lock.held_elsewhere()
+
     def release(self) -> None:
         """Release the lock, so that another cluster can use the folder."""
         self._lock.release()
 
-    def births(self, say: Callable[[str], None] = lambda sentence: None) -> list[Birth]:
-        """Return the servers in this folder, sorted by rank.
-
-        A server whose file is unusable is left out and reported with `say`. If all files are unusable, raise
-        `StoreError`.
-        """
-        found: list[Birth] = []
-        problems: dict[str, StoreError] = {}
-        for folder in self.server_folders():
-            try:
-                birth = read_birth(folder)
-                if birth is not None:
-                    self.refuse_retired(birth)
-            except StoreError as error:
-                problems[folder.name] = error
-            else:
-                found.extend([birth] if birth is not None else [])
-        for name, problem in problems.items():
-            remedy = _remedy(name, len(found), len(problems))
-            if not found:
-                raise StoreError(problem.advising(remedy))
-            say(problem.advising(remedy))
-        return sorted(found, key=lambda birth: birth.rank)
-
     def refuse_retired(self, birth: Birth) -> None:
         """Raise `RetiredError` if a server may have texts that were erased."""
         if birth.cluster.encode() in self._retired().split():
-            raise RetiredError(
-                _(
-                    "The files of {name} are from before `coreto erase`, and are not used: wipe them with `coreto "
-                    "reset {name}`.",
-                    name=birth.name,
-                )
-            )
+            problem = _("The files of {name} are from before `coreto erase`", name=birth.name)
+            raise RetiredError(problem, Sentence("server_left_out"))
 
     def _retired(self) -> bytes:
         file = self.path / _RETIRED
@@ -228,58 +227,6 @@ class DataFolder:
         sync_directory(self.path)
         return births
 
-    def complete(self, births: list[Birth], count: int) -> list[Birth]:
-        """Create the missing servers: those that lost their data, and as many others as there must be for `count` in
-        all. Return all servers. The new ones are learners (replication.md M1, M5).
-
-        Raise `FolderError` if too many voters have lost their data.
-        """
-        relative, config = births[0], self._latest_config(births)
-        born = {birth.name for birth in births}
-        ranks = {voter.name: rank for rank, voter in enumerate(relative.genesis.voters, 1)}
-        known = self._own_names(relative, config)
-        blank = sorted(name for name in known - born if _is_blank(self.server(name)))
-        left = {voter.replica for voter in config.voters if voter.name not in known}
-        if blank and not majority(left | {birth.replica for birth in births}, config):
-            raise self._too_few_left(blank)
-        taken = known | {voter.name for voter in config.voters}
-        fresh = [name for number in range(1, count + len(taken) + 1) if (name := f"s{number}") not in taken]
-        for name in [*blank, *fresh[: max(0, count - len(known))]]:
-            highest = max([*ranks.values(), *(birth.rank for birth in births)])
-            births = [*births, self.give_birth(name, ranks.get(name, highest + 1), relative)]
-        return sorted(births, key=lambda birth: birth.rank)
-
-    def voters_elsewhere(self, births: list[Birth]) -> list[Voter]:
-        """Return the voters that keep their data in other folders, usually on other machines."""
-        config = self._latest_config(births)
-        own = self._own_names(births[0], config)
-        return [voter for voter in config.voters if voter.name not in own]
-
-    def _own_names(self, relative: Birth, config: Config) -> set[str]:
-        """Return the servers that belong in this folder. The first voters do, even if their folders are lost."""
-        arrangement = read_lab_state(self.path, relative.cluster)
-        founders = () if arrangement and arrangement.has_joined else relative.genesis.voters
-        voters = {voter.name for voter in config.voters} & {voter.name for voter in founders}
-        return voters | {folder.name for folder in self.server_folders()}
-
-    def _latest_config(self, births: list[Birth]) -> Config:
-        """Return the latest configuration that one of these servers has stored."""
-        found = [(0, births[0].genesis)]
-        for birth in births:
-            with suppress(StoreError), inspected(self.server(birth.name)) as store:
-                found += store.log.configs()
-        return max(found, key=lambda row: row[0])[1]
-
-    def _too_few_left(self, lost: list[str]) -> FolderError:
-        return FolderError(
-            _(
-                "The data of {names} is missing in {folder}, and the other servers are too few to continue without "
-                "it. If these folders were moved, move them back; if they are lost, see `coreto recover`.",
-                names=", ".join(lost),
-                folder=self.path,
-            )
-        )
-
     def give_birth(self, name: str, rank: int, relative: Birth) -> Birth:
         """Create a server in an empty data folder, as a new replica in the cluster of the server `relative`."""
         birth = Birth(name, secrets.token_hex(16), relative.cluster, relative.genesis, rank)
@@ -308,9 +255,15 @@ class DataFolder:
         sync_directory(self.path)
         self._finish_replacing()
 
+    def retire_single_server(self) -> None:
+        """Delete the file of a single server, after its log has been copied to the servers in `servers/`."""
+        (self.path / SERVER_LOCK).unlink(missing_ok=True)
+        delete_database(self.path / FILE_NAME)
+
     def earlier_copies(self) -> list[Path]:
         """Return the folders that `recover`, `move-log` and upgrades have kept, and unfinished new servers."""
-        return sorted([*self.path.glob(f"{_OLD}*"), *self.path.glob(_NEW), *upgrade_copies(self.path)])
+        patterns = (f"{_OLD}*", _NEW, f"{SINGLE_OLD}*", SINGLE_NEW)
+        return sorted([*(path for pattern in patterns for path in self.path.glob(pattern)), *upgrade_copies(self.path)])
 
     def finish_erasing(self) -> bool:
         """If the servers come from `coreto erase`, delete all older files, and refuse the old servers from now on.
@@ -417,24 +370,22 @@ def _is_stray(name: str) -> bool:
     return name.casefold() in _STRAY or name.startswith("._")
 
 
-def _is_blank(folder: Path) -> bool:
-    """Whether a folder is missing or contains no server, or only one whose creation was interrupted."""
-    try:
-        return read_birth(folder) is None
-    except StoreError:
-        return False
-
-
-def _remedy(name: str, intact: int, damaged: int) -> Sentence:
-    if intact > damaged:
-        return Sentence("wipe_one_server", {"name": name})
-    return LONE_REMEDY if intact + damaged == 1 else Sentence("wipe_no_server")
-
-
 def _is_ours(name: str) -> bool:
-    return name in _OURS or name.startswith((_OLD, BEFORE_UPGRADE, f".{BEFORE_UPGRADE}"))
+    return name in _OURS or name.startswith(_OUR_PREFIXES)
 
 
+def used_on(machine: str, folder: Path) -> str:
+    """Return the error message for a folder that a program on another machine has locked."""
+    return _(
+        "Coreto on the machine {machine} is using the folder {folder}, which both machines share. To chat in its "
+        "cluster, type /invite terminal there, and run the command that it shows. To run something else here, choose "
+        "another folder with --data.",
+        machine=machine,
+        folder=folder,
+    )
+
+
+MACHINE_BYTES_MAX = 1_000
 TAKE_TRIES = 3
 TAKE_PAUSE = 0.01
 """Seconds between two attempts to take the lock."""
@@ -445,7 +396,10 @@ class FolderLock:
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self._signature = path.with_name(path.name + _MACHINE)
+        """Not in the lock file itself: Windows lets nobody read a locked range."""
         self._file: IO[bytes] | None = None
+        self._is_signed = False
 
     def take(self) -> bool:
         """Try to take the lock; return False if another program holds it. Raise `OSError` if the file cannot be
@@ -458,6 +412,8 @@ class FolderLock:
                 if try_lock(file):
                     self._file = file
                     stack.pop_all()
+                    with suppress(OSError):
+                        self._signature.unlink()  # a killed program leaves it behind
                     return True
                 if left:
                     threading.Event().wait(TAKE_PAUSE)
@@ -474,8 +430,25 @@ class FolderLock:
     def release(self) -> None:
         """Release the lock, so that another program can take it."""
         if self._file is not None:
+            if self._is_signed:
+                with suppress(OSError):
+                    self._signature.unlink()
             self._file.close()
-            self._file = None
+            self._file, self._is_signed = None, False
+
+    def sign(self) -> None:
+        """Leave this machine's name beside the lock that we hold. The machines of a lab often share one home."""
+        with suppress(OSError):  # the servers report a full disk
+            write_whole(self._signature, socket.gethostname().encode())
+            self._is_signed = True
+
+    def held_elsewhere(self) -> str:
+        """Return the name of the machine that holds the lock, if that is known to be another one."""
+        try:
+            machine = printable(read_file(self._signature, MACHINE_BYTES_MAX).strip())
+        except (OSError, UnreadableError):
+            return ""
+        return machine if machine != socket.gethostname() and self.is_held() else ""
 
 
 def try_lock(file: IO[bytes]) -> bool:

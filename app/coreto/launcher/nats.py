@@ -146,7 +146,7 @@ class LogStream:
             raise NatsError(
                 _(
                     "The log of this cluster is in NATS at {address}: leave out --log. To move it here, run `coreto "
-                    "move-log --to disk`, and then `coreto move-log --to jetstream`.",
+                    "move-log --to disk --data FOLDER`, and then `coreto move-log --to jetstream --data FOLDER`.",
                     address=shown(recorded),
                 )
             )

@@ -88,7 +88,7 @@ def awaiting(names: Sequence[str]) -> str:
         return _("The servers have no coordinator at the moment.")
     return _(
         "Waiting for {names}: nobody can write until a majority of the voters runs. Start `coreto server` on their "
-        "machines. If too many are lost for good, quit and run `coreto recover --new-cluster`.",
+        "machines. If too many are lost for good, quit and run `coreto recover --new-cluster --data FOLDER`.",
         names=", ".join(names),
     )
 

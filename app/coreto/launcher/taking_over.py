@@ -15,8 +15,10 @@ from coreto.core.take_over import FirstMachine, Survey, next_with_key, next_with
 from coreto.launcher import addresses as ports
 from coreto.launcher.first_machine import ask_whom_they_follow, new_tie_break, sealing_key
 from coreto.launcher.folder import DataFolder, FolderError
+from coreto.launcher.folder_contents import read_contents
 from coreto.launcher.key_file import TEACHER_KEY_FILE, keep_key, read_key
 from coreto.launcher.lab_state import LabState, read_lab_state, write_lab_state
+from coreto.launcher.start_decision import FolderContents
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.store.server import Birth, opened
@@ -39,7 +41,8 @@ def take_over(
             _("No server answers at {host}: give --take-over the address of a machine whose server runs.", host=host)
         )
     newcomer = _ask_members(context, live, key)
-    births = folder.births()
+    contents = read_contents(folder)
+    births = contents.births
     if any(birth.cluster != newcomer.cluster for birth in births):
         raise FolderError(
             _(
@@ -56,10 +59,10 @@ def take_over(
     if teacher is not None:
         keep_key(folder.path, teacher, TEACHER_KEY_FILE)
     keep_key(folder.path, key)
-    has_joined = before.has_joined if before else not births
+    has_joined = not births or (before is not None and before.has_joined)
     write_lab_state(folder.path, LabState(first, has_joined=has_joined, is_teachers=teacher is not None))
     if not births:
-        _add_learner(folder, newcomer, live, set(directory.servers), base_port)
+        _add_learner(folder, contents, newcomer, live, set(directory.servers), base_port)
     return live, teacher is not None
 
 
@@ -69,7 +72,8 @@ def _ask_members(context: Context, live: list[Listed], key: ClusterKey) -> Newco
         raise ExplainedError(
             _(
                 "The servers that answer ({names}) have no coordinator. Start a majority of the voters, and try "
-                "again. If they are lost, see `coreto recover`.",
+                "again. If they are lost, stop the others, and run `coreto recover --new-cluster --data FOLDER` on one "
+                "of their machines.",
                 names=", ".join(server.name for server in live),
             )
         )
@@ -97,12 +101,17 @@ def _claim(
     return next_without_key(survey, own, new_tie_break()), None  # the lab may have had another key since ours
 
 
-def _add_learner(folder: DataFolder, cluster: Newcomer, live: list[Listed], names: set[str], base_port: int) -> None:
-    """Create a server with a name and a rank that no other has, not even one of the lost machine."""
+def _add_learner(
+    folder: DataFolder, contents: FolderContents, cluster: Newcomer, live: list[Listed], names: set[str], base_port: int
+) -> None:
+    """Create a server with a name and a rank that no other has, not even one of the lost machine. A server that was
+    wiped in this folder returns under its name instead, and so regains its vote (replication.md M5)."""
     assert cluster.genesis is not None
-    names |= {voter.name for voter in cluster.genesis.voters}
+    names |= {voter.name for voter in cluster.genesis.voters} | contents.unusable.keys()
     ranks = {server.rank for server in live}
+    wiped = [int(name[1:]) for name in set(contents.blank) - {server.name for server in live} if name[1:].isdigit()]
     unused = (rank for rank in itertools.count(1) if rank not in ranks and f"s{rank}" not in names)
-    rank = next(rank for rank in unused if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
+    choices = itertools.chain(sorted(wiped), unused)
+    rank = next(rank for rank in choices if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
     with opened(folder.server(f"s{rank}")) as store:
         store.store_birth(Birth(f"s{rank}", secrets.token_hex(16), cluster.cluster, cluster.genesis, rank))

@@ -66,7 +66,7 @@ class ThreadRunner:
             return None
         role.join()
         if isinstance(failure, HaltError):
-            final = _("{name} stopped for good: {reason}. Its files were left unchanged.", name=name, reason=failure)
+            final = _("{name} stopped for good: {reason}. None of its data was deleted.", name=name, reason=failure)
             return Ending(str(failure), final, is_halt=True)
         return Ending(str(failure) if isinstance(failure, ExplainedError) else repr(failure))
 

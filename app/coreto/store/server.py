@@ -172,7 +172,10 @@ class ServerStore:
 
     def has_run(self) -> bool:
         """Whether the server has ever been started, or has got a log in another way."""
-        return self.birth() is not None and (int(self._value("incarnation")[0]) > 0 or not self.log.is_blank())
+        return self.birth() is not None and (self.was_started() or not self.log.is_blank())
+
+    def was_started(self) -> bool:
+        return int(self._value("incarnation")[0]) > 0
 
     def place(self) -> tuple[int, int]:
         """Return the sequence number of the last message read from the NATS stream, and the index of the last log entry

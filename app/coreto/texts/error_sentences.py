@@ -40,44 +40,48 @@ SENTENCES = {
     ),
     "older_copy": N_(
         "This folder is an older copy: according to another server, this server had already reached epoch {epoch} "
-        "and stored {count} entries. Put the newer folder back. If you no longer have it, wipe this one with `coreto "
-        "reset NAME`, and the server will copy everything from the others."
+        "and stored {count} entries. Put the newer folder back. If it is lost, and the cluster works without this "
+        "server, wipe this copy with `coreto reset NAME --data FOLDER`."
     ),
     "older_life": N_(
-        "This folder is an older copy: the server has run with newer files since. Put the newer folder back. If you "
-        "no longer have it, wipe this one with `coreto reset NAME`, and the server will copy everything from the "
-        "others."
+        "This folder is an older copy: the server has run with newer files since. Put the newer folder back. If it is "
+        "lost, and the cluster works without this server, wipe this copy with `coreto reset NAME --data FOLDER`."
     ),
     "committed_truncated": N_(
         "A message from another server would remove entry {index} from the log, but all entries up to {commit} are "
-        "committed: keep a copy of the folder for an investigation, and wipe this server with `coreto reset NAME`."
+        "committed: keep a copy of the folder for an investigation, and wipe this server with `coreto reset NAME "
+        "--data FOLDER`."
     ),
     "state_differs": N_(
         "The state after entry {index} differs from that of the other servers: keep a copy of the folder for an "
-        "investigation, and wipe this server with `coreto reset NAME`."
+        "investigation, and wipe this server with `coreto reset NAME --data FOLDER`."
     ),
     "stream_differs": N_(
         "Message {place} of the NATS stream does not match this server's log: the stream was replaced, or another "
         "program writes to it. Keep this server's files, which may have the only copy of acknowledged messages. Put "
-        "the right stream back, or go on from these files with `coreto recover --new-cluster --from NAME`."
+        "the right stream back, or go on from these files with `coreto recover --new-cluster --from NAME --data "
+        "FOLDER`."
     ),
     "stream_gap": N_(
         "Message {place} was removed from the NATS stream {stream} (by a limit, a purge or a deletion), so a server "
-        "that lacks it cannot go on. Wipe no server: stop the cluster, and run `coreto move-log --to disk`."
+        "that lacks it cannot go on. Wipe no server: stop the cluster, and run `coreto move-log --to disk --data "
+        "FOLDER`."
     ),
     "stream_incomplete": N_(
         "The NATS stream {stream} has lost messages ({count}) to a limit, a purge or a deletion, so new or wiped "
-        "servers cannot copy the log. Wipe no server: stop the cluster, and run `coreto move-log --to disk`."
+        "servers cannot copy the log. Wipe no server: stop the cluster, and run `coreto move-log --to disk --data "
+        "FOLDER`."
     ),
     "stream_older": N_(
         "The NATS stream {stream} ends at message {last}, but a server has read message {place}: NATS has lost "
         "messages, or runs on an older copy. Nothing is written, and no server may be wiped. Put the newer stream "
-        "back, or stop the cluster and go on from the servers' files with `coreto move-log --to disk`."
+        "back, or stop the cluster and go on from the servers' files with `coreto move-log --to disk --data "
+        "FOLDER`."
     ),
     "stream_missing": N_(
         "NATS no longer has the stream {stream}: it was deleted, or NATS has lost its folder. Nothing is written, and "
         "no server may be wiped. Put the stream back, or stop the cluster and go on from the servers' files with "
-        "`coreto move-log --to disk`."
+        "`coreto move-log --to disk --data FOLDER`."
     ),
     "stream_absent": N_(
         "NATS has no stream {stream}. If the cluster has run before, check that --log names the same NATS servers and "
@@ -107,9 +111,9 @@ SENTENCES = {
         "machine (coreto --version)."
     ),
     "other_cluster": N_(
-        "A different cluster is already running here, and {name} has the data of another. To join this one, wipe "
-        "that data with `coreto reset {name}` (add --data if you chose a folder), or choose a new folder with --data. "
-        "To return to its own cluster, give that address with --host or --base-port."
+        "A different cluster is already running here, and {name} has the data of another, perhaps its only copy: keep "
+        "that folder. To return to its own cluster, give that address with --host or --base-port. To join this one, "
+        "choose a new folder with --data."
     ),
     "name_taken": N_(
         "A server called '{name}' is already running in this cluster: choose another name for "
@@ -208,17 +212,26 @@ SENTENCES = {
     "damaged_birth": N_("it does not contain the name of its server"),
     "damaged_length": N_("its log lacks entries that were committed"),
     "wipe_server": N_(
-        "if most of the other servers are running, wipe this one with `coreto reset NAME`, and it will copy "
-        "everything from them; do not wipe another server before this one is back"
+        "if the cluster works without this server, wipe it with `coreto reset NAME --data FOLDER`, and it will copy "
+        "everything from the others; do not wipe another server before this one is back"
     ),
-    "wipe_one_server": N_("wipe this server with `coreto reset {name}`, and it will copy everything from the others"),
+    "wipe_joined_server": N_(
+        'if the cluster works without this server, wipe it with `coreto reset --data "{folder}"`, and it will copy '
+        "everything from the others; do not wipe another server before this one is back"
+    ),
+    "wipe_one_server": N_(
+        'wipe this server with `coreto reset {name} --data "{folder}"`, and it will copy everything from the others'
+    ),
     "wipe_no_server": N_(
-        "too few servers are undamaged, so do not wipe any: make a new cluster with `coreto restore` (from a backup) "
-        "or `coreto recover` (from the best remaining server)"
+        "too few servers are undamaged, so do not wipe any: make a new cluster from the best remaining server with "
+        '`coreto recover --new-cluster --data "{folder}"`, or from a backup with `coreto restore BACKUP --new-cluster '
+        "--data NEW`"
     ),
     "server_left_out": N_("this server is not used"),
     "wipe_reference": N_("delete this file; the servers then send the reference their ranks again"),
-    "restore_backup": N_("no other server has a copy: restore the newest backup with `coreto restore --new-cluster`"),
+    "restore_backup": N_(
+        "no other server has a copy: restore the newest backup with `coreto restore BACKUP --new-cluster --data NEW`"
+    ),
     # Outcomes
     "no_quorum": N_(
         "The servers that can reach each other are not a majority, so nothing was stored: try again when more servers "

@@ -10,6 +10,7 @@ import pytest
 from coreto.cli import main
 from coreto.client import Client
 from coreto.launcher.folder import DataFolder
+from coreto.launcher.folder_contents import read_contents
 from coreto.store.server import ServerStore
 from tests.compatibility.test_first_version import GERAL, unpacked
 from tests.support.cluster import Cluster
@@ -152,9 +153,9 @@ def test_unclear_or_unconfirmed_wish_changes_nothing(data, monkeypatch, argument
     monkeypatch.setenv("CORETO_USER", "ana")
     (data.parent / "coreto.toml").write_text('user = "ana"\n', "utf-8")
     monkeypatch.setenv("CORETO_CONFIG", str(data.parent / "coreto.toml"))
-    before = DataFolder(data).births()
+    before = read_contents(DataFolder(data)).births
     assert reason in erase(data, *arguments, status=1).stderr
-    assert DataFolder(data).births() == before
+    assert read_contents(DataFolder(data)).births == before
 
 
 def test_minority_is_refused_because_it_may_lack_acknowledged_messages(data):

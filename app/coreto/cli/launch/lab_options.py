@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 
 from msgspec.structs import replace
 
@@ -13,13 +12,13 @@ from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.launcher.description import EVERYWHERE
 from coreto.launcher.folder import DataFolder
+from coreto.launcher.folder_contents import read_contents
 from coreto.launcher.key_file import KEY_FILE, read_key
-from coreto.launcher.lab_state import read_lab_state
+from coreto.launcher.offline.locked_folder import servers_running
+from coreto.launcher.start_decision import FolderContents, Refuse, UpFlags, decide_up
 from coreto.launcher.taking_over import take_over
 from coreto.net.own_address import LOOPBACK, has_address, room_host
-from coreto.net.security import is_open
 from coreto.net.sockets import end_context, make_context
-from coreto.store.database import StoreError
 from coreto.texts import _
 
 
@@ -33,24 +32,21 @@ def with_lab(options: UpOptions) -> UpOptions:
         try:
             if options.take_over:
                 options = replace(options, seeds=_take_over(options, options.take_over, folder))
-            with suppress(StoreError):  # the start reports it
-                options = _recall(options, folder)
+            options = _recall(options, read_contents(folder))
         finally:
             folder.release()
     elif options.take_over:
-        raise CommandError(_("The servers in {folder} are running: stop them first.", folder=folder.path))
+        raise servers_running(folder.path, folder.in_use_elsewhere())
     return options
 
 
-def _recall(options: UpOptions, folder: DataFolder) -> UpOptions:
+def _recall(options: UpOptions, contents: FolderContents) -> UpOptions:
     """Loopback stays the default, unless the cluster cannot work without other machines."""
-    births = folder.births()
-    if not births:
+    if not contents.usable:
         return options
-    arrangement = read_lab_state(folder.path, births[0].cluster)
-    has_far_voters = any(is_open(voter.address) for voter in folder.voters_elsewhere(births))
-    is_lab = has_far_voters or bool(options.take_over) or (arrangement is not None and arrangement.has_joined)
-    remembered: dict[str, object] = {"servers": len(births)} if is_lab or arrangement else {}
+    arrangement = contents.lab
+    is_lab = contents.needs_other_machines or bool(options.take_over)
+    remembered: dict[str, object] = {"servers": len(contents.usable)} if is_lab or arrangement else {}
     if is_lab:
         listened = arrangement.listen if arrangement and arrangement.listen else EVERYWHERE
         remembered["listen"] = listened if has_address(listened) else room_host()
@@ -63,6 +59,9 @@ def _recall(options: UpOptions, folder: DataFolder) -> UpOptions:
 
 def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, ...]:
     """Prepare the folder, and return the addresses of the lab's live servers."""
+    decision = decide_up(read_contents(folder), UpFlags(options.servers, takes_over=True))
+    if isinstance(decision, Refuse):
+        raise CommandError(decision.reason)
     key = options.lab_key or read_key(folder.path)
     if key is None:
         message = _(

@@ -184,7 +184,7 @@ class _Running:
         explained = isinstance(error, ExplainedError)
         if isinstance(error, HaltError):
             sentence = _(
-                "{name} stopped for good: {reason}. Its files were left unchanged.", name=role.name, reason=error
+                "{name} stopped for good: {reason}. None of its data was deleted.", name=role.name, reason=error
             )
         elif explained:
             sentence = str(error)

@@ -42,11 +42,12 @@ from coreto.core.take_over import Follower
 from coreto.launcher import addresses as ports
 from coreto.launcher.child import Steering
 from coreto.launcher.first_machine import roles_at
-from coreto.launcher.folder import FolderLock
+from coreto.launcher.folder import SERVER_LOCK, FolderLock, used_on
+from coreto.launcher.folder_contents import read_single
 from coreto.launcher.key_file import keep_key, own_secret
 from coreto.launcher.lab_state import read_lab_state
 from coreto.launcher.nats import check_client
-from coreto.launcher.offline.locked_folder import REFERENCE_LOCK, SERVER_LOCK
+from coreto.launcher.offline.locked_folder import REFERENCE_LOCK
 from coreto.launcher.offline.upgrade import upgrade
 from coreto.launcher.role_config import (
     BrokerConfig,
@@ -56,13 +57,14 @@ from coreto.launcher.role_config import (
     ViewConfig,
     read_config,
 )
+from coreto.launcher.start_decision import Refuse, UsableServer, decide_server
 from coreto.net.connection_limiter import has_open_address
 from coreto.net.own_address import LOOPBACK, host_of, is_loopback, own_host
 from coreto.net.security import ClusterKey
 from coreto.net.worker import Worker
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.files import make_folder
-from coreto.store.server import Birth, read_birth
+from coreto.store.server import Birth
 from coreto.texts import N_, _, plural
 from coreto.wire.dialect import PLAIN
 from coreto.wire.names import clean_name
@@ -186,26 +188,13 @@ def _misplaced(places: ServerAddresses) -> str:
 def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey | None, claims: ExitStack) -> int:
     if options.log:
         check_client(options.log)
-    birth = read_birth(folder)
+    contents = read_single(folder)
+    decision = decide_server(contents, name, options.genesis)
+    if isinstance(decision, Refuse):
+        raise CommandError(decision.reason)
     if options.join is not None:
         keep_key(folder, options.join)
-    if birth is not None and birth.name != name:
-        raise CommandError(
-            _(
-                "The folder {folder} belongs to the server {name}: start it with --name {name}, or choose "
-                "another folder with --data.",
-                folder=folder,
-                name=birth.name,
-            )
-        )
-    if birth is not None and options.genesis and not _matches_genesis(birth, options.genesis):
-        raise CommandError(
-            _(
-                "The folder {folder} has the data of another cluster, but --genesis starts a new one: wipe the "
-                "folder with `coreto reset --data {folder}`, or choose another with --data.",
-                folder=folder,
-            )
-        )
+    birth = contents.single.birth if isinstance(contents.single, UsableServer) else None
     if birth is not None:
         upgrade(folder, say)
     options, follower = _find_first_machine(options, folder, birth if key else None)
@@ -236,12 +225,6 @@ def _find_first_machine(options: RoleOptions, folder: Path, birth: Birth | None)
     has_broker = is_unusual and runs_broker(options)
     follower = Follower(options.host, first, time.monotonic(), has_broker=has_broker)
     return replace(options, host=follower.host), follower
-
-
-def _matches_genesis(birth: Birth, count: int) -> bool:
-    """Whether the server was one of the `count` servers with which its cluster was created (`--genesis`)."""
-    voters = [voter.replica for voter in birth.genesis.voters]
-    return len(voters) == count and birth.replica in voters
 
 
 def _server_addresses(
@@ -292,6 +275,8 @@ def _locked(folder: Path, lock: str, run: Callable[[], int]) -> int:
             )
         ) from None
     if not taken:
+        if machine := held.held_elsewhere():
+            raise CommandError(used_on(machine, folder))
         raise CommandError(
             _(
                 "Another program is using the folder {folder}: stop it, or choose another folder with --data.",
@@ -299,6 +284,7 @@ def _locked(folder: Path, lock: str, run: Callable[[], int]) -> int:
             )
         )
     try:
+        held.sign()
         return run()
     finally:
         held.release()

@@ -33,7 +33,7 @@ from coreto.launcher import addresses as ports
 from coreto.launcher.cluster import Cluster, Outputs
 from coreto.launcher.collector import tune_collector
 from coreto.launcher.control_client import ControlClient
-from coreto.launcher.folder import DataFolder
+from coreto.launcher.folder import DataFolder, used_on
 from coreto.launcher.signals import ending, install
 from coreto.net.malloc_tuning import limit_arenas
 from coreto.net.own_address import LOOPBACK, host_of, is_loopback
@@ -182,6 +182,8 @@ def _join(folder: DataFolder, options: UpOptions, script: TextIO | None) -> tupl
     try:
         found = ControlClient(folder.control).wait_info(JOIN_SECONDS, is_ready=options.ready_json)
     except UnreachableError:
+        if machine := folder.in_use_elsewhere():
+            raise CommandError(used_on(machine, folder.path)) from None
         raise CommandError(
             _(
                 "Another program is using the folder {folder} and does not answer: stop it, or choose another folder "

@@ -12,11 +12,13 @@ from coreto.cli.launch.role_options import cluster_folder, server_folder
 from coreto.cli.printing import say, show_data
 from coreto.cli.statuses import DONE, CommandError
 from coreto.launcher.folder import DataFolder, cluster_around
+from coreto.launcher.folder_contents import read_contents, read_single
 from coreto.launcher.offline.backup import absent_voters, back_up, read_manifest, restore
 from coreto.launcher.offline.locked_folder import OfflineFolder
 from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
 from coreto.launcher.offline.recovery import recover, survivor
 from coreto.launcher.offline.reset import REFERENCE, chosen_folders, refuse_too_few, reset
+from coreto.launcher.start_decision import UsableServer, lab_without_servers
 from coreto.output.control_characters import write_lines
 from coreto.store.server import Birth
 from coreto.texts import _
@@ -72,11 +74,19 @@ def _may_lack(absent: Sequence[str]) -> str:
     )
 
 
+def _stop_the_old_cluster() -> str:
+    return _(
+        "Before you start the new cluster, stop every server of the old one, on every machine. While both run, each "
+        "stores messages that the other never gets."
+    )
+
+
 def _restore(options: argparse.Namespace, data: Path) -> int:
     _insist_on_new_cluster(options)
     births, last = restore(Path(options.source), data, Progress())
     if absent := absent_voters(read_manifest(Path(options.source)), data, is_restored=True):
         say(_may_lack(absent))
+    say(_stop_the_old_cluster())
     return _founded(options, data, births, last)
 
 
@@ -89,7 +99,8 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
         if found.needless:
             say(
                 _(
-                    "A majority of the servers in {folder} are intact: just start the cluster with `coreto up`.",
+                    "A majority of the servers in {folder} are intact: just start the cluster with `coreto up --data "
+                    '"{folder}"`.',
                     folder=data,
                 )
             )
@@ -97,7 +108,8 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
             say(
                 _(
                     "The new cluster keeps its log on the disks of its servers, and does not read the NATS stream. If "
-                    "the stream still works, `coreto move-log --to disk` loses nothing."
+                    'the stream still works, `coreto move-log --to disk --data "{folder}"` loses nothing.',
+                    folder=data,
                 )
             )
         chosen = found.chosen
@@ -112,6 +124,7 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
         )
         confirm(options, warning, "recover")
         births, last = recover(offline, chosen, Progress())
+    say(_stop_the_old_cluster())
     return _founded(options, data, births, last)
 
 
@@ -134,7 +147,7 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
             )
         else:
             warning = _("This wipes all data in {folder}: it will be LOST.", folder=data)
-            if offline.is_single:
+            if offline.is_single and not _is_only_voter(data):
                 copied = _(
                     "The server will copy everything again from the others, if most of them are intact: wipe only "
                     "one server at a time."
@@ -142,8 +155,17 @@ def _reset(options: argparse.Namespace, data: Path) -> int:
                 warning = f"{warning} {copied}"
         confirm(options, warning, "reset")
         wiped = reset(offline, options.names)
-    sentence = _("{folder}: the data of {names} was wiped.", folder=data, names=", ".join(wiped))
+        left = None if offline.is_single or not options.names else read_contents(offline.cluster)
+    if left is not None and left.has_lab_files and not left.usable:
+        say(lab_without_servers(data))
+    shown = ", ".join(options.names or wiped) or data.name
+    sentence = _("{folder}: the data of {names} was wiped.", folder=data, names=shown)
     return done(options, {"data": str(data.absolute()), "wiped": wiped}, [sentence])
+
+
+def _is_only_voter(data: Path) -> bool:
+    server = read_single(data).single
+    return isinstance(server, UsableServer) and server.is_only_voter
 
 
 def _move_log(options: argparse.Namespace, data: Path) -> int:
@@ -201,7 +223,7 @@ def _founded(options: argparse.Namespace, data: Path, births: Sequence[Birth], l
         names=", ".join(names),
         last=last,
     )
-    return done(options, found, [sentence])
+    return done(options, found, [sentence, _('Start it with `coreto up --data "{folder}"`.', folder=data)])
 
 
 def done(options: argparse.Namespace, found: dict[str, object], sentences: Sequence[str]) -> int:

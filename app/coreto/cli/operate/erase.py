@@ -10,7 +10,7 @@ from coreto.cli.operate.backup_and_recovery import Progress, confirm, done
 from coreto.cli.printing import say
 from coreto.cli.statuses import CommandError
 from coreto.launcher.folder import cluster_around
-from coreto.launcher.offline.erase import best_log, earlier_copies, erase
+from coreto.launcher.offline.erase import best_log, erase
 from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed
 from coreto.store.copies import Survey
 from coreto.store.erasure import Selects, containing, copies_of, selected, written_by
@@ -46,7 +46,7 @@ def run_erase(options: argparse.Namespace) -> int:
         histories = [
             path for path in (offline.cluster.prompt_history, default_folder("chat") / "history") if path.is_file()
         ]
-        deleted = [*earlier_copies(offline), *histories]
+        deleted = [*offline.cluster.earlier_copies(), *histories]
         for line in [] if options.yes else lines:
             say(line)
         confirm(options, _warning(offline, best, count, deleted), "erase")
@@ -57,7 +57,7 @@ def run_erase(options: argparse.Namespace) -> int:
         _("Texts erased in {folder}: {count}.", folder=data, count=count),
         _(
             "They are still in earlier backups, in exported files, and on other machines. Wipe each server on another "
-            "machine with `coreto reset`; then it can join again."
+            "machine with `coreto reset --data FOLDER`; then it can join again."
         ),
     ]
     return done(options, found, sentences)
@@ -87,7 +87,7 @@ def _preview(best: Survey, selects: Selects) -> tuple[int, list[str]]:
 
 def _nothing_found(offline: OfflineFolder) -> str:
     sentence = _("Nothing was erased: no message or topic in {folder} matches.", folder=offline.path)
-    if kept := earlier_copies(offline):
+    if kept := offline.cluster.earlier_copies():
         older = _("These older copies were not searched, and can be deleted: {paths}.", paths=", ".join(map(str, kept)))
         return f"{sentence} {older}"
     return sentence

@@ -48,7 +48,10 @@ def find_cluster(options: argparse.Namespace, given: Sequence[str]) -> None:
     if found is None or not found["broker"].startswith("tcp://"):
         if "--data" in flags:
             raise CommandError(
-                _("No cluster is running on the folder {folder}: start it with `coreto up`.", folder=folder.path)
+                _(
+                    'No cluster is running on the folder {folder}: start it with `coreto up --data "{folder}"`.',
+                    folder=folder.path,
+                )
             )
         return
     broker = found.get("successor", found)["broker"]

@@ -21,9 +21,11 @@ from pathlib import Path
 import msgspec
 
 from coreto.launcher.folder import (
+    BACKUP_MANIFEST,
     DataFolder,
     FolderError,
 )
+from coreto.launcher.folder_contents import read_contents
 from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     refuse_minority,
@@ -40,7 +42,6 @@ from coreto.wire.log import Epoch
 FORMAT = 1
 """Version of the layout of a backup; a newer one is refused."""
 
-MANIFEST = "backup.json"
 
 _SERVERS = "servers"
 
@@ -82,10 +83,7 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
     with OfflineFolder(data) as offline:
         offline.refuse_stream()
         found, problems = surveys(offline)
-        elsewhere = (
-            offline.cluster.voters_elsewhere([each.birth for each in found]) if found and not offline.is_single else []
-        )
-        if not elsewhere:
+        if offline.is_single or not found or not read_contents(offline.cluster).voters_elsewhere:
             refuse_minority(data, found, problems, single=offline.is_single)
         manifest = write_backup(found, target, progress, single=offline.is_single)
         return manifest, list(problems.values())
@@ -117,7 +115,7 @@ def write_backup(found: Sequence[Survey], target: Path, progress: Progress, *, s
         for number, each in enumerate(found):
             copy = aside / _SERVERS / each.folder.name / FILE_NAME
             copy_file(each.folder / FILE_NAME, copy, part_of(progress, number, len(found)))
-        write_whole(aside / MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
+        write_whole(aside / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
     return manifest
 
 
@@ -139,7 +137,7 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Birth], 
             _("A running cluster is using the folder {folder}: choose another folder with --data.", folder=data)
         )
     try:
-        if folder.server_folders():
+        if folder.server_folders() or (data / FILE_NAME).exists():
             raise FolderError(
                 _(
                     "The folder {folder} already contains a cluster and was left unchanged: choose another folder with "
@@ -162,7 +160,7 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Birth], 
 def read_manifest(source: Path) -> Manifest:
     """Read the manifest of a backup. Raise `FolderError` if it cannot be used."""
     try:
-        manifest = msgspec.json.decode((source / MANIFEST).read_bytes(), type=Manifest)
+        manifest = msgspec.json.decode((source / BACKUP_MANIFEST).read_bytes(), type=Manifest)
     except (OSError, *MALFORMED):
         raise FolderError(
             _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)

@@ -13,7 +13,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from coreto.launcher.folder import ERASED, FolderError, delete_copy, upgrade_copies
+from coreto.launcher.folder import ERASED, SINGLE_NEW, FolderError, delete_copy
 from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed, refuse_minority, surveys
 from coreto.launcher.offline.new_cluster import part_of, populate
 from coreto.store.copies import Progress, Survey, has_wal
@@ -41,19 +41,12 @@ def best_log(offline: OfflineFolder) -> tuple[Survey, list[str]]:
     return found[0], list(problems.values())
 
 
-def earlier_copies(offline: OfflineFolder) -> list[Path]:
-    """Return the folders that `recover`, `move-log` and upgrades have kept, and the rest of an interrupted command."""
-    if not offline.is_single:
-        return offline.cluster.earlier_copies()
-    return sorted([*offline.path.glob("server.old-*"), *offline.path.glob("server.new"), *upgrade_copies(offline.path)])
-
-
 def erase(offline: OfflineFolder, best: Survey, selects: Selects, progress: Progress) -> tuple[list[Birth], int]:
     """Replace the cluster with a new one that lacks the selected texts; return its servers and the length of their log.
 
     Raise `FolderError` or `StoreError` if that fails. The old cluster is intact until the new one is complete.
     """
-    aside = offline.path / "server.new" if offline.is_single else offline.cluster.aside()
+    aside = offline.path / SINGLE_NEW if offline.is_single else offline.cluster.aside()
     try:
         shutil.rmtree(aside, ignore_errors=True)
         write_without(best.folder, aside / _REWRITTEN, selects, part_of(progress, 0, 2))
@@ -76,7 +69,7 @@ def _replace_single(offline: OfflineFolder, aside: Path) -> None:
     folder = offline.path
     if has_wal(folder / FILE_NAME):  # SQLite would apply it to the new file
         raise FolderError(_("The disk that holds {path} is full: free some space there, then try again.", path=folder))
-    for copy in earlier_copies(offline):
+    for copy in offline.cluster.earlier_copies():
         if copy != aside:
             delete_copy(copy)
     sync_directory(folder)
@@ -88,8 +81,8 @@ def _in_stream(folder: Path) -> FolderError:
     return FolderError(
         _(
             "Nothing was erased: the log of {folder} is in a NATS stream, which Coreto cannot rewrite. Run `coreto "
-            "move-log --to disk` on the folder of `coreto up`, then erase. If the NATS servers are not Coreto's own, "
-            "delete the old stream there too.",
+            "move-log --to disk --data FOLDER` on the cluster's first machine, then erase. If the NATS servers are not "
+            "Coreto's own, delete the old stream there too.",
             folder=folder,
         )
     )

@@ -7,21 +7,18 @@ from types import TracebackType
 from typing import Self
 
 from coreto.launcher.folder import (
+    SERVER_LOCK,
     SERVERS,
     DataFolder,
     FolderError,
     FolderLock,
-    RetiredError,
 )
 from coreto.launcher.nats import end_orphans
 from coreto.store.copies import Survey, survey
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import FILE_NAME
-from coreto.texts import Sentence, _
+from coreto.texts import N_, Sentence, _
 from coreto.wire.log import majority
-
-SERVER_LOCK = "server.lock"
-"""The lock file of a server that was started with `coreto server`."""
 
 REFERENCE_LOCK = "reference.lock"
 """The lock file of a reference that was started with `coreto reference`."""
@@ -50,12 +47,7 @@ class OfflineFolder:
         self._refuse_parent()
         if not self._take():
             self.cluster.release()
-            raise FolderError(
-                _(
-                    "The servers in {folder} are running: stop them first.",
-                    folder=self.path,
-                )
-            )
+            raise servers_running(self.path, self._lock.held_elsewhere() or self.cluster.in_use_elsewhere())
         end_orphans(self.cluster.stream)
         return self
 
@@ -96,7 +88,7 @@ class OfflineFolder:
             raise FolderError(
                 _(
                     "The log of {folder} is in a NATS stream, so the latest messages may be missing on the servers: "
-                    "run `coreto move-log --to disk` first.",
+                    'run `coreto move-log --to disk --data "{folder}"` first.',
                     folder=self.path,
                 )
             )
@@ -137,7 +129,7 @@ def surveys(offline: OfflineFolder) -> tuple[list[Survey], dict[str, str]]:
                 offline.cluster.refuse_retired(one.birth)
         except StoreError as error:
             problems[folder.name] = error.advising(remedy)
-            if not isinstance(error, DamagedFileError | RetiredError):
+            if not isinstance(error, DamagedFileError):
                 obstacle = error
         else:
             found.extend([one] if one is not None else [])
@@ -152,7 +144,9 @@ def nothing_usable(folder: Path, problems: dict[str, str]) -> FolderError:
     """Return the error for a folder in which every server is damaged or blank."""
     if not problems:
         return FolderError(_("The servers in {folder} have no data: there is nothing to copy.", folder=folder))
-    advice = _("No server is left: make a new cluster from a backup with `coreto restore`.")
+    advice = _(
+        "No server is left: make a new cluster from a backup with `coreto restore BACKUP --new-cluster --data NEW`."
+    )
     return FolderError(" ".join([*problems.values(), advice]))
 
 
@@ -164,12 +158,20 @@ def refuse_minority(data: Path, found: list[Survey], problems: dict[str, str], *
     if not single and not majority({each.birth.replica for each in found}, config):
         refusal = _(
             "Only {count} of the {voters} servers in {folder} can be used, so acknowledged messages may be missing: "
-            "bring the others back, or see `coreto recover`.",
+            'bring the others back, or go on without them with `coreto recover --new-cluster --data "{folder}"`.',
             count=len(found),
             voters=len(config.voters),
             folder=data,
         )
         raise FolderError(" ".join([*problems.values(), refusal]))
+
+
+def servers_running(folder: Path, machine: str) -> FolderError:
+    """`machine`: where they run, or an empty string for this machine."""
+    if machine:
+        sentence = N_("The servers in {folder} are running on the machine {machine}: stop them there first.")
+        return FolderError(_(sentence, folder=folder, machine=machine))
+    return FolderError(_("The servers in {folder} are running: stop them first.", folder=folder))
 
 
 def change_failed(folder: Path, error: OSError) -> FolderError:

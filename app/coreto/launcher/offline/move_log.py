@@ -67,7 +67,7 @@ def move_to_disk(
     best = found[0]
     upgrade(offline.path, say)  # the rest of the stream is written to these files
     with _opened_stream(offline.cluster.stream, ()) as nats, opened(best.folder) as store:
-        if not _read_on(store, nats.stream(best.birth.cluster)):
+        if not _read_on(store, nats.stream(best.birth.cluster), offline.path):
             say(
                 _(
                     "The NATS stream is gone, or older than the files of {name}. The log is taken from these files, "
@@ -81,7 +81,7 @@ def move_to_disk(
     return made
 
 
-def _read_on(store: ServerStore, stream: Stream) -> bool:
+def _read_on(store: ServerStore, stream: Stream, folder: Path) -> bool:
     """Append to a server's log the entries that only the stream has, as the running server would do. Return False if
     the stream is missing, or ends before the server's log."""
     from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
@@ -108,7 +108,9 @@ def _read_on(store: ServerStore, stream: Stream) -> bool:
         if error.why.code in ("stream_missing", "stream_older"):
             return False
         advice = _(
-            "Nothing was moved. To go on without the messages that only NATS has, run `coreto recover --new-cluster`."
+            "Nothing was moved. To go on without the messages that only NATS has, run `coreto recover --new-cluster "
+            '--data "{folder}"`.',
+            folder=folder,
         )
         raise FolderError(f"{error} {advice}") from None
     return True

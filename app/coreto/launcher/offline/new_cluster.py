@@ -25,9 +25,9 @@ def successors(of: Survey, *, single: bool) -> list[Birth]:
     return [Birth(voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), of.birth.rank)]
 
 
-def populate(aside: Path, source: Path, progress: Progress, *, single: bool) -> tuple[list[Birth], int]:
+def populate(aside: Path, source: Path, progress: Progress, *, single: bool, count: int = 0) -> tuple[list[Birth], int]:
     """Create the servers of a new cluster in the folder `aside`, with the log from the file `source`. Return the
-    servers and the length of the log."""
+    servers and the length of the log. `count`: the number of servers, if not one for each voter of that log."""
     first = aside if single else aside / "s1"
     try:
         copy_file(source, first / FILE_NAME, lambda share: None)
@@ -36,7 +36,7 @@ def populate(aside: Path, source: Path, progress: Progress, *, single: bool) -> 
         raise FolderError(_("The file {file} is damaged: choose another backup.", file=source)) from None
     if held is None:
         raise FolderError(_("The file {file} does not contain the data of a server: choose another file.", file=source))
-    births = successors(held, single=single)
+    births = conceive(count) if count else successors(held, single=single)
     for number, birth in enumerate(births[1:], 1):
         target = aside / birth.name / FILE_NAME
         copy_file(source, target, part_of(progress, number, len(births)))

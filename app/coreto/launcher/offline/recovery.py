@@ -15,6 +15,8 @@ from pathlib import Path
 import msgspec
 
 from coreto.launcher.folder import (
+    SINGLE_NEW,
+    SINGLE_OLD,
     FolderError,
 )
 from coreto.launcher.offline.locked_folder import (
@@ -29,8 +31,6 @@ from coreto.store.files import move, sync_directory
 from coreto.store.server import FILE_NAME, Birth
 from coreto.texts import _
 from coreto.wire.log import majority
-
-_MADE, _KEPT = "server.new", "server.old-"
 
 
 class Survivor(msgspec.Struct, frozen=True):
@@ -82,11 +82,11 @@ def recover(offline: OfflineFolder, chosen: Survey, progress: Progress) -> tuple
 
 
 def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[list[Birth], int]:
-    aside = folder / _MADE
+    aside = folder / SINGLE_NEW
     shutil.rmtree(aside, ignore_errors=True)
     made = populate(aside, source, progress, single=True)
-    number = 1 + sum(1 for _entry in folder.glob(f"{_KEPT}*"))
-    copy_file(source, folder / f"{_KEPT}{number}" / FILE_NAME, lambda share: None)
+    number = 1 + sum(1 for _entry in folder.glob(f"{SINGLE_OLD}*"))
+    copy_file(source, folder / f"{SINGLE_OLD}{number}" / FILE_NAME, lambda share: None)
     if has_wal(source):  # the disk is too full to empty it, and SQLite would apply it to the new file
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
     sync_directory(folder)

@@ -10,12 +10,15 @@ from coreto.launcher.folder import (
     delete_copy,
     upgrade_copies,
 )
+from coreto.launcher.folder_contents import read_contents
+from coreto.launcher.lab_state import LAB_FILE
 from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     change_failed,
     nothing_usable,
     surveys,
 )
+from coreto.launcher.start_decision import lab_without_servers
 from coreto.store.database import StoreError, delete_database
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, read_birth
@@ -48,12 +51,14 @@ def reset(offline: OfflineFolder, names: Sequence[str]) -> list[str]:
 def chosen_folders(offline: OfflineFolder, names: Sequence[str]) -> list[Path]:
     """Return the folders of the servers with these names, or of all servers if no name is given. Raise `FolderError`
     for an unknown name."""
-    folders = offline.server_folders()
     if not names:
-        return folders
-    by_name = {_name_in(folder) if offline.is_single else folder.name: folder for folder in folders}
-    if not offline.is_single:
-        by_name[REFERENCE] = offline.cluster.reference
+        is_left_of_lab = not offline.is_single and (offline.path / LAB_FILE).exists()
+        return offline.cluster.server_folders() if is_left_of_lab else offline.server_folders()
+    if offline.is_single:
+        # A damaged file cannot tell its name, and there is no other server that could be meant.
+        by_name = {_name_in(offline.path) or (offline.path.name if offline.is_reference else names[0]): offline.path}
+    else:
+        by_name = {folder.name: folder for folder in offline.server_folders()} | {REFERENCE: offline.cluster.reference}
     for name in names:
         if name not in by_name:
             raise FolderError(
@@ -73,23 +78,26 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
     if offline.is_single or not wiped:
         return
     found, problems = surveys(offline)
+    contents = read_contents(offline.cluster)
     if not found:
+        if problems and contents.has_lab_files:
+            raise FolderError(" ".join([*problems.values(), lab_without_servers(offline.path)]))
         if problems:
             raise nothing_usable(offline.path, problems)
         return
     if offline.has_stream:
         _refuse_furthest(offline, wiped)
     config = found[0].config
-    # The first voters were created in this folder. If one of them has no folder now, its data is lost.
-    here = {folder.name for folder in offline.server_folders()} | {one.name for one in found[0].birth.genesis.voters}
+    here = contents.own_names
     left = {each.birth.replica for each in found if each.folder.name not in wiped}
     left |= {voter.replica for voter in config.voters if voter.name not in here}  # on other machines, probably intact
     if wiped & {voter.name for voter in config.voters} and not majority(left, config):
         raise FolderError(
             _(
                 "Nothing was wiped: without {names}, only {count} of {voters} voters would be left, and the cluster "
-                "could not continue. Wipe one server at a time, and start the cluster in between; or see `coreto "
-                "recover`.",
+                "could not continue. Wipe one server at a time, and start the cluster in between; if the others are "
+                'lost, run `coreto recover --new-cluster --data "{folder}"`.',
+                folder=offline.path,
                 names=", ".join(sorted(wiped)),
                 count=len(left & {voter.replica for voter in config.voters}),
                 voters=len(config.voters),
@@ -106,16 +114,17 @@ def _refuse_furthest(offline: OfflineFolder, wiped: set[str]) -> None:
             _(
                 "Nothing was wiped: {names} may have the only copy of the last messages. Start the cluster once, so "
                 "that the other servers read them from the NATS stream; if the stream has lost them, run `coreto "
-                "move-log --to disk`.",
+                'move-log --to disk --data "{folder}"`.',
+                folder=offline.path,
                 names=", ".join(ahead),
             )
         )
 
 
 def _name_in(folder: Path) -> str:
-    """Return the name of the server in a folder, or the name of the folder if the server's file is unreadable."""
+    """Return the name of the server in a folder, or an empty string if its file does not tell."""
     try:
         birth = read_birth(folder)
     except StoreError:
         birth = None
-    return birth.name if birth is not None else folder.name
+    return birth.name if birth is not None else ""

@@ -75,6 +75,16 @@ def _keep_way_back(offline: OfflineFolder, formats: dict[Path, int]) -> str:
     except OSError as error:
         raise change_failed(offline.path, error) from None
     write_backup([best], target, lambda share: None, single=offline.is_single)
+    if offline.is_single and [voter.replica for voter in best.config.voters] != [best.birth.replica]:
+        # Its backup would begin a rival of the cluster that still runs.
+        return _(
+            "{folder} is upgraded to format {new}, which older versions cannot open. Upgrade the other machines of the "
+            "cluster too. To go back while they work with the older version, start that version with a new folder in "
+            "--data: the server copies everything again. Its messages up to now are also kept in {backup}.",
+            folder=offline.path,
+            new=FORMAT,
+            backup=target,
+        )
     return _(
         "{folder} is upgraded to format {new}, which older versions cannot open. To go back to the messages that it "
         'has now, run this with the older version: coreto restore "{backup}" --new-cluster --data NEW',

@@ -1,0 +1,47 @@
+"""Every message about running a cluster that names a command has a test that follows it.
+
+For a new message, write a test that reaches it, gets its commands from `tests.support.advice.advised`, runs them, and
+finds the acknowledged messages afterwards. That test may be in any file.
+"""
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+
+from coreto import texts
+from tests.support.advice import COMMAND, messages_with_commands
+
+APP, TESTS = Path(texts.__file__).parents[1], Path(__file__).parents[3]
+SOURCES = ("launcher", "cli/launch", "cli/operate", "store", "texts/error_sentences.py")
+MENTION = re.compile(r"(where|of|that|before|interrupted) `coreto [a-z-]+`|`coreto [a-z-]+` (must be|is|joins) ")
+"""A command that only names a place or a program, as in "the terminal where `coreto up` is running", is no advice."""
+
+
+def calls_in(paths, *functions):
+    for path in paths:
+        source = path.read_text("utf-8")
+        for node in ast.walk(ast.parse(source)) if any(f"{name}(" in source for name in functions) else ():
+            if isinstance(node, ast.Call) and getattr(node.func, "id", "") in functions:
+                yield node
+
+
+@pytest.fixture(scope="module")
+def advice():
+    files = [path for source in SOURCES for path in [APP / source, *(APP / source).rglob("*.py")] if path.is_file()]
+    ours = {getattr(call.args[0], "value", None) for call in calls_in(files, "_", "N_")}
+    return [each for each in messages_with_commands() if each in ours and COMMAND.search(MENTION.sub("", each))]
+
+
+def test_every_message_that_advises_a_command_is_followed_by_a_test(advice):
+    followed = {call.args[1].value for call in calls_in(TESTS.rglob("test_*.py"), "advised")}
+    assert len(advice) > 30
+    assert [message for message in advice if not any(words in message for words in followed)] == []
+
+
+def test_advised_command_that_changes_files_names_its_folder(advice):
+    """Without --data it would change the default folder, which may hold another cluster."""
+    for message in advice:
+        for command in re.findall(r"coreto (?:reset|recover|restore|move-log)[^`]*", MENTION.sub("", message)):
+            assert " --data " in command, message

@@ -1,0 +1,222 @@
+"""Whoever follows a message about a data folder finds the acknowledged messages afterwards."""
+
+import shutil
+
+import pytest
+
+from coreto.client.client import Client
+from coreto.launcher.addresses import JOINED
+from coreto.launcher.cluster_events import ClusterEvents
+from coreto.launcher.runner import StartError
+from coreto.store.database import SERVER_REMEDY
+from coreto.texts import Sentence
+from tests.compatibility.test_first_version import unpacked
+from tests.support.advice import SECONDS, advised, damage, follow, wait_for_messages, write_messages
+from tests.support.ports import free_base_port
+from tests.support.roles import Layout
+from tests.support.running import plan, running
+from tests.support.waiting import wait_applied, wait_until
+
+
+def wait_level(cluster):
+    wait_applied(server["address"] for server in cluster.info()["servers"])
+
+
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("original")
+    with running(plan(data=folder)) as cluster:
+        write_messages(cluster.info()["broker"])
+        wait_level(cluster)
+    return folder
+
+
+@pytest.fixture
+def data(original, tmp_path):
+    """A stopped cluster of three servers with the messages. The space tests the quotes in the advice."""
+    return shutil.copytree(original, tmp_path / "my class")
+
+
+@pytest.fixture
+def backup(data, tmp_path, call):
+    follow(call, ["backup", tmp_path / "my backup", "--data", data])
+    return tmp_path / "my backup"
+
+
+def refusal(data):
+    with pytest.raises(StartError) as caught, running(plan(data=data)):
+        pass
+    return str(caught.value)
+
+
+def has_messages(data):
+    """Check that each of the three servers has the messages after a start."""
+    with running(plan(data=data)) as cluster:
+        wait_level(cluster)
+        servers = cluster.info()["servers"]
+        assert len(servers) == 3
+        for server in servers:
+            wait_for_messages(server["address"])
+
+
+def test_stopped_cluster_is_started_by_the_command_that_each_refusal_names(data, call, up):
+    (command,) = advised(call("exec", "servers", "--data", data).stderr, "No running cluster is using the folder")
+    assert advised(call("admin", "list", "--data", data).stderr, "No cluster is running on the folder") == [command]
+    assert advised(call("recover", "--new-cluster", "--data", data).stderr, "are intact: just start") == [command]
+    wait_for_messages(up(command).broker)
+
+
+def test_one_damaged_server_of_three_is_wiped_and_copies_the_messages(data, call):
+    damage(data / "servers/s2")
+    said = []
+    with running(plan(data=data, say=said.append)):
+        pass
+    follow(call, *advised(" ".join(said), "wipe this server with `coreto reset {name}"))
+    has_messages(data)
+
+
+def test_two_damaged_servers_of_three_are_recovered_or_restored(data, backup, tmp_path, call):
+    damage(data / "servers/s1")
+    damage(data / "servers/s3")
+    recover, restore = advised(refusal(data), "too few servers are undamaged", BACKUP=backup, NEW=tmp_path / "new")
+    assert advised(call("backup", tmp_path / "b", "--data", data).stderr, "bring the others back") == [recover]
+    assert advised(call("reset", "s1", "--yes", "--data", data).stderr, "Wipe one server at a time, and") == [recover]
+    follow(call, recover)
+    has_messages(data)
+    follow(call, restore)
+    has_messages(tmp_path / "new")
+
+
+def test_lost_folders_of_a_majority_are_recovered(data, call, up):
+    shutil.rmtree(data / "servers/s2")
+    shutil.rmtree(data / "servers/s3")
+    recovered = follow(call, *advised(refusal(data), "If these folders were moved"))
+    wait_for_messages(up(*advised(recovered.stdout, "Start it with")).broker)
+
+
+def test_cluster_without_an_intact_server_is_restored_from_its_backup(data, backup, tmp_path, call):
+    for server in (data / "servers").iterdir():
+        damage(server)
+    chosen = {"BACKUP": backup, "NEW": tmp_path / "new"}
+    (command,) = advised(refusal(data), "no other server has a copy", **chosen)
+    assert advised(call("recover", "--new-cluster", "--data", data).stderr, "No server is left", **chosen) == [command]
+    assert advised(call("up", "--data", backup).stderr, "is a backup: make a cluster", **chosen) == [command]
+    follow(call, command)
+    has_messages(tmp_path / "new")
+
+
+def test_older_copy_of_a_server_is_wiped_and_copies_the_messages(data, tmp_path, call):
+    older = shutil.copytree(data / "servers/s1", tmp_path / "older")
+    for _ in range(2):  # a server stores what it knows of the others with its next write
+        with running(plan(data=data)) as cluster, Client(cluster.broker, context=cluster.context) as client:
+            client.login("bia")
+            wait_level(cluster)
+    shutil.rmtree(data / "servers/s1")
+    shutil.move(older, data / "servers/s1")
+    said = []
+    with running(plan(data=data, say=said.append)):
+        wait_until(lambda: "older copy" in " ".join(said), "s1 halts", SECONDS)
+    told, chosen = " ".join(said), {"NAME": "s1", "FOLDER": data}
+    if "already reached" in told:  # it depends on which of the others answers first
+        follow(call, *advised(told, "had already reached epoch", **chosen))
+    else:
+        follow(call, *advised(told, "has run with newer files since", **chosen))
+    has_messages(data)
+
+
+def test_server_that_halts_for_a_bug_or_a_failing_disk_is_wiped_and_copies_the_messages(data, call):
+    """A healthy cluster never says these. The tests of the core and of the store reach them."""
+    chosen = {"NAME": "s3", "FOLDER": data}
+    fields = {"index": 3, "commit": 4}
+    said = " ".join(str(Sentence(code, fields)) for code in ("committed_truncated", "state_differs"))
+    (command,) = advised(said, "would remove entry", **chosen)
+    assert advised(said, "differs from that of the other servers", **chosen) == [command]
+    assert advised(str(SERVER_REMEDY), "wipe it with `coreto reset NAME", **chosen) == [command]
+    follow(call, command)
+    has_messages(data)
+
+
+def test_start_without_a_coordinator_names_the_doctor_who_changes_nothing(data, call, monkeypatch):
+    def never_ready(events, *arguments, create=ClusterEvents.__init__):
+        create(events, *arguments)
+        events.ready.set = lambda: None
+
+    with monkeypatch.context() as patch:
+        patch.setattr("coreto.launcher.readiness.READY_SECONDS", 0)
+        patch.setattr(ClusterEvents, "__init__", never_ready)
+        (command,) = advised(refusal(data), "start Coreto again, and if that does not help")
+    assert str(data) in call(*command, "--data", data).stdout
+    has_messages(data)
+
+
+def test_backup_that_an_upgrade_names_has_the_messages_of_the_old_folder(tmp_path, call):
+    def histories(folder):
+        with running(plan(data=folder, say=said.append)) as up, Client(up.broker, context=up.context) as client:
+            return [row.message for channel in client.channels() for row in client.history(channel=channel)]
+
+    said = []
+    before = histories(unpacked("data-format-8", tmp_path))
+    follow(call, *advised("\n".join(said), "run this with the older version", NEW=tmp_path / "new"))
+    assert histories(tmp_path / "new") == before != []
+
+
+def test_page_is_reached_by_the_commands_that_a_cluster_without_a_prompt_names(data, start, up, call):
+    without = up(["up", "--no-page", "--data", data])
+    refused = call("exec", "page", "--data", data)
+    (command,) = advised(refused.stdout + refused.stderr, "This cluster has no page")
+    assert without.end() == 0
+    cluster = start(*command, "--no-repl", "--data", data, "--base-port", without.base_port)
+    cluster.wait_said("To get the address with its key")
+    (command,) = advised(cluster.errors(), "To get the address with its key")
+    assert "#k=" in follow(call, [*command, "--data", data]).stdout
+    wait_for_messages(without.broker)
+
+
+def test_joined_server_is_wiped_after_an_erasure_and_copies_the_other_messages(data, tmp_path, start, up, call):
+    def join():
+        cluster = up(["up", "--data", data], base_port=port)
+        with Client(cluster.broker) as client:
+            client.message("ana", "ana", "a secret")
+        server = start("server", "--name", "x", "--data", tmp_path / "x", "--base-port", port, "--bind", address)
+        server.wait_said("is a learner")
+        wait_for_messages(address)
+        assert (server.end(), cluster.end()) == (0, 0)
+
+    port = free_base_port()
+    address = f"tcp://127.0.0.1:{port + JOINED[0]}"
+    join()
+    erased = follow(call, ["erase", "secret", "--data", data])
+    follow(call, *advised(erased.stdout, "They are still in earlier backups", FOLDER=tmp_path / "x"))
+    join()
+
+
+def test_survivor_of_two_lost_disks_names_them_and_is_recovered(tmp_path, start, up, call):
+    layout = Layout(tmp_path)
+
+    def server(name, *more):
+        return start(*layout.server_arguments(name, addresses[name], name), *more)
+
+    addresses = {name: layout.address(offset) for name, offset in zip("abc", JOINED, strict=False)}
+    support = [start(*arguments) for arguments in layout.support_arguments().values()]
+    servers = {name: server(name, "--genesis", "3") for name in addresses}
+    wait_applied(addresses.values(), SECONDS)
+    write_messages(layout.frontend)
+    wait_applied(addresses.values(), SECONDS)
+    for name in "ac":
+        servers[name].close()
+        shutil.rmtree(tmp_path / name)
+    returned = [server(name) for name in "ac"]
+    servers["b"].wait_said("came back without their data: a, c.", SECONDS)
+    (command,) = advised(servers["b"].errors(), "too many voters came back", FOLDER=tmp_path / "b")
+    for role in (servers["b"], *returned, *support):
+        role.end()
+    wait_for_messages(up(*advised(follow(call, command).stdout, "Start it with")).broker)
+
+
+def test_roles_that_are_advised_for_external_servers_start(start, call, tmp_path, monkeypatch):
+    """External servers keep the messages, so there are none of ours to find."""
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    refused = call("up", "--ephemeral", "--foreign-servers", "--listen", "0.0.0.0")
+    port = free_base_port()
+    for role in [start(*each, "--base-port", port) for each in advised(refused.stderr, "external servers do not")]:
+        role.wait_said("is listening on")

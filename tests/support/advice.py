@@ -1,0 +1,73 @@
+"""Follows the advice of a message: takes the commands from what the program has really said, and runs them."""
+
+import functools
+import re
+import shlex
+from pathlib import Path
+from string import Formatter
+
+from babel.messages.pofile import read_po
+
+from coreto import texts
+from coreto.store.server import FILE_NAME
+from tests.support.plain import PlainClient
+from tests.support.sockets import ending_context
+from tests.support.waiting import wait_until
+
+CATALOGUE = Path(texts.__file__).parent / "locale/pt/LC_MESSAGES/coreto.po"
+COMMAND = re.compile(r"`coreto ([^`]+)`|(?<=: )coreto ([a-z].*)$")
+"""A command stands in backquotes, or at the end of a message after a colon."""
+ASKING = ("reset", "recover", "erase")
+MESSAGES = ["one", "two", "three"]
+SECONDS = 60.0
+
+
+@functools.cache
+def messages_with_commands():
+    with CATALOGUE.open("rb") as file:
+        return [message.id for message in read_po(file) if COMMAND.search(message.id)]
+
+
+def advised(said, words, **chosen):
+    """Find a message in `said`, and return its commands as lists of arguments.
+
+    `words`: a literal that only this message of the catalogue contains. `test_advice_list` looks for these calls.
+    `chosen`: what the reader puts in place of a word in capitals, such as FOLDER.
+    """
+    (message,) = [each for each in messages_with_commands() if words in each]
+    pattern = "".join(re.escape(text) + (".*?" if field else "") for text, field, *_ in Formatter().parse(message))
+    found = re.search(pattern, said)
+    assert found, f"not said: {message}\nbut: {said}"
+    commands = [shlex.split(quoted or last) for quoted, last in COMMAND.findall(found[0])]
+    return [[str(chosen[word]) if re.fullmatch("[A-Z]+", word) else word for word in each] for each in commands]
+
+
+def follow(call, command):
+    """Run a command that ends by itself, and agree if it asks."""
+    finished = call(*command, *(["--yes"] if command[0] in ASKING else []))
+    assert finished.returncode == 0, finished.stderr
+    return finished
+
+
+def write_messages(broker):
+    with ending_context() as context, PlainClient(context, broker) as client:
+        client.write("login", user="ana")
+        client.write("channel", channel="geral")
+        for text in MESSAGES:
+            client.write("publish", user="ana", channel="geral", message=text)
+
+
+def wait_for_messages(address):
+    """Wait until a broker or a server shows the acknowledged messages, each once."""
+    with ending_context() as context, PlainClient(context, address, SECONDS) as client:
+
+        def are_there():
+            return [row["message"] for row in client.ask("history", channel="geral").get("messages", ())] == MESSAGES
+
+        wait_until(are_there, f"the messages are at {address}", SECONDS)
+
+
+def damage(server):
+    """Overwrite the beginning of the file in a server's folder."""
+    file = server / FILE_NAME
+    file.write_bytes(bytes(4096) + file.read_bytes()[4096:])
