@@ -148,6 +148,24 @@ def test_running_cluster_becomes_a_lab_whose_first_machine_is_replaced(program, 
         assert history.count("antes da queda") == 1
 
 
+@pytest.mark.parametrize("flags", [(), ("--processes",)], ids=["threads", "processes"])
+def test_cluster_opens_while_a_chat_is_connected(program, hosts, tmp_path, flags):
+    teacher, student = (Person(tmp_path, name, program, hosts.command(name)) for name in hosts.names[:2])
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(teacher.start("up", "--no-repl", "--ready-json", *flags))
+        stack.callback(cluster.kill)
+        read_ready(cluster)
+        chat = stack.enter_context(teacher.start("chat", "--plain", "--lang", "en", "--user", "ana"))
+        stack.callback(chat.kill)
+        print("antes do convite", file=chat.stdin, flush=True)
+        assert any("Published" in line for line in chat.stdout)
+
+        assert f"coreto chat --host {hosts.address('h1')}" in teacher.run("exec", "invite terminal")
+        chat.communicate("depois do convite\n", SECONDS)
+        history = student.run("chat", "--host", hosts.address("h1"), commands="/login bia\n/history geral\n")
+        assert (history.count("antes do convite"), history.count("depois do convite")) == (1, 1)
+
+
 @pytest.mark.parametrize(("event", "kind"), [(CTRL_C, "--processes"), (WINDOW_CLOSED, "--no-page")])
 def test_cluster_stops_normally_after_ctrl_c_or_a_closed_window(program, tmp_path, event, kind):
     person = Person(tmp_path, "ana", program)

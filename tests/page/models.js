@@ -209,6 +209,15 @@ const PROPERTIES = {
     }
   },
 
+  /** For each reason why s2 ends: how the page shows each server afterwards. */
+  ends: (reasons) =>
+    reasons.map((reason) => {
+      const logs = ["s1", "s2"].map((name) => report(name, 1, [], 0));
+      const events = [...logs, { event: "role_ended", role: "cluster", name: "s2", reason, time: 2 }];
+      const state = events.map((event) => ({ event })).reduce(fold, NOTHING);
+      return Object.values(state.roles).map(({ name, life }) => `${name} ${life}`);
+    }),
+
   /** For each case of servers, voters and one side of a cut: whether the page takes that side for a majority. */
   majority: (cases) =>
     cases.map(({ names, voters, side }) => {

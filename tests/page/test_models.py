@@ -40,6 +40,10 @@ def test_chat_of_a_card_keeps_the_earlier_messages_however_much_the_class_writes
     assert model("held") == "holds"
 
 
+def test_removed_server_leaves_the_page_and_a_killed_one_stays():
+    assert model("ends", ["removed", "killed"]) == [["s1 up"], ["s1 up", "s2 down"]]
+
+
 def test_two_of_four_are_no_majority_on_the_page():
     four = ["s1", "s2", "s3", "s4"]
     cases = [{"names": four, "voters": four, "side": four[:count]} for count in (2, 3)]

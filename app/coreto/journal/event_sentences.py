@@ -45,6 +45,7 @@ END_REASONS = {
     "killed": N_("it was killed on purpose"),
     "crashed": N_("it crashed"),
     "exited": N_("its program ended"),
+    "removed": N_("it no longer votes, and its machine has another server"),
     "stays_down": N_("it stopped by itself; type /restart to start it again"),
 }
 LEFT_OUT_REASONS = {

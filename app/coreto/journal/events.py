@@ -300,8 +300,8 @@ class RoleStarted(Event, frozen=True, kw_only=True, tag="role_started"):
 
 
 class RoleEnded(Event, frozen=True, kw_only=True, tag="role_ended"):
-    """Reports that a role stopped. `reason`: killed (on purpose), crashed, exited (a container, with status 0), or
-    stays_down (after a restart, the role would only halt again)."""
+    """Reports that a role stopped. `reason`: killed (on purpose), crashed, exited (a container, with status 0),
+    stays_down (after a restart, the role would only halt again), or removed (a lab does not need this server)."""
 
     name: str
     reason: str

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from coreto.faults.fault import Request
 from coreto.faults.roles import Restart
+from coreto.journal.file import fan_out
 from coreto.journal.sink import Ring, Sink, nowhere
 from coreto.launcher import addresses as ports
 from coreto.launcher.cluster_events import ClusterEvents
@@ -34,6 +35,7 @@ from coreto.launcher.own_servers import prepare_servers
 from coreto.launcher.process_runner import ProcessRunner
 from coreto.launcher.readiness import AWAITED_SECONDS, wait_until_ready
 from coreto.launcher.requests import Endpoints, Events, Info, InForce, Open, RefusalError, Room, ShowPage
+from coreto.launcher.resting_servers import RestingServers
 from coreto.launcher.runner import StartError
 from coreto.launcher.supervisor import Supervisor
 from coreto.launcher.thread_runner import ThreadRunner
@@ -76,7 +78,9 @@ class Cluster:
         self.ring = Ring()
         """The latest events."""
         self._page = outputs.page
-        self._events = ClusterEvents(self.ring, outputs.watch(outputs.sink, self.ring, self.folder.path), outputs.say)
+        self._resting = RestingServers(self.context)
+        sink = fan_out(outputs.watch(outputs.sink, self.ring, self.folder.path), self._resting.hear)
+        self._events = ClusterEvents(self.ring, sink, outputs.say)
         self._control = ControlWorker(
             self.context,
             self.folder.control,
@@ -110,7 +114,7 @@ class Cluster:
     def start(self, *, waits_for_lab: bool = True) -> None:
         """Start every role, and wait until users can log in. Without `waits_for_lab`, do not wait for voters on other
         machines."""
-        description = self._others.prepare(self._read_folder(self.description))
+        description = self._others.prepare(self._resting.read(self._read_folder(self.description)))
         self._supervisor.start(description)
         self._follow(description)
         self._control.start()  # from here on, only that thread changes anything
@@ -224,8 +228,9 @@ class Cluster:
             "reference": address("reference", ports.REFERENCE),
             "servers": [
                 {"name": birth.name, "rank": birth.rank, "address": address(*peer_port(birth))}
-                for birth in cluster.births
+                for birth in cluster.running
             ],
+            **({"resting": list(cluster.resting)} if cluster.resting else {}),
             "data": str(self.folder.path),
             **({"near": msgspec.to_builtins(endpoints(cluster))} if cluster.lab else {}),
             **({"successor": cluster.successor_roles} if cluster.successor else {}),
@@ -253,6 +258,14 @@ class Cluster:
             self._next_trim = now + TRIM_SECONDS
             give_memory_back()
         self._switch_or_say(self._others.look(self._network.look(self.description, now)))
+        self._switch_or_say(self._resting.look(self.description, now, self._supervisor.is_running))
+
+    def _wake(self, request: Restart) -> dict[str, Any]:
+        self._switch_to(self._resting.wake(self.description, request.name))
+        if request.blank_disk:
+            self._supervisor.injector.handle(request)
+        self._resting.wait_for_contact(self.description, request.name)
+        return {"done": True}
 
     def _handle(self, request: Request) -> dict[str, Any]:
         match request:
@@ -274,5 +287,7 @@ class Cluster:
                 return self._page.offer(share=share)
             case Restart(name=name, blank_disk=True) if name in self._supervisor.joined:
                 raise RefusalError("disk_elsewhere", name=name)
+            case Restart(name=name) if name in self.description.resting:
+                return self._wake(request)
             case _:
                 return self._supervisor.injector.handle(request)

@@ -23,14 +23,14 @@ def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
     assert cluster.data is not None, "the start has chosen a folder"
     folder = DataFolder(cluster.data)
     shared = [] if cluster.successor else [*_shared_roles(cluster, folder), *_views(cluster)]
-    servers = [_server(cluster, folder, birth) for birth in cluster.births]
+    servers = [_server(cluster, folder, birth) for birth in cluster.running]
     return {config.name: replace(config, detailed=cluster.detailed) for config in (*shared, *servers)}
 
 
 def endpoints(cluster: ClusterDescription) -> Endpoints:
     """Return the addresses for clients on the cluster's own computer."""
     address = cluster.addresses.for_clients
-    servers = {birth.name: address(*peer_port(birth)) for birth in cluster.births}
+    servers = {birth.name: address(*peer_port(birth)) for birth in cluster.running}
     return Endpoints(
         address("broker", ports.BROKER), address("xpub", cluster.xpub), address("reference", ports.REFERENCE), servers
     )

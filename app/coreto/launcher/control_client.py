@@ -18,6 +18,7 @@ from coreto.client.directory import Directory
 from coreto.client.errors import ProtocolError, RefusedError, TimedOutError, UnreachableError
 from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import Request
+from coreto.faults.roles import Restart
 from coreto.journal.events import AnyEvent, Event
 from coreto.launcher.key_file import read_key
 from coreto.launcher.notices import awaiting
@@ -158,6 +159,11 @@ class ControlClient(JournalClient):
     def open(self, host: str = "", *, terminals: bool = False) -> Room:
         """See `Open`."""
         return msgspec.convert(self.ask(Open(host, terminals)), Room)
+
+    def wake(self, name: str) -> None:
+        """Start a server of the folder if it rests (see `resting_servers`)."""
+        if name in self.info().get("resting", ()):
+            self.ask(Restart(name))
 
     def other_addresses(self, room: Room) -> list[str]:
         """Return the addresses of the cluster's computer, which is this one, that invitations do not show."""

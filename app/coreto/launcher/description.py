@@ -71,6 +71,8 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
 
     births: tuple[Birth, ...] = ()
     """The servers in the folder."""
+    resting: tuple[str, ...] = ()
+    """The names of those among them that do not run (see `resting_servers`)."""
     stream: tuple[str, ...] = ()
     """The addresses of the NATS servers that store the log, if there are any."""
     lab: LabPart | None = None
@@ -80,6 +82,11 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     def cluster_id(self) -> str:
         """The id that most servers have. `coreto recover` may have moved a single one to another cluster."""
         return Counter(birth.cluster for birth in self.births).most_common(1)[0][0]
+
+    @property
+    def running(self) -> tuple[Birth, ...]:
+        """The servers of the folder that should run."""
+        return tuple(birth for birth in self.births if birth.name not in self.resting)
 
     @property
     def key(self) -> ClusterKey | None:

@@ -58,7 +58,7 @@ class OtherMachines:
         if place != self._journal_place:
             self._close_journal()
             if place is not None:
-                taken = set(role_configs(cluster))
+                taken = {*role_configs(cluster), *cluster.resting}
                 journal = JoinedServers(self._context, [place[0]], cluster.key, cluster.owner, taken, self)
                 journal.start()
                 self._journal, self._journal_place = journal, place

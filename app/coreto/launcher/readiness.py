@@ -26,7 +26,7 @@ def wait_until_ready(events: ClusterEvents, supervisor: Supervisor, awaited: Cal
     """
     deadline = time.monotonic() + READY_SECONDS
     while not events.ready.wait(HALT_CHECK_SECONDS):
-        servers = [birth.name for birth in supervisor.description.births]
+        servers = [birth.name for birth in supervisor.description.running]
         halted = [name for name in servers if name in supervisor.down_for_good]
         if 2 * len(halted) > len(servers):
             sentence = N_("The cluster cannot start: {count} of {total} servers have stopped, as explained above.")

@@ -96,6 +96,8 @@ class Supervisor:
             self.runner.forget(name)
             self.injector.forget(name)
             self._role_gone(name)
+            if name in description.resting:
+                self._report_rest(name)
         for name, commands in orders.items():
             for order in commands or ():
                 self.runner.roles[name].tell(write_order(order))
@@ -112,6 +114,9 @@ class Supervisor:
     def server_names(self) -> list[str]:
         own = [name for name, config in self._configs.items() if isinstance(config, ServerConfig)]
         return [*own, *self.joined]
+
+    def is_running(self, name: str) -> bool:
+        return self.injector.state(name) == "running"
 
     # Reports.
 
@@ -197,6 +202,15 @@ class Supervisor:
             )
         )
         return False
+
+    def _report_rest(self, name: str) -> None:
+        self._events.note(RoleEnded(role="cluster", name=name, reason="removed"))
+        self._events.say(
+            _(
+                "{name} has stopped, because this machine has another server. To bring it back, type /promote {name}.",
+                name=name,
+            )
+        )
 
     def _leave_down(self, name: str, ending: Ending) -> None:
         """Report why a role stays down, but only once."""

@@ -64,6 +64,9 @@ WINDOW = b"mine"
 """The prefix of the routing ids from `new_routing_id`."""
 TEACHER_ID = b"teacher"
 """The ZAP user id of a connection with the teacher's key, and the prefix of its routing id."""
+_SEED_BYTES = 17
+"""Length of the random part of a join code. Its 136 bits are harder to guess than a Curve25519 key is to compute from
+its public key, which takes about 2**126 steps."""
 _CHECK_BYTES = 3
 """Length of the checksum in a join code, in bytes."""
 
@@ -80,34 +83,40 @@ class ClusterKey(msgspec.Struct, frozen=True):
 
     public: bytes
     secret: bytes
+    seed: bytes = b""
+    """What the secret key is derived from; empty if the join code contains the key itself."""
 
     def __repr__(self) -> str:
         return f"ClusterKey({self.public!r})"
 
     @property
     def code(self) -> str:
-        """The join code: the secret key and a checksum, in letters and digits."""
-        raw = z85.decode(self.secret)
+        """The join code: the seed or the secret key, and a checksum, in letters and digits."""
+        raw = self.seed or z85.decode(self.secret)
         return base64.b32encode(raw + _check(raw)).decode().lower()
 
 
 def make_key() -> ClusterKey:
-    public, secret = zmq.curve_keypair()
-    return ClusterKey(public, secret)
+    return _key_from(secrets.token_bytes(_SEED_BYTES))
+
+
+def _key_from(raw: bytes) -> ClusterKey:
+    seed = raw if len(raw) == _SEED_BYTES else b""
+    secret = z85.encode(hashlib.sha256(b"coreto key" + seed).digest() if seed else raw)
+    return ClusterKey(zmq.curve_public(secret), secret, seed)
 
 
 def read_code(text: str) -> ClusterKey:
     """Parse a join code and return its key; raise `KeyCodeError` for any other string. Spaces and punctuation are
-    ignored."""
+    ignored. A code has 32 characters, or 56 if its cluster was opened by version 0.3.0 or earlier."""
     try:
         data = base64.b32decode(re.sub(r"[\W_]", "", text).upper())
     except ValueError:
         raise KeyCodeError from None
-    raw, check = data[:_SECRET_BYTES], data[_SECRET_BYTES:]
-    if len(raw) != _SECRET_BYTES or check != _check(raw):
+    raw, check = data[:-_CHECK_BYTES], data[-_CHECK_BYTES:]
+    if len(raw) not in (_SEED_BYTES, _SECRET_BYTES) or check != _check(raw):
         raise KeyCodeError
-    secret = z85.encode(raw)
-    return ClusterKey(zmq.curve_public(secret), secret)
+    return _key_from(raw)
 
 
 def ask_for(key: ClusterKey, socket: zmq.Socket[bytes]) -> None:

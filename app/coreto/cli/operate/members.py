@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import argparse
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 import msgspec
 
-from coreto.cli.launch.role_options import own_routing_id, there
+from coreto.cli.launch.role_options import cluster_folder, own_routing_id, there
 from coreto.cli.operate.find_cluster import live_servers
 from coreto.cli.printing import show
 from coreto.cli.statuses import DONE
 from coreto.client.client import Client
+from coreto.client.errors import UnreachableError
 from coreto.client.membership import Members, Membership
 from coreto.launcher import addresses as ports
+from coreto.launcher.control_client import ControlClient
+from coreto.launcher.folder import DataFolder
+from coreto.net.own_address import has_address
 from coreto.net.sockets import Context, end_context, make_context
 from coreto.output.results import Result
 from coreto.prompt.cluster.tables import member_rows, members_table, promoted, removed
@@ -38,6 +43,9 @@ def _do(membership: Membership, options: argparse.Namespace) -> tuple[Result, di
         told = membership.members()
         return members_table(told), {**_as_data(told), "members": member_rows(told)}
     if options.command == "promote":
+        if has_address(options.host):
+            with suppress(UnreachableError):  # the servers may run without `coreto up`
+                ControlClient(DataFolder(cluster_folder(options.data)).control).wake(options.server)
         name, told = membership.promote(options.server)
         return promoted(name, told), {"promoted": name, **_as_data(told)}
     name, told = membership.remove(options.server)

@@ -47,6 +47,9 @@ class ServerStates:
                 self._keep(event)
             case ev.RoleChanged(state="establishing" | "coordinator"):
                 self._epochs = [*self._epochs[-EPOCHS_MAX:], event]
+            case ev.RoleEnded(name=name, reason="removed"):  # a repeated snapshot would draw the server again
+                self._new = [known for known in self._new if known.name != name]
+                self._latest = {subject: known for subject, known in self._latest.items() if known.name != name}
             case ev.Applied() if not self._has_logs:
                 applied = self._applied.setdefault(event.name, [])
                 applied.append(event)

@@ -8,6 +8,7 @@ from typing import Any
 from coreto.client.cluster_state import SurveyedServer
 from coreto.client.membership import Members, may_fail
 from coreto.client.refusals import conflict_of
+from coreto.net.own_address import host_of
 from coreto.output.dates import time_of_day, write_offset
 from coreto.output.results import Column, Done, Fact, Rows
 from coreto.prompt.cluster.state import ABSENT, PARTS, STANDINGS, ClusterView, Standing
@@ -245,11 +246,10 @@ def promoted(name: str, told: Members, *, knows_risk: bool = False) -> Done:
 
 def removed(name: str, told: Members) -> Done:
     """Return the confirmation that a server is no longer a voter."""
-    sentence = _(
-        "{name} no longer votes. It still copies the log, and can be promoted again. Voters: {voters}.",
-        name=name,
-        voters=", ".join(told.voters),
-    )
+    copies = N_("{name} no longer votes. It still copies the log, and can be promoted again. Voters: {voters}.")
+    may_rest = N_("{name} no longer votes, and can be promoted again. Voters: {voters}.")
+    is_lab = len({host_of(server.address) for server in told.listed}) > 1
+    sentence = _(may_rest if is_lab else copies, name=name, voters=", ".join(told.voters))
     return Done(_with_risk(sentence, told))
 
 

@@ -136,6 +136,8 @@ def _members(session: ChatSession) -> Rows:
     also="promover",
 )
 def _promote(session: ChatSession, server: str, now: str = "") -> Done:
+    if session.control is not None:
+        session.control.wake(server)
     if session.interactive and not now:
         name, members = session.chat.find_member(server)
         if risk := risk_of(tuple(dict.fromkeys((*members.voters, name))), members):

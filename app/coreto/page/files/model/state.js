@@ -87,7 +87,7 @@ const HANDLERS = {
   role_changed: partTaken,
   // A view is drawn only once something has happened to it.
   role_started: (state, { name, time }) => !state.roles[name] && newRole(name).kind === "view" ? state : change(state, name, { life: "up", since: time, isUnreachable: false, silence: null }),
-  role_ended: (state, { name, time }) => ended(state, name, time),
+  role_ended: (state, { name, time, reason }) => (reason === "removed" ? without(state, name) : ended(state, name, time)),
   halted: (state, { name, time }) => ended(state, name, time),
   fault_changed: faultChanged,
   members_changed: (state, { voters }) => ({ ...state, voters }),
@@ -121,6 +121,13 @@ function partTaken(state, event) {
   if (part === "coordinator") return epoch >= state.epoch ? { ...next, coordinator: name, epoch } : next;
   const counted = part === "follower" ? next : voted(next, name, epoch, "promised", backers);
   return state.coordinator === name ? { ...counted, coordinator: "" } : counted;
+}
+
+/** A server that was removed from a lab is not down: it is not drawn at all. @param {State} state @param {string} name @returns {State} */
+function without(state, name) {
+  const roles = table(state.roles);
+  delete roles[name];
+  return { ...state, roles };
 }
 
 /** @param {State} state @param {string} name @param {number} time @returns {State} */

@@ -1,0 +1,85 @@
+"""docs/en/lab.md from top to bottom, on three machines."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.networks.room import SECONDS
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+
+MANUAL = Path(__file__).parents[2] / "docs/en/lab.md"
+ANSWERS = {"/promote": "is a voter now", "/remove": "no longer votes"}
+
+
+def has_only(room, first, *servers):
+    """Wait until every list of servers has exactly these voters, and no other server."""
+
+    def seen():
+        told = json.loads(room.student.run("members", "--json", "--host", first.address).stdout or "{}")
+        return sorted(told.get("voters", ())), sorted(row["name"] for row in told.get("members", ()))
+
+    wait_until(lambda: seen() == (sorted(servers), sorted(servers)), f"the servers are {servers}", SECONDS)
+    room.teacher.type("/faults", "No faults are active")
+
+
+def vote(room, line):
+    room.teacher.type(line, ANSWERS[line.split()[0]])
+
+
+def stop_everything(room):
+    for window in [window for machine in room.machines for window in machine.running]:
+        window.end()
+
+
+def test_three_machines_have_three_servers_through_a_semester(room):
+    first, second, third = room.first, room.second, room.third
+    room.start_teacher().shows("You are in geral")
+    room.write(room.teacher)
+    room.teacher.type("/pause s1", "paused")
+    room.teacher.type("/invite terminal", f"coreto chat --host {first.address}")
+    room.teacher.type("/faults", "s1.*paused")
+    room.teacher.type("/resume s1", "s1")
+    chat = room.chat(first)
+    room.write(chat, room.teacher)
+
+    room.add_servers()
+    for line in re.findall(r"^    (/(?:promote|remove) \S+)$", MANUAL.read_text("utf-8"), re.MULTILINE):
+        vote(room, line)
+    codes = room.teacher.type("/invite teacher", r"--take-over HOST (--join \S+ --teacher \S+)\s")[1].split()
+    has_only(room, first, "s1", "lab-02", "lab-03")
+    assert "s2 has stopped" in room.teacher.text
+    room.write_by_phone("bia", chat, room.teacher)
+
+    stop_everything(room)
+    for name, machine in room.servers.items():
+        machine.open("server", "--host", first.address, "--name", name)
+    room.start_teacher().shows(r"(?s)servers s1\..*You are in geral")
+    has_only(room, first, "s1", "lab-02", "lab-03")
+    vote(room, "/promote s2")
+    first.does("promote", "s3")
+    for name in ("s2", "s3"):
+        vote(room, f"/remove {name}")
+    has_only(room, first, "s1", "lab-02", "lab-03")
+    chat = room.chat(third)
+    room.write(chat, room.teacher)
+
+    first.power_off()
+    room.write(chat)
+    room.start_teacher("--take-over", third.address, *codes, on=room.student)
+    learner = room.teacher.shows(r"(?s)servers (s\d+)\..*You are in geral")[1]
+    room.write(chat, room.teacher)
+    room.student.comes_to("promote", learner)
+    vote(room, "/remove s1")
+    has_only(room, room.student, learner, "lab-02", "lab-03")
+    room.check_history(second, room.student.address)
+
+    wait_until(lambda: "have the whole log" in room.student.run("status").stdout, "no entry is missing", SECONDS)
+    stop_everything(room)
+    room.student.does("backup", "copy")
+    room.student.does("restore", "copy", "--new-cluster", "--data", "restored")
+    room.start_teacher("--data", "restored", on=room.student)
+    room.check_history(room.student, "127.0.0.1")
