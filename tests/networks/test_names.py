@@ -126,7 +126,7 @@ def _lose_a_code(projector, bia):
     bia.picture("names-logout")
     bia.tap("Log out")
     assert lost not in bia.page.evaluate("JSON.stringify([localStorage, sessionStorage, location.href])")
-    _is_refused(bia, "bia", "ask the teacher for a new code")
+    _is_refused(bia, "bia", "ask the teacher for the name")
     projector.tap("Menu")
     projector.tap("Protected names")
     projector.picture("names-list")

@@ -167,6 +167,12 @@ class FakeChat:
         self._ask()
         return list(filter(self.codes.of, self.people))
 
+    def admitted_names(self):
+        return []
+
+    def topic_authors(self):
+        return {}
+
     def renew_code(self, user):
         return self.protect(user)
 
@@ -221,7 +227,7 @@ class FakeChat:
         self.deliver(room[-1])
         return {"status": "OK", "seq": len(room), "index": self.count}
 
-    def message(self, src, dst, text):
+    def message(self, src, dst, text, *, warn=False):
         self._ask()
         if dst not in self.people:
             raise RefusedError(f"There is no user '{dst}'.", "refused", "user_unknown")

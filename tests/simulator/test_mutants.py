@@ -7,6 +7,7 @@ from coreto.core.application_clock import ApplicationClock
 from coreto.core.broker import dispatch
 from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat
+from coreto.core.chat.name_requests import NameRequests
 from coreto.core.chat.protected_names import Owners
 from coreto.core.client.session import Session
 from coreto.core.clocks import berkeley
@@ -24,6 +25,10 @@ OF_NAMES = (
     "private messages stay with their owner",
     "only the owner uses a name",
     "a name has one owner",
+    "an admitted device gets no earlier messages",
+    "contested requests are not admitted",
+    "an earlier code takes the name back",
+    "the sender is warned",
 )
 """Only these rules need the clients that compete for names."""
 FOUND_BY = {
@@ -59,6 +64,9 @@ replace("who moved says where it is", Node, "change_address", lambda self, addre
 replace("adjustments to each server", ClockFollower, "on_adjust", lambda self, message, now: None)
 replace("protecting a name is a decision", requests, "DECISIONS", {"moderate"})
 replace("private messages stay with their owner", Owners, "owned_at", lambda self, user, index: True)
+replace("contested requests are not admitted", NameRequests, "_is_contested", lambda self, request, time: False)
+replace("an earlier code takes the name back", Owners, "_earlier_with", lambda self, user, code_hash: None)
+replace("the sender is warned", requests, "warn_about_receiver", lambda request, source, chat, log: None)
 # Read the wall clock only once, at the start of a run.
 replace("wall clock followed", ApplicationClock, "follow", lambda self, now, wall: 0.0)
 
@@ -78,6 +86,11 @@ def let_anybody_publish(original, owners, incoming):
 def let_anybody_protect(original, owners, incoming):
     if incoming.service != "protect":
         original(owners, incoming)
+
+
+@instead("an admitted device gets no earlier messages", Owners, "_admit")
+def keep_the_earlier_messages(original, owners, _index, request):
+    original(owners, owners.since(request.user) + 1, request)
 
 
 @instead("read positions never fall", Chat, "_place")

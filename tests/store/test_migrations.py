@@ -81,7 +81,8 @@ def make_old(folder):
         connection.execute("DROP TABLE requests")
         connection.execute("DROP TABLE places")
         connection.execute("DROP TABLE channels")
-        for table in ("moderation", "channel_ids", "machines", "search", "postings", "owners", "former_owners"):
+        of_names = ("owners", "former_owners", "earlier_owners", "name_requests", "pinned_topics")
+        for table in ("moderation", "channel_ids", "machines", "search", "postings", *of_names):
             connection.execute(f"DROP TABLE {table}")
         connection.execute("UPDATE meta SET value = substr(value, 1, length(value) - 4)")
         connection.execute("PRAGMA user_version = 1")

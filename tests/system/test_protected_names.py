@@ -55,6 +55,7 @@ AS_USER = {
 """What each service needs besides the user."""
 OF_TEACHER = {"moderate": {"action": "free_all"}}
 WITHOUT_USER = {
+    "claim",
     "users",
     "channels",
     "status",

@@ -18,7 +18,7 @@ from coreto.client.cluster_state import SHOWN, SURVEY_MS, Look, SurveyedServer, 
 from coreto.client.coordinator_search import hearing
 from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
-from coreto.client.errors import ClientError, UnreachableError
+from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.membership import Members, Membership
 from coreto.client.reference_list import Listed, read_list
@@ -163,6 +163,20 @@ class NetworkChat(Client):
     def is_protected(self, user: str) -> bool:
         with self._admin_lock:
             return user in self._admin.protected_names()
+
+    def admitted_names(self) -> list[str]:
+        """Return the names that are with a device which the teacher has admitted, but not confirmed."""
+        return list(self.ask("users", limit=1).get("admitted", ()))
+
+    def has_code(self, user: str, code: str) -> bool:
+        """Whether this is the code of a name now. Uses `aside`."""
+        try:
+            self.aside.ask("history", user=user, name_code=code, limit=1)
+        except RefusedError as refusal:
+            if refusal.rule not in ("name_protected", "name_freed"):
+                raise
+            return False
+        return True
 
     def status(self) -> dict[str, Any]:
         return self._ask_as_admin("status")

@@ -26,7 +26,7 @@ from coreto.client.errors import (
     UnreachableError,
 )
 from coreto.client.name_codes import Codes
-from coreto.client.refusals import sentence_of
+from coreto.client.refusals import in_own_language, sentence_of
 from coreto.core.client.endpoint_choice import Through
 from coreto.core.client.session import Ended, Session
 from coreto.core.lamport import Lamport
@@ -35,9 +35,9 @@ from coreto.net.sockets import Context, end_context, make_context
 from coreto.texts import N_, _
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import names_in
-from coreto.wire.name_codes import new_code
+from coreto.wire.name_codes import NAME_CODE, new_code
 from coreto.wire.publication import Publication, read_history_row
-from coreto.wire.services import WRITES, read_index
+from coreto.wire.services import USER_FIELDS, WRITES, read_index
 from coreto.wire.timestamps import TimestampKind
 
 CONNECT_SECONDS = 3.0
@@ -141,6 +141,11 @@ class Client:
         self.codes.keep(user, code)
         return code
 
+    def claim(self, user: str, code: str) -> dict[str, Any]:
+        """Ask the teacher for a protected name; return the request's `digits`, and the `seconds` until it expires.
+        Once the teacher agrees, `code` is the name's code."""
+        return self.ask("claim", user=user, name_code=code)
+
     def protected_names(self) -> list[str]:
         """Return the protected names, sorted. Direct messages to them are private."""
         return list(self.ask("users", limit=1).get("protected", ()))
@@ -167,6 +172,11 @@ class Client:
         """Return the topic of each channel that has one."""
         return self._texts("topics")
 
+    def topic_authors(self) -> dict[str, str]:
+        """Return the user who set the topic of each channel that has one."""
+        pages = self._pages("channels", limit=TOPICS_LIMIT)
+        return {name: str(author["user"]) for page in pages for name, author in page.get("authors", {}).items()}
+
     def renamed_channels(self) -> dict[str, str]:
         """Return a dictionary from the former name of each renamed channel to its new name."""
         return self._texts("renamed")
@@ -179,9 +189,10 @@ class Client:
         """Publish a message to a channel; return the `seq`, `index` and `id` of the message."""
         return self.ask("publish", user=user, channel=channel, message=text)
 
-    def message(self, src: str, dst: str, text: str) -> dict[str, Any]:
-        """Send a direct message; return the `seq`, `index` and `id` of the message."""
-        return self.ask("message", src=src, dst=dst, message=text)
+    def message(self, src: str, dst: str, text: str, *, warn: bool = False) -> dict[str, Any]:
+        """Send a direct message; return the `seq`, `index` and `id` of the message. With `warn`, it is refused if the
+        name `dst` may have changed hands since the last message from `src` to it."""
+        return self.ask("message", src=src, dst=dst, message=text, **({"warn": True} if warn else {}))
 
     def history(
         self,
@@ -234,7 +245,9 @@ class Client:
     def _messages(self, data: dict[str, Any], channel: str) -> list[Publication]:
         try:
             return [
-                read_history_row(row.get("dst") or row.get("channel", channel), row, direct="dst" in row)
+                read_history_row(
+                    row.get("dst") or row.get("channel", channel), in_own_language(row), direct="dst" in row
+                )
                 for row in data.get("messages", [])
             ]
         except (UndecodableError, AttributeError, TypeError) as error:
@@ -279,6 +292,16 @@ class Client:
     def ask(self, service: str, **data: Any) -> dict[str, Any]:  # noqa: ANN401 -- the fields of any service
         """Send a request to any service and return the data of the reply; raise `ClientError` if it fails."""
         data = self.codes.added_to(service, data)
+        try:
+            return self._ask_once(service, data)
+        except RefusedError as refusal:
+            if refusal.rule != "name_admitted":
+                raise
+        # Our code is older than that of the device which has the name now.
+        self._ask_once("protect", {"user": data.get(USER_FIELDS[service]), NAME_CODE: data.get(NAME_CODE)})
+        return self._ask_once(service, data)
+
+    def _ask_once(self, service: str, data: dict[str, Any]) -> dict[str, Any]:
         started = time.monotonic()
         self._lines.open(started)
         if not self._ending:
@@ -404,8 +427,9 @@ class Client:
             raise self._no_reply(is_write=is_write)
         if ended.code == "unknown" and not sentence:
             raise TimedOutError(self._nobody(), "unknown")
-        kind: type[ClientError] = RefusedError
-        raise kind(sentence or self._nobody(), ended.code, str(data.get("rule", "")))
+        refusal = RefusedError(sentence or self._nobody(), ended.code, str(data.get("rule", "")))
+        refusal.name = str(fields.get("name", "")) if isinstance(fields := data.get("fields"), dict) else ""
+        raise refusal
 
     def _no_reply(self, *, is_write: bool) -> ClientError:
         if not self._heard:

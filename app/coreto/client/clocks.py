@@ -42,13 +42,14 @@ def set_clock_of(
     """Set the clock of a server, given by name or rank, to `moment` in Unix seconds. Return the server and its new
     time.
 
-    Without the cluster's `key`, servers on other computers refuse a time far from the true one.
+    Without the cluster's `key`, servers on other computers refuse a time far from the true one, and any time
+    in a closed class.
     """
     server = find(servers, wanted)
     try:
         answer = ask_direct(context, server.address, "clock", timestamp=timestamp, time=moment)
     except RefusedError as error:
-        if error.rule != "clock_far" or key is None:
+        if error.rule not in ("clock_far", "class_closed", "muted") or key is None:
             raise
         answer = ask_direct(context, server.address, "clock", timestamp=timestamp, key=key, time=moment)
     reads = answer.number("time")

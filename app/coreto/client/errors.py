@@ -15,6 +15,8 @@ class ClientError(ExplainedError):
         super().__init__(sentence)
         self.code = code
         self.rule = rule
+        self.name = ""
+        """The user or channel that a refusal by the servers is about, if it says so."""
 
 
 class RefusedError(ClientError):

@@ -20,6 +20,9 @@ class Codes:
         """Return the code of a name, or an empty string."""
         return self._codes.get(_as_stored(user), "")
 
+    def __contains__(self, code: object) -> bool:
+        return code in tuple(self._codes.values())
+
     def keep(self, user: str, code: str) -> None:
         self._codes[_as_stored(user)] = code
 

@@ -20,6 +20,11 @@ def sentence_of(data: Mapping[str, Any]) -> str:
         return said
 
 
+def in_own_language(row: dict[str, Any]) -> dict[str, Any]:
+    """Return a message of a history. If a note stands in place of its text, the note is in the user's language."""
+    return row | {"message": sentence_of(row)} if "rule" in row else row
+
+
 def conflict_of(status: Mapping[str, Any]) -> str:
     """Return a warning if a server announced itself as coordinator without a majority, else an empty string."""
     names = {key: str(status.get(key) or "") for key in ("announced", "coordinator")}

@@ -241,7 +241,7 @@ class ClockSet(Event, frozen=True, kw_only=True, tag="clock_set"):
     name: str
     seconds: float
     by: str = ""
-    """The connection of the sender, in hexadecimal, or an empty string for an injected fault."""
+    """The sender's address or, if that is unknown, its connection in hexadecimal. Empty for an injected fault."""
 
 
 class ClockJumped(Event, frozen=True, kw_only=True, tag="clock_jumped"):

@@ -142,10 +142,11 @@ class Memory(Protocol):
     def keep(self, person: Remembered) -> None:
         """Store a user's state, and remember that this user was the last one to use the prompt."""
 
-    def code_of(self, user: str) -> str:
-        """Return the stored code of a protected name, or an empty string."""
+    def code_of(self, user: str, cluster: str = "") -> str:
+        """Return the stored code of a protected name, or an empty string. With the id of a `cluster`, return the code
+        from an earlier address of that cluster."""
 
-    def keep_code(self, user: str, code: str) -> None:
+    def keep_code(self, user: str, code: str, cluster: str = "") -> None:
         """Store the code of a name. An empty string deletes it."""
 
 
@@ -175,6 +176,15 @@ class Chat(PlaceKeeper, Protocol):
     def protect(self, user: str, code: str = "") -> str:
         """Protect a name; return its code."""
 
+    def claim(self, user: str, code: str) -> Mapping[str, Any]:
+        """Ask the teacher for a protected name. The reply has the request's `digits`, and its `seconds`."""
+
+    def has_code(self, user: str, code: str) -> bool:
+        """Whether this is the code of a name now. Call it from the thread that uses `aside`."""
+
+    def admitted_names(self) -> Sequence[str]:
+        """Return the names that are with a device which the teacher has admitted, but not confirmed."""
+
     def protected_names(self) -> Sequence[str]:
         """Return the protected names."""
 
@@ -202,6 +212,9 @@ class Chat(PlaceKeeper, Protocol):
     def channel_topics(self) -> Mapping[str, str]:
         """Return the topic of each channel that has one."""
 
+    def topic_authors(self) -> Mapping[str, str]:
+        """Return the user who set the topic of each channel that has one."""
+
     def renamed_channels(self) -> Mapping[str, str]:
         """Return the new names of the renamed channels; the keys are their former names."""
 
@@ -211,8 +224,8 @@ class Chat(PlaceKeeper, Protocol):
     def publish(self, user: str, channel: str, text: str) -> Mapping[str, Any]:
         """Publish a message in a channel; the reply contains its `seq`."""
 
-    def message(self, src: str, dst: str, text: str) -> Mapping[str, Any]:
-        """Send a direct message; the reply contains its `seq`."""
+    def message(self, src: str, dst: str, text: str, *, warn: bool = False) -> Mapping[str, Any]:
+        """Send a direct message; the reply contains its `seq`. For `warn`, see `wire.services.DirectText`."""
 
     def history(
         self,

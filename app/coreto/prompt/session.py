@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -234,6 +236,22 @@ class ChatSession:
         self.sharing.synchronize(self.chat.aside, self.place, self.known.joined, self.ignored)
         if self.sharing.name_refusal not in ("", before):  # no direct messages arrive either
             self.notices.add(self.sharing.name_refusal)
+        with suppress(ClientError):  # the next call tries again
+            self._look_for_answer()
+
+    def _look_for_answer(self) -> None:
+        """Log in if the teacher has granted this prompt's request for a name."""
+        if (waiting := self.names.waiting) is None:
+            return
+        if self.chat.has_code(waiting.user, waiting.code):
+            self.names.waiting = None
+            self.chat.codes.keep(waiting.user, waiting.code)
+            self.postponed_login = waiting.user
+            if self.user:
+                self.notices.add(_("The teacher has agreed: type /login {user}.", user=waiting.user))
+        elif time.monotonic() > waiting.until:
+            self.names.waiting = None
+            self.notices.add(_("Your request has expired. To ask again, type /login {user}.", user=waiting.user))
 
     def stop_sharing(self) -> None:
         """Send the read positions to the servers one last time, before the user logs out or the prompt closes."""
@@ -430,6 +448,8 @@ class ChatSession:
         if before.cluster and view.cluster not in ("", before.cluster):
             self._subscribe_again()
         self.notices.compare(before, view, known=known)
+        if self.control is not None and view.has_name_requests and not before.has_name_requests:
+            self.notices.add(_("Somebody without a code asks for their name: type /class requests."))
 
     def _subscribe_again(self) -> None:
         """Subscribe to the joined conversations again, because the servers now belong to another cluster."""

@@ -23,6 +23,8 @@ Finding = tuple[str, str]
 
 _JUDGED = ("publish", "message", "channel", "change_channel")
 """The writes that the teacher can forbid."""
+_OF_NAMES = ("name_protected", "name_freed", "name_admitted", "receiver_admitted", "receiver_changed")
+"""The rules that refuse a write because of who owns a name."""
 
 
 def judge_chat(
@@ -52,7 +54,7 @@ def judge_chat(
         for operation in replies[index]:
             yield from _judge_reply(model, index, operation)
         for item in published[index]:
-            is_open_message = item.seq and item.user  # `names` judges the private ones
+            is_open_message = item.seq and item.user  # `judge_names` judges the private ones
             if is_open_message and (item.index not in model.executed or model.text_at(item.index) != item.message):
                 yield "I15", f"{item} is published by a server that has committed {index}"
     for operation in refusals.unexplained():
@@ -92,7 +94,7 @@ class _Refusals:
             (shown[bisect_left(ended, (o.began, 0))], later[bisect_right(begun, (o.ended, last))], o)
             for o in operations
             if o.code == "refused" and o.service in _JUDGED and "index" not in o.answer
-            if _author(o) not in CONTESTED or o.answer["rule"] not in ("name_protected", "name_freed")
+            if _author(o) not in CONTESTED or o.answer["rule"] not in _OF_NAMES
         ]
         self._later.sort(key=lambda refusal: -refusal[0])
 
@@ -116,9 +118,11 @@ def _author(operation: Operation) -> str:
 def _judge_reply(model: ChatModel, index: int, operation: Operation) -> Iterator[Finding]:
     found: object = operation.code == "ok"
     wanted: object = index in model.executed
+    if operation.service == "claim" or operation.data.get("action") == "confirm":
+        return  # `judge_names` judges it
     if operation.service not in WRITES:
         if _author(operation) in CONTESTED:
-            return  # `names` judges it
+            return  # `judge_names` judges it
         found, wanted = _found(operation), _wanted(model, operation)
     if found != wanted:
         yield "I16", f"{operation} should show {wanted}"
@@ -148,7 +152,7 @@ def _wanted(model: ChatModel, operation: Operation) -> object:
         return None
     match operation.service:
         case "users":
-            return sorted(model.users)
+            return sorted(model.users.keys() - model.unlisted)
         case "channels":
             topics = {name: model.text_at(room.topic) for name, room in channels.items() if room.topic}
             return sorted(channels), {name: text for name, text in topics.items() if text != HIDDEN}

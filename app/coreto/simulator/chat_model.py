@@ -24,6 +24,8 @@ class Room:
         """The log index of each message."""
         self.topic = 0
         """The log index of the latest change of the topic."""
+        self.is_pinned = False
+        """Whether the teacher has set the topic."""
         self.members: set[str] = set()
         self.read: dict[str, int] = {}
 
@@ -36,6 +38,8 @@ class ChatModel:
         self.channels: dict[str, Room] = {}
         self.executed: dict[int, Command] = {}
         """The commands that had an effect, by log index."""
+        self.unlisted: set[str] = set()
+        """The users who have logged in for the first time since the class was closed."""
         self._is_closed = self._is_slow = False
         self._muted: dict[str, str] = {}
         self._machines: dict[str, str] = {}
@@ -70,7 +74,7 @@ class ChatModel:
         if succeeds:
             self.executed[index] = command
             is_first_login = command.kind == "login" and command.user not in self._machines
-            if source not in ("", TEACHER) and (is_first_login or command.kind not in ("login", "place")):
+            if source not in ("", TEACHER) and (is_first_login or command.kind not in ("login", "place", "claim")):
                 self._machines[command.user] = source
         return succeeds
 
@@ -94,6 +98,8 @@ class ChatModel:
         if isinstance(command, ModerateCommand):
             return self._decide(index, command)
         if command.kind in ("login", "protect"):
+            if self._is_closed and user not in self.users:
+                self.unlisted.add(user)
             self.users.setdefault(user, Room())
             return True
         if command.kind == "channel":
@@ -117,7 +123,9 @@ class ChatModel:
         if not (is_teacher or room.creator == command.user or (command.change == "topic" and not room.creator)):
             return False
         if command.change == "topic":
-            room.topic = index
+            if room.is_pinned and not is_teacher:
+                return False
+            room.topic, room.is_pinned = index, is_teacher
             return True
         if command.change == "rename":
             if command.text in self.channels:
@@ -132,6 +140,7 @@ class ChatModel:
             return False
         if action in ("close", "open"):
             self._is_closed = action == "close"
+            self.unlisted = self.unlisted if self._is_closed else set()
         elif action == "slow":
             self._is_slow = command.number > 0
         elif action == "mute":

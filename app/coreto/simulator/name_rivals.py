@@ -1,7 +1,7 @@
 """Clients that compete for names, and the check that a name never has two owners (replication.md §13, I18).
 
-The check shares no code with `core.chat.protected_names`. It learns from the clients' records which code each request
-had.
+The check shares no code with `core.chat`. It learns from the clients' records which code each request had, and which
+digits each request for a name got.
 """
 
 from __future__ import annotations
@@ -10,104 +10,230 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+import msgspec
+
 from coreto.simulator.chat_checks import Finding
 from coreto.simulator.chat_model import HIDDEN, PRIVATE, ChatModel
 from coreto.simulator.clients import Operation, SessionClient
+from coreto.simulator.cluster import Cluster
 from coreto.simulator.workload import CHANNELS, CONTESTED, Request
 from coreto.wire.log import Command, Entry, ModerateCommand
 from coreto.wire.name_codes import NAME_CODE, hash_of
 from coreto.wire.publication import Publication
 from coreto.wire.services import TEACHER
 
-CODES = ("aaa2-aaa2-aaa2-aaa2", "bbb3-bbb3-bbb3-bbb3")
+CODES = ("aaa2-aaa2-aaa2-aaa2", "bbb3-bbb3-bbb3-bbb3", "ccc4-ccc4-ccc4-ccc4")
 """Each code stands for one person."""
+REQUEST_SECONDS = 900
+"""A request for a name expires after this many seconds, as the manual says."""
 
 
 class Rivals(SessionClient):
-    """Uses the contested names with either code or without one. As the teacher, it frees them and changes codes."""
+    """Uses the contested names with any code or without one, and asks for them. As the teacher, it answers those
+    requests, frees the names and changes their codes."""
+
+    def __init__(self, cluster: Cluster, name: str, source: str, shown: dict[str, Operation]) -> None:
+        """`shown` is shared by all rivals. It has the latest successful `protect` or `claim` for each name."""
+        super().__init__(cluster, name, 1 if source == TEACHER else 2, source)
+        self._shown = shown
 
     def _draw(self) -> Request:
         choice, unique = self._random.choice, f"{self.name}.{len(self.operations)}"
+        for one in self.operations[-2:]:
+            if one.code == "ok" and one.service in ("protect", "claim"):
+                self._shown[one.data["user"]] = one
         user, code = choice(CONTESTED), {NAME_CODE: choice(CODES)}
-        perhaps: dict[str, Any] = choice([code, code, {}])
+        latest = self._shown.get(user)
+        likely = {NAME_CODE: latest.data[NAME_CODE]} if latest else {}
+        perhaps: dict[str, Any] = choice([code, code, likely, likely, likely, {}])
+        direct = {"src": user, "dst": choice(CONTESTED), "message": unique, "warn": choice([True, False])}
         requests: list[Request] = [
-            ("message", {"src": user, "dst": choice(CONTESTED), "message": unique, **perhaps}),
+            ("message", direct | perhaps),
+            ("message", direct | perhaps),
             ("publish", {"user": user, "channel": CHANNELS[0], "message": unique, **perhaps}),
+            ("history", {"user": user, "limit": 5, **perhaps}),
             ("history", {"user": user, "limit": 5, **perhaps}),
         ]
         if self._source != TEACHER:
-            return choice([*requests, ("protect", {"user": user, **code})])
-        free = {"action": "free", "user": user}
-        decision = choice([free, free, {"action": "free_all"}, {"action": "code", "user": user, **code}])
-        return choice([*requests, ("moderate", decision), ("moderate", decision)])
+            return choice(
+                [*requests, *((service, {"user": user, **code}) for service in ("protect", "claim", "claim"))]
+            )
+        free, admit = {"action": "free", "user": user}, {"action": "admit"}
+        decisions: list[dict[str, Any]] = [
+            free,
+            free,
+            {"action": "free_all"},
+            {"action": "code", "user": user, **code},
+            *[admit] * 10,
+        ]
+        if latest and "digits" in latest.answer:
+            decisions += [{"action": "confirm", "user": user, "number": latest.answer["digits"]}] * 3
+        return choice([*requests, *[("moderate", choice(decisions))] * 3])
 
 
 def judge_names(
     entries: Mapping[int, Entry], operations: Sequence[Operation], publications: Sequence[tuple[int, Publication]]
 ) -> Iterator[Finding]:
     """Yield the violations of I18. `operations`: those of the `Rivals`."""
-    chat, names = ChatModel(), _Names(operations)
-    reads: defaultdict[int, list[Operation]] = defaultdict(list)
+    chat = _ChatWithNames(entries, operations)
+    replies: defaultdict[int, list[Operation]] = defaultdict(list)
     for operation in operations:
-        if operation.service == "history" and "index" in operation.answer:
-            reads[operation.answer["index"]].append(operation)
+        if "index" in operation.answer and operation.code in ("ok", "refused"):
+            replies[operation.answer["index"]].append(operation)
     for index in range(1, len(entries) + 1):
         command = entries[index].body
         if isinstance(command, Command) and chat.is_new(index, command):
             source = str(getattr(command, "machine", "")) or TEACHER
-            if chat.execute(index, command, source) and not names.execute(index, command):
-                yield "I18", f"entry {index} is {command}, without the code of the name's owner"
-        for read in reads[index]:
-            if not names.explains(read):
-                yield "I18", f"{read} does not fit the owner of the name at entry {index}"
+            if chat.execute(index, command, source) and (fault := chat.follow(index, command)):
+                yield "I18", f"entry {index} is {command}, {fault}"
+        for operation in replies[index]:
+            if not chat.explains(index, operation):
+                yield "I18", f"{operation} does not fit the owner of the name at entry {index}"
     for _commit, item in publications:
-        if (item.index in names.private) != (item.message == PRIVATE):
-            yield "I18", f"{item} is published, but private messages are {sorted(names.private)}"
+        if (item.index in chat.private) != (item.message == PRIVATE):
+            yield "I18", f"{item} is published, but private messages are {sorted(chat.private)}"
 
 
 def _hash(operation: Operation) -> str:
     return hash_of(operation.data.get(NAME_CODE, ""))
 
 
-class _Names:
-    def __init__(self, operations: Sequence[Operation]) -> None:
-        self._sent_with = {o.data["message"]: _hash(o) for o in operations if "message" in o.data}
-        self._owner = dict.fromkeys(CONTESTED, "")
-        self._last_owner = dict(self._owner)
-        self._mail: dict[str, set[int]] = {name: set() for name in CONTESTED}
-        """The private messages to the latest owner of each name."""
+class _Holder(msgspec.Struct):
+    """Somebody who has a name, or can take it back."""
+
+    code_hash: str
+    mail: set[int] = set()
+    """The private messages that this person may read."""
+    senders: set[str] = set()
+    """The users who have written to the name while this person had it."""
+
+
+class _Claim(msgspec.Struct):
+    time: float
+    digits: int = 0
+    """0 if no client has got a reply."""
+    is_owner_here: bool = False
+
+
+class _Name:
+    """One contested name."""
+
+    def __init__(self) -> None:
+        self.holders: list[_Holder] = []
+        """The last one is the owner, and each earlier one can take the name back."""
+        self.former: _Holder | None = None
+        self.claims: dict[str, _Claim] = {}
+
+    @property
+    def owner(self) -> str:
+        return self.holders[-1].code_hash if self.holders else ""
+
+    def codes(self) -> list[str]:
+        return [holder.code_hash for holder in self.holders]
+
+    def open_claims(self, time: float) -> dict[str, _Claim]:
+        return {code: claim for code, claim in self.claims.items() if abs(time - claim.time) <= REQUEST_SECONDS}
+
+    def protect(self, code_hash: str) -> bool:
+        """Return whether this code may have the name."""
+        if not self.holders:
+            self.holders = [self.former if self.former and self.former.code_hash == code_hash else _Holder(code_hash)]
+        elif code_hash in self.codes():
+            del self.holders[self.codes().index(code_hash) + 1 :]
+        return self.owner == code_hash
+
+    def admit(self, time: float) -> None:
+        match list(self.open_claims(time).items()):
+            case [(code_hash, claim)] if not claim.is_owner_here and code_hash not in self.codes():
+                self.holders.append(_Holder(code_hash))
+                self.claims = {}
+
+    def confirm(self, code_hash: str) -> None:
+        self.holders, self.claims = [_Holder(code_hash, self.holders[0].mail if self.holders else set())], {}
+
+    def free(self) -> None:
+        self.former = self.holders[0] if self.holders else self.former
+        self.holders, self.claims = [], {}
+
+
+class _ChatWithNames(ChatModel):
+    """The model of the chat, with the owners of the contested names."""
+
+    def __init__(self, entries: Mapping[int, Entry], operations: Sequence[Operation]) -> None:
+        super().__init__()
+        self._entries = entries
+        self._sent = {one.data["message"]: one for one in operations if "message" in one.data}
+        self._digits = {one.answer["index"]: one.answer["digits"] for one in operations if "digits" in one.answer}
+        self._names = {name: _Name() for name in CONTESTED}
         self.private: set[int] = set()
 
-    def execute(self, index: int, command: Command) -> bool:
-        """Return whether the sender of a successful command was allowed to send it."""
-        user, target = command.user, command.target
-        if isinstance(command, ModerateCommand):
-            if command.action == "code":
-                self._give(target, command.text, is_same_person=self._owner[target] != "")
-            elif command.action in ("free", "free_all"):
-                self._owner |= dict.fromkeys([target] if target else CONTESTED, "")
-        elif command.kind == "protect":
-            if self._owner[user] not in ("", command.text):
-                return False
-            self._give(user, command.text, is_same_person=self._last_owner[user] == command.text)
-        elif user in CONTESTED:
-            if self._owner.get(target):
-                self.private.add(index)
-                self._mail[target].add(index)
-            return self._sent_with[command.text] == self._owner[user]
+    def _execute(self, index: int, command: Command, source: str) -> bool:
+        if command.kind == "claim":
+            return self._claim(index, command)
+        if isinstance(command, ModerateCommand) and command.action == "confirm":
+            name = self._names[command.target]
+            claims = name.open_claims(self._entries[index].time)
+            code_hash = next((code for code, claim in claims.items() if claim.digits == command.number), "")
+            if code_hash:
+                name.confirm(code_hash)
+            return code_hash != ""
+        return super()._execute(index, command, source)
+
+    def _claim(self, index: int, command: Command) -> bool:
+        name, time = self._names[command.user], self._entries[index].time
+        if not name.holders:
+            return False
+        for each in self._names.values():
+            each.claims = each.open_claims(time)
+        claim = name.claims.setdefault(command.text, _Claim(time))
+        claim.time, claim.digits = time, self._digits.get(index, claim.digits)
         return True
 
-    def explains(self, read: Operation) -> bool:
-        user = read.data["user"]
-        if _hash(read) != self._owner[user]:
-            return read.answer.get("rule") == ("name_protected" if self._owner[user] else "name_freed")
-        if read.code != "ok":
-            return not self._last_owner[user]  # nobody has logged in with it yet
-        closed = self.private - (self._mail[user] if self._owner[user] else set())
-        rows = [row for row in read.answer["messages"] if row["message"] != HIDDEN]
-        return all((row["message"] == PRIVATE) == (row["index"] in closed) for row in rows)
+    def follow(self, index: int, command: Command) -> str:
+        """Change the owners as a successful command does. Return why it was not allowed, or an empty string."""
+        if isinstance(command, ModerateCommand):
+            self._follow_decision(index, command)
+        if command.user not in CONTESTED or command.kind == "claim":
+            return ""
+        name = self._names[command.user]
+        for claim in name.claims.values():
+            claim.is_owner_here = True
+        is_owner = name.protect(command.text) if command.kind == "protect" else self._is_of_owner(command)
+        if not is_owner:
+            return "without the code of the name's owner"
+        return self._deliver(index, command) if command.kind == "message" else ""
 
-    def _give(self, name: str, code_hash: str, *, is_same_person: bool) -> None:
-        self._owner[name] = self._last_owner[name] = code_hash
-        if not is_same_person:
-            self._mail[name] = set()
+    def _is_of_owner(self, command: Command) -> bool:
+        return _hash(self._sent[command.text]) == self._names[command.user].owner
+
+    def _follow_decision(self, index: int, command: ModerateCommand) -> None:
+        for user, name in self._names.items():
+            if command.action == "admit":
+                name.admit(self._entries[index].time)
+            elif command.action == "code" and command.target == user:
+                name.confirm(command.text)
+            elif command.action == "free_all" or (command.action == "free" and command.target == user):
+                name.free()
+
+    def _deliver(self, index: int, command: Command) -> str:
+        holders = self._names[command.target].holders
+        is_new_to_sender = len(holders) > 1 and command.user not in {command.target, *holders[-1].senders}
+        for holder in holders:
+            self.private.add(index)
+            holder.mail.add(index)
+            holder.senders.add(command.user)
+        return "without a warning to its sender" if is_new_to_sender and self._sent[command.text].data["warn"] else ""
+
+    def explains(self, index: int, operation: Operation) -> bool:
+        """Whether the reply to an operation is right, if it names the log index that was executed last."""
+        if operation.service != "history":
+            return (operation.code == "ok") == (index in self.executed)
+        name, code_hash = self._names[operation.data["user"]], _hash(operation)
+        if code_hash != name.owner:
+            refusal = "name_admitted" if code_hash in name.codes() else "name_protected"
+            return operation.answer.get("rule") == (refusal if name.owner else "name_freed")
+        if operation.code != "ok":
+            return operation.data["user"] not in self.users
+        closed = self.private - (name.holders[-1].mail if name.holders else set())
+        rows = [row for row in operation.answer["messages"] if row["message"] != HIDDEN]
+        return all((row["message"] == PRIVATE) == (row["index"] in closed) for row in rows)

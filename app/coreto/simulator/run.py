@@ -120,7 +120,8 @@ class Simulation:
         if self.cluster.profile.has_teacher:
             self.sessions.append(SessionClient(self.cluster, "teacher", 1, TEACHER))
         sources = {"rivals": "10.0.2.0", "keeper": TEACHER} if self.cluster.profile.has_names else {}
-        self.rivals = [Rivals(self.cluster, name, 1 if at == TEACHER else 2, at) for name, at in sources.items()]
+        shown: dict[str, Operation] = {}
+        self.rivals = [Rivals(self.cluster, name, at, shown) for name, at in sources.items()]
         self.sessions += self.rivals
         topics = dict.fromkeys((*CHANNELS, *CHANGING), False) | dict.fromkeys(USERS, True)
         self.subscribers: list[Subscriber] = []

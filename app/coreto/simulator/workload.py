@@ -11,7 +11,7 @@ CHANGING = ("prova", "estudo", "grupo")
 """Names that pass from one channel to another: users create, rename and delete these channels."""
 USERS = ("ana", "bia", "caio", "duda")
 CONTESTED = ("eva", "gil")
-"""The names that are protected and freed (see `names`)."""
+"""The names that are protected, asked for and freed (see `name_rivals`)."""
 CREATORS = USERS[:2]
 """The users who create and change channels. They are few, so that many changes are allowed."""
 LINEAR = 0.3

@@ -128,6 +128,16 @@ MIGRATIONS = (
             "CREATE TABLE former_owners (user, code_hash, since, PRIMARY KEY (user)) WITHOUT ROWID",
         ),
     ),
+    Migration(
+        10,
+        "names can be asked for, and the teacher's topics are pinned",
+        (
+            "CREATE TABLE name_requests (user, code_hash, digits, time, machine, is_owner_here, "
+            "PRIMARY KEY (user, code_hash)) WITHOUT ROWID",
+            "CREATE TABLE earlier_owners (user, since, code_hash, machine, PRIMARY KEY (user, since)) WITHOUT ROWID",
+            "CREATE TABLE pinned_topics (created, position, PRIMARY KEY (created)) WITHOUT ROWID",
+        ),
+    ),
 )
 FORMAT = newest_format(MIGRATIONS)
 

@@ -126,8 +126,8 @@ SENTENCES = {
     "promote_first": N_("Without '{name}', the live voters would not be a majority: promote a learner first."),
     "teacher_only": N_("Only the teacher can do this, from a terminal on the machine where the cluster was started."),
     "moderate_how": N_(
-        "The request needs an 'action': 'close', 'open', 'slow' or 'free_all'; 'mute', 'unmute', 'hide', 'code' or "
-        "'free' with a 'user'; or 'mute_author' with a 'number'."
+        "The request needs an 'action': 'close', 'open', 'slow', 'admit' or 'free_all'; 'mute', 'unmute', 'hide', "
+        "'code' or 'free' with a 'user'; 'mute_author' with a 'number'; or 'confirm' with both."
     ),
     "class_closed": N_("The teacher has closed the class: you can read, but you can write only when it is open again."),
     "muted": N_("The teacher has muted you, or this machine: you can read, but not write."),
@@ -161,17 +161,31 @@ SENTENCES = {
     "name_space": N_("A channel name cannot contain spaces: use a hyphen instead."),
     "name_reserved": N_("The name '{name}' is reserved for the servers: choose another name."),
     "name_is_user": N_("There is already a user called '{name}': choose another name for the channel."),
-    "name_is_channel": N_("A channel has or had the name '{name}': choose another user name."),
+    "name_is_channel": N_("A channel has the name '{name}': choose another user name."),
     "channel_exists": N_("The channel '{name}' already exists: publish in it, or choose another name."),
     "channel_unknown": N_("There is no channel '{name}': create it first, or ask for the list of channels."),
     "not_creator": N_("Only the user who created the channel '{name}' can change it."),
+    "topic_pinned": N_("The teacher set the topic of '{name}': only the teacher can replace it."),
     "channel_of_all": N_("The channel '{name}' belongs to everybody: nobody can rename or remove it."),
     "sender_unknown": N_('The user "{name}" is not known: log in first with the login service.'),
     "user_unknown": N_("There is no user '{name}': log in with this name first, or ask for the list of users."),
     # Protected names
     "name_protected": N_(
-        "The name '{user}' is protected, and its code is missing or wrong: log in with the code, choose another name, "
-        "or ask the teacher for a new code."
+        "The name '{user}' is protected, and its code is missing or wrong: log in with the code, ask the teacher for "
+        "the name, or choose another name."
+    ),
+    "name_admitted": N_(
+        "The teacher has admitted another device as '{user}': to take the name back, send 'protect' with your code."
+    ),
+    "receiver_admitted": N_(
+        "'{user}' is on a new device, and the teacher has not confirmed whose it is: somebody else may read this."
+    ),
+    "receiver_changed": N_("The name '{user}' was freed, and may have a new owner: somebody else may read this."),
+    "request_needless": N_("The name '{name}' is not protected: just log in."),
+    "request_teacher": N_("The name '{name}' belongs to the teacher: choose another name."),
+    "requests_many": N_("Too many requests for names are waiting: ask the teacher to answer them."),
+    "request_unknown": N_(
+        "No request for '{name}' has these digits: compare them again. If the request has expired, ask for a new one."
     ),
     "name_similar": N_(
         "'{user}' looks like the protected name '{other}': if that is you, log in as '{other}'; if not, choose another "

@@ -117,6 +117,7 @@ SENTENCES: dict[Variant, str] = {
     ),
     (ev.ClockJumped, "more"): N_("{who} adjusts its clock by {jump}, because the clock of its machine jumped"),
     (ev.ClockSet, ""): N_("somebody changes the clock of {who} by {shift}"),
+    (ev.ClockSet, "more"): N_("somebody at {by} changes the clock of {who} by {shift}"),
     (ev.Sent, ""): N_("{who} sends to {peer}: {cargo}"),
     (ev.Received, ""): N_("{who} receives from {peer}: {cargo}"),
     (ev.HostSeen, ""): N_("{who} seems to have the role {its_role}: {why}"),
@@ -187,6 +188,7 @@ LABELS: dict[Variant, tuple[str, ...]] = {
     (ev.ClockJumped, ""): (N_("clock jumps"), "{shift}"),
     (ev.ClockJumped, "more"): (N_("clock jumps"), "{shift}"),
     (ev.ClockSet, ""): (N_("clock changed"), "{ms}"),
+    (ev.ClockSet, "more"): (N_("clock changed"), "{ms}"),
     (ev.Applied, ""): (N_("applies {span}"),),
     (ev.HostSeen, ""): ("≈ {its_role}",),
     (ev.HostSeen, "corrected"): ("{its_role}",),
@@ -285,6 +287,8 @@ def _variant(event: Event) -> Variant:
             | ev.StreamTrouble(reason=detail)
         ):
             code = "more" if detail else ""
+        case ev.ClockSet(by=by):
+            code = "more" if "." in by or ":" in by else ""
         case ev.Heard(first=first, last=last):
             code = "more" if last > first else ""
         case _:

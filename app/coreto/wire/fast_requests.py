@@ -36,6 +36,7 @@ class _PublishData(_Data, kw_only=True):
 class _DirectData(_Data, kw_only=True):
     src: str
     dst: str
+    warn: bool = False
 
 
 class _Publish(msgspec.Struct, tag_field="service", tag="publish"):
@@ -69,7 +70,7 @@ def read_typed(raw: bytes) -> Incoming | None:
             )
         else:
             service = "message"
-            request = DirectText(clean_name(data.src), clean_name(data.dst), clean_text(data.message))
+            request = DirectText(clean_name(data.src), clean_name(data.dst), clean_text(data.message), data.warn)
         name = read_id(data.id)
     except (*MALFORMED, RefusalError):
         return None

@@ -13,14 +13,16 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-APPLY_VERSION = 9
+APPLY_VERSION = 10
 """Version of the rules for applying entries, and of the messages between servers. Servers with different versions
 refuse each other."""
 
 CommandKind = Literal[
-    "open", "login", "channel", "publish", "message", "place", "change_channel", "moderate", "protect"
+    "open", "login", "channel", "publish", "message", "place", "change_channel", "moderate", "protect", "claim"
 ]
-Decision = Literal["close", "open", "slow", "mute", "unmute", "hide", "mute_author", "code", "free", "free_all"]
+Decision = Literal[
+    "close", "open", "slow", "mute", "unmute", "hide", "mute_author", "code", "free", "free_all", "confirm", "admit"
+]
 
 
 class Epoch(NamedTuple):
@@ -73,7 +75,9 @@ class Command(msgspec.Struct, frozen=True, array_like=True, tag=3):
 
     login: `user` · channel: `target` · publish: `user`, `target` (channel), `text` ·
     message: `user` (sender), `target` (receiver), `text` · open: `text` (the nonce of the broker) ·
-    protect: `user`, `text` (the hash of the code).
+    protect, claim: `user`, `text` (the hash of the code).
+
+    From version 10 on, a login or protect has the user in `target` too, if it may take the name of a former channel.
     """
 
     kind: CommandKind
@@ -132,6 +136,8 @@ class ChannelCommand(Command, frozen=True, array_like=True, tag=5):
     """The address of the computer that sent the command, if known."""
     by_teacher: bool = False
     """Whether the teacher sent the command. The teacher is allowed to change every channel."""
+    pins: bool = False
+    """Whether only the teacher can replace this topic. False before version 10."""
 
 
 class ModerateCommand(Command, frozen=True, array_like=True, tag=6):
@@ -141,11 +147,14 @@ class ModerateCommand(Command, frozen=True, array_like=True, tag=6):
     `slow`, or the log index of the message to hide. Before version 8, `text` is the address of the user's computer.
 
     mute_author: `number`, `target` and `text` are the log index, the user and the computer of a message ·
-    code: `target`, `text` (the hash of the new code) · free: `target`.
+    code: `target`, `text` (the hash of the new code) · free: `target` ·
+    confirm: `target`, `number` (the digits of a request for that name).
     """
 
     action: Decision = "open"
     number: int = 0
+    hides_newcomers: bool = False
+    """For `close`: whether new users stay out of the lists until the class is open. False before version 10."""
 
 
 ERASED = "\0"

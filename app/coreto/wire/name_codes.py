@@ -1,7 +1,8 @@
 """The codes of protected names (docs/en/names.md).
 
 A code is random, with 66 bits, so a fast hash without a salt is enough. Its form, such as `kfm7-pqa3-zzt9-wec4`, is
-unlike any word. So a code that was typed in the wrong place can be kept out of messages and files.
+unlike any word. So a code that was typed in the wrong place can be kept out of messages and files. But lists such as
+`msg2 msg3 msg4 msg5` and `cap2-sec3-tab4-pag5` have this form too, and must be sent.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import hashlib
 import re
 import secrets
+from collections.abc import Container
 from functools import lru_cache
 
 NAME_CODE = "name_code"
@@ -28,7 +30,22 @@ CODE = re.compile(r"\b" + r"\W{0,3}".join([_GROUP] * _GROUPS) + r"\b", re.IGNORE
 
 def new_code() -> str:
     alphabets = _LETTERS, _LETTERS, _LETTERS, _DIGITS
-    return "-".join("".join(map(secrets.choice, alphabets)) for _group in range(_GROUPS))
+    while True:
+        code = "-".join("".join(map(secrets.choice, alphabets)) for _group in range(_GROUPS))
+        if looks_random(code):
+            return code
+
+
+def looks_random(text: str) -> bool:
+    """Whether some groups between dashes are unlike a list of numbered things: their letters differ, and not all of
+    them can be pronounced."""
+    letters = [group[:3] for group in text.lower().split("-")]
+    return len(set(letters)) == len(letters) > 1 and not all(set(three) & set("aeu") for three in letters)
+
+
+def has_stray_code(text: str, known: Container[str] = ()) -> bool:
+    """Whether an ordinary text contains a code: a `known` one in any form, or another as Coreto writes codes."""
+    return any(code_in(found[0]) in known or looks_random(found[0]) for found in CODE.finditer(text))
 
 
 def code_in(text: str) -> str:

@@ -171,6 +171,8 @@ class HistoryPage(msgspec.Struct, frozen=True):
     renamed: str = ""
     """The name that the channel has now, if the request used another."""
     is_removed: bool = False
+    author: str = ""
+    """Who removed or renamed the channel, if the page says that, or else who set its topic."""
 
 
 def read_history_page(topic: str, data: dict[str, Any], *, direct: bool) -> HistoryPage:
@@ -181,7 +183,8 @@ def read_history_page(topic: str, data: dict[str, Any], *, direct: bool) -> Hist
     messages = tuple(read_history_row(topic, row, direct=direct) for row in rows)
     index, created = as_clock(data.get("index")) or 0, as_clock(data.get("created")) or 0
     about, renamed = as_text(data.get("topic")) or "", as_text(data.get("renamed")) or ""
-    return HistoryPage(messages, data.get("more") is True, index, created, about, renamed, data.get("removed") is True)
+    is_removed, author = data.get("removed") is True, as_text(data.get("author")) or ""
+    return HistoryPage(messages, data.get("more") is True, index, created, about, renamed, is_removed, author)
 
 
 def topic_and_body(frames: Sequence[bytes]) -> tuple[bytes, bytes]:

@@ -93,7 +93,7 @@ def _request(kind: type[services.Request], struct: Schema) -> Schema:
         fields |= dict.fromkeys(keys, FILLED if fields[keys[0]] == TEXT else fields[keys[0]])
     if kind is services.ChangeChannel:
         wanted.append(("topic", "rename", "remove"))
-    if kind is services.Protect:
+    if kind in (services.Protect, services.Claim):
         wanted.append((NAME_CODE,))
     if kind is services.History:
         wanted.append(("channel", *ALIASES["channel"], "user", *ALIASES["user"]))

@@ -47,6 +47,12 @@ class Protect(Request, frozen=True, tag="protect"):
     user: str
 
 
+class Claim(Request, frozen=True, tag="claim"):
+    """Ask the teacher for a protected name. If the teacher agrees, this `name_code` becomes its code."""
+
+    user: str
+
+
 class Users(Request, frozen=True, tag="users"):
     """List the users whose names come after `after`, sorted by name."""
 
@@ -82,6 +88,8 @@ class DirectText(Request, frozen=True, tag="message"):
     src: str
     dst: str
     message: str
+    warn: bool = False
+    """Whether to refuse the message if `dst` may have changed hands since the sender's last message to it."""
 
 
 class History(Request, frozen=True, tag="history"):
@@ -152,7 +160,8 @@ class ChangeChannel(Request, frozen=True, tag="change_channel"):
 class Moderate(Request, frozen=True, tag="moderate"):
     """Limit what users can write, hide messages, or help with protected names. Only the teacher's programs can do this.
 
-    `code` makes the request's `name_code` the new code of a name.
+    `code` makes the request's `name_code` the new code of a name. `confirm` grants one request for a name, and `admit`
+    grants all that nobody contests, without the earlier private messages.
     """
 
     action: Decision
@@ -160,7 +169,7 @@ class Moderate(Request, frozen=True, tag="moderate"):
     """The user who is muted, whose messages are hidden, or whose name gets a new code or is freed."""
     number: int = 0
     """For `slow`: seconds between two messages, or 0 for no limit. For `hide` and `mute_author`: the log index of
-    one message."""
+    one message. For `confirm`: the digits of the request."""
 
 
 class Status(Request, frozen=True, tag="status"):
@@ -196,6 +205,9 @@ class ListServers(Request, frozen=True, tag="list"):
     """Ask the reference for the live servers."""
 
 
+EVERY_MACHINE = "*"
+
+
 class Heartbeat(Request, frozen=True, tag="heartbeat"):
     """Report to the reference that the sender is alive. Only Coreto's servers send the fields after `address`."""
 
@@ -206,6 +218,8 @@ class Heartbeat(Request, frozen=True, tag="heartbeat"):
     rank: int = 0
     replica: str = ""
     cluster: str = ""
+    silenced: tuple[str, ...] = ()
+    """From a coordinator: the addresses of the muted computers, or `EVERY_MACHINE` while the class is closed."""
 
 
 class Members(Request, frozen=True, tag="members"):
@@ -235,6 +249,7 @@ class Refused(msgspec.Struct, frozen=True, tag="refused"):
 AnyRequest = (
     Login
     | Protect
+    | Claim
     | Users
     | CreateChannel
     | Channels
@@ -258,13 +273,15 @@ AnyRequest = (
 )
 """Every request of the course protocol."""
 
-WRITES = frozenset({"login", "protect", "channel", "publish", "message", "place", "change_channel", "moderate"})
+WRITES = frozenset(
+    {"login", "protect", "claim", "channel", "publish", "message", "place", "change_channel", "moderate"}
+)
 """Services that write to the log."""
 CHANGES = frozenset({"promote", "remove"})
 """Services that change the members of the cluster."""
 READS = frozenset({"users", "channels", "history", "search", "places"})
 """Services that read data from the log."""
-USER_FIELDS = dict.fromkeys((WRITES | READS) - {"users", "channels", "moderate"}, "user") | {"message": "src"}
+USER_FIELDS = dict.fromkeys((WRITES | READS) - {"users", "channels", "moderate", "claim"}, "user") | {"message": "src"}
 """For each service that writes or reads as a user, the field with that user's name."""
 
 
@@ -494,16 +511,18 @@ def _read_moderation(data: Data) -> Moderate:
         case "code" if user:
             _require_code(data)
             return Moderate("code", user)
-        case "free_all":
-            return Moderate("free_all")
+        case "confirm" if user and number:
+            return Moderate("confirm", user, number)
+        case "free_all" | "admit" as action:
+            return Moderate(action)
         case _:
             raise RefusalError("moderate_how")
 
 
-def _read_protect(data: Data) -> Protect:
+def _user_with_code(data: Data) -> str:
     user = _name(data, *_USER)
     _require_code(data)
-    return Protect(user)
+    return user
 
 
 def _require_code(data: Data) -> None:
@@ -522,7 +541,9 @@ def _read_places(data: Data) -> Places:
 def _read_heartbeat(data: Data) -> Heartbeat:
     numbers = _loose_number(data, "epoch"), _loose_number(data, "rank")
     address, leads, replica = read_address(data), data.get("coordinator") is True, _loose(data, "replica")
-    return Heartbeat(_name(data, *_USER), address, leads, *numbers, replica, _loose(data, "cluster"))
+    listed = data.get("silenced")
+    silenced = tuple(one for one in listed if isinstance(one, str)) if isinstance(listed, list) else ()
+    return Heartbeat(_name(data, *_USER), address, leads, *numbers, replica, _loose(data, "cluster"), silenced)
 
 
 def _read_rank(data: Data) -> RankRequest:
@@ -532,13 +553,14 @@ def _read_rank(data: Data) -> RankRequest:
 
 READERS: dict[str, Callable[[Data], AnyRequest]] = {
     "login": lambda data: Login(_name(data, *_USER)),
-    "protect": _read_protect,
+    "protect": lambda data: Protect(_user_with_code(data)),
+    "claim": lambda data: Claim(_user_with_code(data)),
     "users": lambda data: Users(_optional(data, "after"), _bounded(data, "limit", LIST_ROWS_MAX, LIST_ROWS_MAX)),
     "channel": lambda data: CreateChannel(_channel(data), _creator(data)),
     "channels": lambda data: Channels(_optional(data, "after"), _bounded(data, "limit", LIST_ROWS_MAX, LIST_ROWS_MAX)),
     "publish": lambda data: PublishText(_name(data, *_USER), _channel(data), _text(data)),
     "message": lambda data: DirectText(
-        _name(data, "src", "user", "username", "from"), _name(data, "dst", "to"), _text(data)
+        _name(data, "src", "user", "username", "from"), _name(data, "dst", "to"), _text(data), data.get("warn") is True
     ),
     "history": _read_history,
     "search": _read_search,

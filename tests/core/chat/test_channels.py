@@ -110,7 +110,6 @@ def test_renamed_channel_keeps_its_messages_and_continues_their_numbering(town):
 @pytest.mark.parametrize("change", [{"rename": "prova"}, {"remove": True}])
 def test_channel_with_a_reused_name_starts_without_messages(town, change):
     town.tell("change_channel", user="ana", channel="estudo", **change)
-    assert town.tell("login", user="estudo")["rule"] == "name_is_channel"
     town.tell("channel", channel="estudo", user="bia")
     assert texts(town, "estudo") == []
     town.tell("publish", user="bia", channel="estudo", message="new")

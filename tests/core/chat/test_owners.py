@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.chat import protected_names
-from coreto.wire.name_codes import code_in, hash_of, new_code
+from coreto.wire.name_codes import code_in, has_stray_code, hash_of, new_code
 from coreto.wire.publication import read_publication
 from coreto.wire.services import TEACHER
 from tests.core.chat.test_moderation import ANAS, BIAS, Class
@@ -42,6 +42,18 @@ def test_new_codes_differ_and_are_recognised():
     assert len(codes) == 100
     assert all(code_in(f"é {code}!") == code for code in codes)
     assert not code_in("para-cada-casa-nada")
+
+
+@pytest.mark.parametrize(
+    "text", ["msg1 msg2 msg3 msg4 msg5", "msg2-msg3-msg4-msg5", "cap2-sec3-tab4-pag5", "srv2, srv3, tcp4, udp6"]
+)
+def test_numbered_list_is_not_taken_for_a_code(text):
+    assert not has_stray_code(text)
+
+
+def test_new_or_known_code_is_found_in_a_text():
+    assert all(has_stray_code(f"é {new_code()}!") for _number in range(100))
+    assert has_stray_code(MINE.replace("-", " ").upper(), {MINE})
 
 
 @pytest.mark.parametrize(
@@ -159,21 +171,64 @@ def test_name_of_the_teacher_is_marked_needs_no_code_there_and_is_not_freed_with
         *(("prof", each) for each in ("Prof", "pr0f", "próf", "prof.", "p r o f", "prof ✓", "prøf", "pr\u043ef")),
         *(("prof", each) for each in ("pr\u0585f", "\U0001d40frof", "\u1d18\u0280\u1d0f\ua730")),
         ("caio", "\u0441\u0430\u0456\u043e"),
-        ("lima", "Iirna"),
+        ("alice", "AIice"),
+        ("dog", "d\u25cbg"),
     ],
 )
-def test_lookalike_cannot_write_even_if_it_came_first(room, name, similar):
-    room.tell("login", user=similar)
+def test_new_lookalike_is_refused_while_the_name_is_protected(room, name, similar):
     room.protect(name, OTHER)
     assert room.write(similar, BIAS) == room.protect(similar) == "name_similar"
     assert room.tell("login", user=similar)["fields"] == {"user": similar, "other": name}
-    assert room.mail(similar) == []
     room.decide("free", user=name)
-    assert not room.write(similar, BIAS)
+    assert "rule" not in room.tell("login", user=similar)
+
+
+def test_name_in_use_is_not_locked_out_by_a_protection(room):
+    room.protect("Bia", OTHER)
+    assert not room.write("bia", BIAS)
+    assert room.protect("bia", source=BIAS) == ""
+    assert room.tell("login", user="BIA")["rule"] == "name_similar"
 
 
 def test_different_names_are_no_lookalikes(room):
     assert not any(map(room.protect, ("ana2", "ana souza", "anna", "王小明", "李小龙", "🙂", "🙃")))
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        *(("Lara", "Iara"), ("lara", "iara"), ("Liana", "Ilana"), ("Lia", "Ila"), ("Lan", "Ian"), ("Erna", "Ema")),
+        *(("Rafaela", "Rafael A."), ("Daniela", "Daniel A"), ("Mariana", "Mari Ana"), ("Lina", "Ilna")),
+        *(("विमल", "विमला"), ("कमल", "कोमल"), ("สมชาย", "สมชัย"), ("Hùng", "Hưng"), ("かな", "がな"), ("Юля", "Юлия")),
+    ],
+    ids="-".join,
+)
+def test_two_real_names_can_both_be_protected(names):
+    for order in (names, names[::-1]):
+        assert not any(map(Room().protect, order))
+
+
+def test_user_can_take_the_name_of_a_deleted_channel_without_its_messages(room):
+    room.tell("channel", channel="joao", user="bia")
+    room.write("bia", channel="joao")
+    assert room.tell("login", user="joao")["rule"] == "name_is_channel"
+    room.tell("change_channel", user="bia", channel="joao", remove=True)
+    assert room.tell("login", user="joao")["seq"] == 0
+    room.message("bia", "joao", "bem-vindo")
+    room.restart()
+    assert room.mail("joao") == room.mail("joao", peer="bia") == ["bem-vindo"]
+
+
+def test_user_with_the_former_name_of_a_channel_leaves_its_messages_alone(room):
+    room.tell("channel", channel="joao", user="bia")
+    room.write("bia", channel="joao", message="nota do canal")
+    room.tell("change_channel", user="bia", channel="joao", rename="redes")
+    room.protect("joao", OTHER)
+    room.message("bia", "joao", "nota direta")
+    assert [row["message"] for row in room.tell("history", channel="redes")["messages"]] == ["nota do canal"]
+    assert room.mail("joao", name_code=OTHER) == ["nota direta"]
+    assert room.found("joao", name_code=OTHER) == ["nota do canal", "nota direta"]
+    assert room.found("ana", name_code=MINE) == ["nota do canal"]
 
 
 def test_hoarding_is_limited_but_owners_and_the_teacher_are_not(room, monkeypatch):

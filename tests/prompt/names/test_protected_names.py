@@ -1,5 +1,6 @@
 """Protected names in terminals, on a real cluster."""
 
+import re
 import secrets
 from contextlib import ExitStack, closing
 from functools import partial
@@ -15,8 +16,10 @@ from coreto.net.security import OwnerSecret
 from coreto.output.render import render
 from coreto.prompt.chat.saved_users import FileMemory
 from coreto.prompt.interpreter.execute import execute
+from coreto.prompt.names import saved_codes
+from coreto.prompt.names.saved_codes import SavedCodes
 from coreto.prompt.session import ChatSession
-from coreto.wire.name_codes import code_in
+from coreto.wire.name_codes import code_in, new_code
 from tests.prompt.fake_screen import Person, Screen
 from tests.support.running import plan, running
 
@@ -43,10 +46,10 @@ def terminal(cluster, tmp_path):
         person.types("\x03/quit\r")
         person.leaves()
 
-    def start(user, machine=""):
+    def start(user, machine="", address="address"):
         session = ChatSession(stack.enter_context(connect(cluster, machine)), interactive=True)
         home = tmp_path / f"home{machine}"
-        session.memory, session.home = stack.enter_context(closing(FileMemory(home))), ""
+        session.memory, session.home = stack.enter_context(closing(FileMemory(home / address))), ""
         session.names.is_with_person = True
         if not machine:
             session.attach(ControlClient(cluster.folder.control))
@@ -77,8 +80,8 @@ def prof(terminal):
 def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal, tmp_path):
     ana = terminal("ana", "10.0.0.1")
     ana.sees(QUESTION)
-    answer(ana, "", "The name ana is protected.")
-    answer(ana, "/protect", "Enter hides it")
+    answer(ana, "", "The name ana is protected. Note down its code")
+    ana.sees("Enter hides it")
     code = code_in(ana.screen.text())
     answer(ana, f"meu código é {code}", "so it was not sent")
     terminal("ana", "10.0.0.1").sees("Your name is protected")
@@ -92,7 +95,7 @@ def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal
     shared.sees("[the teacher] [private] prof → ana nota 9")
     answer(shared, "/logout", "Note down your code")
     answer(shared, "", "The code is no longer shown.")
-    files = [file.read_text("utf-8") for file in (tmp_path / "home10.0.0.2").iterdir()]
+    files = [file.read_text("utf-8") for file in (tmp_path / "home10.0.0.2").rglob("*") if file.is_file()]
     traces = [shared.screen.text(), ana.screen.text(), (tmp_path / "home10.0.0.1/history").read_text("utf-8"), *files]
     assert not [trace for trace in traces if code[:9] in trace.lower()]
 
@@ -125,3 +128,69 @@ def test_script_protects_only_on_request_and_logs_in_with_the_code(cluster):
             execute(second, "/login ana")
         execute(second, f"/login ana {code}")
         assert other.message("ana", "ana", "oi")["private"]
+
+
+def protected(terminal, user, machine):
+    person = terminal(user, machine)
+    person.sees(QUESTION)
+    answer(person, "", "Enter hides it")
+    return person
+
+
+def asking(terminal, user, machine):
+    """Return a person who has asked the teacher for a name, and the digits on their screen."""
+    person = terminal(user, machine)
+    person.sees(f"Type the code of {user}")
+    answer(person, "ask", "Show the teacher these digits")
+    return person, re.search(r"digits: (\d{4})", person.screen.text())[1]
+
+
+def test_person_without_the_code_gets_name_and_messages_once_the_teacher_has_compared_digits(prof, terminal):
+    protected(terminal, "ana", "10.0.0.1")
+    answer(prof, "/message ana nota 9", "prof → ana nota 9")
+    ana, digits = asking(terminal, "ana", "10.0.0.2")
+    prof.sees("type /class requests")
+    answer(prof, "/class requests", digits)
+    answer(prof, "/class confirm ana 1", "No request for 'ana' has these digits")
+    answer(prof, f"/class confirm ana {digits}", "ana has the name again")
+    ana.sees("Your name is protected")
+    answer(ana, "/history @prof", "nota 9")
+
+
+def test_sender_is_asked_before_writing_to_an_admitted_device_and_the_owner_takes_the_name_back(prof, terminal):
+    ana = protected(terminal, "ana", "10.0.0.1")
+    answer(prof, "/message ana nota 9", "prof → ana nota 9")
+    answer(ana, "/logout", "Note down your code")
+    code = code_in(ana.screen.text())
+    classmate, _digits = asking(terminal, "ana", "10.0.0.2")
+    answer(prof, "/class admit", "Admitted, without earlier private messages: ana.")
+    classmate.sees("The teacher has admitted you")
+    answer(classmate, "/history @prof", "(private message)")
+    answer(prof, "/message ana segredo", "To send it anyway, answer yes.")
+    answer(prof, "/message ana é você?", "somebody else may read this")
+    prof.types("yes\r")
+    classmate.sees("é você?")
+    answer(ana, f"/login ana {code}", "Welcome")
+    classmate.sees("The name 'ana' is protected")
+    assert not re.search("nota 9|segredo", classmate.screen.text())
+
+
+def test_code_is_found_at_a_new_address_and_under_a_new_host_name(prof, terminal, monkeypatch):
+    monkeypatch.setattr(saved_codes, "is_on_own_disk", lambda folder: True)
+    protected(terminal, "ana", "10.0.0.1")
+    monkeypatch.setattr(saved_codes.socket, "gethostname", lambda: "wifi-0-23")
+    terminal("ana", "10.0.0.1", "another address").sees("Your name is protected")
+
+
+def test_computers_that_share_a_home_do_not_share_codes_and_no_other_cluster_gets_one(tmp_path, monkeypatch):
+    monkeypatch.setattr(saved_codes, "is_on_own_disk", lambda folder: False)
+    here, there, code = SavedCodes(tmp_path / "here"), SavedCodes(tmp_path / "there"), new_code()
+    here.keep("ana", code, "ours")
+    assert [there.code_of("ana", cluster) for cluster in ("ours", "theirs", "")] == [code, "", ""]
+    monkeypatch.setattr(saved_codes.socket, "gethostname", lambda: "lab-17")
+    assert here.code_of("ana") == there.code_of("ana", "ours") == ""
+
+
+def test_mistakes_name_what_was_typed_and_a_numbered_list_is_sent(prof):
+    answer(prof, "/class mute biaa", "There is no user 'biaa'")
+    answer(prof, "msg1 msg2 msg3 msg4 msg5", "<prof> msg1 msg2")

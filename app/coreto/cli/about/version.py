@@ -29,8 +29,8 @@ def formats() -> dict[str, int]:
     The numbers are repeated here because their modules would load most of Coreto. A test compares them.
     """
     return {
-        "log": 9,
-        "server.db": 9,
+        "log": 10,
+        "server.db": 10,
         "reference.db": 1,
         "backup": 1,
         "journal": 4,

@@ -46,6 +46,7 @@ from coreto.wire.log import (
     PlaceCommand,
     SourcedCommand,
 )
+from coreto.wire.refusal import RefusalError
 
 STARTS_MAX = 64
 """Maximum runs of the broker that are remembered."""
@@ -227,8 +228,12 @@ class Chat:
             outcome = self._message(index, "channel", "channel_unknown", command)
         else:
             outcome = self._execute_other(index, entry, command)
-        if isinstance(command, _WITH_MACHINE) and command.machine and outcome.code == "ok":
+        if outcome.code != "ok" or command.kind == "claim":  # the sender of a claim is not known to be its user
+            return outcome
+        if isinstance(command, _WITH_MACHINE) and command.machine:
             self._note_machine(command.user, command.machine, is_login=command.kind == "login")
+        if command.user in self.owners.requests.by_user:
+            self.owners.requests.note_owner(command.user)
         return outcome
 
     def _note_machine(self, user: str, machine: str, *, is_login: bool) -> None:
@@ -245,14 +250,14 @@ class Chat:
             return self._login(index, entry, command)
         if isinstance(command, MarkedCommand) and command.kind == "protect":
             return self._protect(index, entry, command)
+        if isinstance(command, ModerateCommand) or command.kind == "claim":
+            return self._decide_or_claim(index, entry, command)
         if isinstance(command, ChannelCommand) and command.change != "create":
             return self._change_channel(index, command)
         if command.kind == "channel":
             return self._channel(index, entry, command)
         if isinstance(command, PlaceCommand):
             return self._place(index, command)
-        if isinstance(command, ModerateCommand):
-            return self._moderate(index, command)
         return self._message(index, "user", "user_unknown", command)
 
     def _login(self, index: int, entry: Entry, command: Command) -> Outcome:
@@ -262,7 +267,9 @@ class Chat:
             return Outcome("refused", "name_is_channel", index, 0)
         row = self.tables.get("topics", ("user", user))
         if row is None and self.tables.get("channels", (user,)) is not None:
-            return Outcome("refused", "name_is_channel", index, 0)  # its messages are still stored under this name
+            if command.target != user:
+                return Outcome("refused", "name_is_channel", index, 0)
+            self._put("channels", (user,), ("", "", f"{user}\n{index}"))  # the channel's messages may have this name
         seq = int(row[0]) if row else 0
         self._put("topics", ("user", user), (seq, row[1] if row else index, entry.time))
         return Outcome("ok", "", index, 0 if isinstance(command, OldCommand) else seq)
@@ -303,11 +310,11 @@ class Chat:
         if not command.keeps_creator:
             creator = user
         if command.change == "topic":
-            self._put("channels", (channel,), (creator, command.text, key))
-            self._note_change(index, command, int(topic[1]))
-            return Outcome("ok", "", index, 0)
+            return self._set_topic(index, command, int(topic[1]), (creator, command.text, key))
         if not creator and not command.by_teacher:
             return Outcome("refused", "channel_of_all", index, 0)
+        if not command.by_teacher and self.owners.is_admitted(user) and not self.owners.owned_at(user, int(topic[1])):
+            return Outcome("refused", "not_creator", index, 0)
         if command.change == "rename":
             if rule := self._taken(command.text):
                 return Outcome("refused", rule, index, 0)
@@ -316,6 +323,16 @@ class Chat:
         self._put("topics", ("channel", channel), None)
         self._put("channels", (channel,), ("", command.text, ""))
         self._note_change(index, command, int(topic[1]))
+        return Outcome("ok", "", index, 0)
+
+    def _set_topic(self, index: int, command: ChannelCommand, created: int, row: Value) -> Outcome:
+        is_pinned = self._get("pinned_topics", (created,)) is not None
+        if is_pinned and not command.by_teacher:
+            return Outcome("refused", "topic_pinned", index, 0)
+        self._put("channels", (command.target,), row)
+        self._note_change(index, command, created)
+        if is_pinned or command.pins:
+            self._put("pinned_topics", (created,), (index,) if command.pins else None)
         return Outcome("ok", "", index, 0)
 
     def _note_change(self, index: int, command: ChannelCommand, created: int) -> None:
@@ -342,8 +359,7 @@ class Chat:
             return Outcome("refused", unknown, index, 0)
         seq = int(row[0]) + 1
         self._put("topics", topic, (seq, row[1], row[2]))
-        key = self.messages_key(command.target) if kind == "channel" else command.target
-        self._put("messages", (key, seq), (index,))
+        self._put("messages", (self.messages_key(command.target), seq), (index,))
         if kind == "user":
             self._put("conversations", (*sorted((command.user, command.target)), index), (seq,))
         return Outcome("ok", "", index, seq)
@@ -365,7 +381,17 @@ class Chat:
         self._put("places", (user, place), (max(int(read), min(command.read, index)), joined, index))
         return Outcome("ok", "", index, 0)
 
-    def _moderate(self, index: int, command: ModerateCommand) -> Outcome:
+    def _decide_or_claim(self, index: int, entry: Entry, command: Command) -> Outcome:
+        """The `seq` in the outcome of a claim is its digits."""
+        try:
+            if isinstance(command, ModerateCommand):
+                return self._moderate(index, entry, command)
+            assert isinstance(command, SourcedCommand), index
+            return Outcome("ok", "", index, self.owners.claim(index, entry.time, command))
+        except RefusalError as refusal:
+            return Outcome("refused", refusal.rule, index, 0)
+
+    def _moderate(self, index: int, entry: Entry, command: ModerateCommand) -> Outcome:
         if command.target and self.tables.get("topics", ("user", command.target)) is None:
             return Outcome("refused", "user_unknown", index, 0)
         if command.action != "mute_author":
@@ -376,7 +402,7 @@ class Chat:
             return Outcome("refused", "message_unknown", index, 0)
         for change in changes:
             self._put(change.table, change.key, change.value)
-        self.owners.decide(index, command)
+        self.owners.decide(index, entry.time, command)
         return Outcome("ok", "", index, 0)
 
     # Commands of version 1.

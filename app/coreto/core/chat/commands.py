@@ -17,6 +17,7 @@ from coreto.wire.log import (
 from coreto.wire.services import (
     TEACHER,
     ChangeChannel,
+    Claim,
     CreateChannel,
     DirectText,
     Incoming,
@@ -44,25 +45,47 @@ def command_for(incoming: Incoming, key: BrokerKey, chat: Chat, log: MachineLog)
                 return MarkedCommand("message", key, request_id, user, target, text, machine, *marks)
             return _plain("message", key, request_id, user, target, text, machine)
         case Login(user):
-            return _plain("login", key, request_id, user, "", "", machine)
+            return _plain("login", key, request_id, user, _former_channel(user, chat), "", machine)
         case Protect(user):
-            return MarkedCommand("protect", key, request_id, user, "", incoming.code_hash, machine, by_teacher)
+            target = _former_channel(user, chat)
+            return MarkedCommand("protect", key, request_id, user, target, incoming.code_hash, machine, by_teacher)
+        case Claim(user):
+            return SourcedCommand("claim", key, request_id, user, "", incoming.code_hash, machine)
         case CreateChannel(channel, user):
             return ChannelCommand("channel", key, request_id, user, channel, uses_ids=True, machine=machine)
-        case ChangeChannel(user, channel, change, text):
-            head = key, request_id, user, channel, text, change
-            return ChannelCommand(
-                "change_channel", *head, keeps_creator=True, uses_ids=True, machine=machine, by_teacher=by_teacher
-            )
+        case ChangeChannel():
+            return _channel_change(request, key, incoming, chat)
         case MarkPlace(user, place, read, joined):
             return PlaceCommand("place", key, request_id, user, place, read=read, joined=joined, uses_ids=True)
-        case Moderate(action, user, number):
-            text = incoming.code_hash if action == "code" else ""
-            if action == "mute_author":
-                user, text = _author_at(number, log)
-            return ModerateCommand("moderate", key, request_id, target=user, text=text, action=action, number=number)
+        case Moderate():
+            return _decision(request, key, incoming, log)
         case _:
             raise AssertionError(f"not a write: {request!r}")
+
+
+def _channel_change(request: ChangeChannel, key: BrokerKey, incoming: Incoming, chat: Chat) -> ChannelCommand:
+    machine = "" if incoming.source == TEACHER else incoming.source
+    by_teacher = incoming.source == TEACHER or chat.owners.is_teacher(request.user)
+    pins = by_teacher and request.change == "topic" and request.text != ""
+    head = key, incoming.id, request.user, request.channel, request.text, request.change
+    return ChannelCommand(
+        "change_channel", *head, keeps_creator=True, uses_ids=True, machine=machine, by_teacher=by_teacher, pins=pins
+    )
+
+
+def _decision(request: Moderate, key: BrokerKey, incoming: Incoming, log: MachineLog) -> ModerateCommand:
+    action, number = request.action, request.number
+    user, text = request.user, incoming.code_hash if action == "code" else ""
+    if action == "mute_author":
+        user, text = _author_at(number, log)
+    return ModerateCommand(
+        "moderate", key, incoming.id, "", user, text, action=action, number=number, hides_newcomers=action == "close"
+    )
+
+
+def _former_channel(user: str, chat: Chat) -> str:
+    """Return the user's name if a channel has had it, or else an empty string."""
+    return user if chat.tables.get("channels", (user,)) is not None else ""
 
 
 def _author_at(index: int, log: MachineLog) -> tuple[str, str]:

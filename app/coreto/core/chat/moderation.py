@@ -11,6 +11,8 @@ computer.
 Anybody can write under a name that is not protected. So muting the author of such a message mutes only the computer
 that sent it, and not the name.
 
+Somebody who is late can log in while the class is closed, but the new name is not listed until the class is open.
+
 Requests from the teacher's own programs are always allowed.
 """
 
@@ -27,8 +29,10 @@ from coreto.texts import Catalogue
 from coreto.wire.log import ERASED, ModerateCommand
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import (
+    EVERY_MACHINE,
     TEACHER,
     ChangeChannel,
+    Claim,
     CreateChannel,
     DirectText,
     Incoming,
@@ -50,7 +54,7 @@ def decide(command: ModerateCommand, index: int, tables: Tables) -> Iterator[Tab
     user = command.target
     match command.action:
         case "close":
-            yield _row(_CLOSED, "", 1)
+            yield _row(_CLOSED, "", (listed_until(tables) or index) if command.hides_newcomers else 1)
         case "open":
             yield _row(_CLOSED, "", None)
         case "slow":
@@ -76,6 +80,37 @@ def decide_author(command: ModerateCommand, *, is_owner: bool) -> TableWrite:
 def is_muted(tables: Tables, user: str) -> bool:
     """Whether a name is muted on every computer."""
     return (_MUTED, user) in tables.resident("moderation")
+
+
+def listed_until(tables: Tables) -> int:
+    """Return the log index after which new users are not listed because the class is closed, or 0."""
+    index = int(tables.resident("moderation").get((_CLOSED, ""), (0,))[0])
+    return index if index > 1 else 0  # before version 10, the value was 1
+
+
+def silencing_rule(tables: Tables, source: str) -> str:
+    """Return the rule by which a computer may change nothing now, or an empty string."""
+    decisions = tables.resident("moderation")
+    if source == TEACHER:
+        return ""
+    if (_CLOSED, "") in decisions:
+        return "class_closed"
+    return "muted" if _is_machine_muted(decisions, source) else ""
+
+
+def silenced_machines(tables: Tables) -> tuple[str, ...]:
+    """Return the computers that may change nothing now, as `wire.services.Heartbeat` lists them."""
+    decisions = tables.resident("moderation")
+    if (_CLOSED, "") in decisions:
+        return (EVERY_MACHINE,)
+    machines = {name for what, name in decisions if what == _MUTED_MACHINE}
+    machines |= {value[0] for (what, _name), value in decisions.items() if what == _MUTED}
+    return tuple(sorted(str(machine) for machine in machines if machine))
+
+
+def _is_machine_muted(decisions: Mapping[Key, Value], source: str) -> bool:
+    of_muted_users = (value[0] for (what, _name), value in decisions.items() if what == _MUTED)
+    return (_MUTED_MACHINE, source) in decisions or (source != "" and source in of_muted_users)
 
 
 def _muted_authors(tables: Tables) -> dict[str, list[str]]:
@@ -104,10 +139,16 @@ def hidden_until(decisions: Mapping[Key, Value], user: str) -> int:
 
 def shown_text(tables: Tables, index: int, user: str, text: str, catalogue: Catalogue) -> str:
     """Return the text of the message of `user` at `index`, or a note in its place if it was erased or is hidden."""
+    rule = withholding_rule(tables, index, user, text)
+    return catalogue.sentence(rule) if rule else text
+
+
+def withholding_rule(tables: Tables, index: int, user: str, text: str) -> str:
+    """Return the rule of the note that replaces a text, or an empty string if the text is shown."""
     if text.startswith(ERASED):
-        return catalogue.sentence("message_erased")
+        return "message_erased"
     decisions = tables.resident("moderation")
-    return catalogue.sentence("message_hidden") if decisions and is_hidden(decisions, index, user) else text
+    return "message_hidden" if decisions and is_hidden(decisions, index, user) else ""
 
 
 def is_withheld(tables: Tables, index: int, user: str, text: str) -> bool:
@@ -156,6 +197,8 @@ class Moderation:
             self._judge_writer(decisions, request.user, source)
         if isinstance(request, Protect) and self._tables.get("owners", (request.user,)) is None:
             self._judge_writer(decisions, request.user, source)
+        if isinstance(request, Claim):
+            self._judge_writer(decisions, request.user, source)
         if not isinstance(request, PublishText | DirectText | CreateChannel | ChangeChannel):
             return
         user = request.src if isinstance(request, DirectText) else request.user
@@ -171,11 +214,8 @@ class Moderation:
 
     def _judge_writer(self, decisions: Mapping[Key, Value], user: str, source: str) -> None:
         """Refuse a write by a muted user, or by any other user of the same computer."""
-        if (_MUTED_MACHINE, source) in decisions:
+        if (_MUTED, user) in decisions or _is_machine_muted(decisions, source):
             raise RefusalError("muted")
-        for (what, name), value in decisions.items():
-            if what == _MUTED and (name == user or (source and value[0] == source)):
-                raise RefusalError("muted")
 
     def _judge_pace(self, seconds: int, user: str, source: str, identity: object, now: float) -> None:
         """Refuse a message if its user or computer sent a different message less than `seconds` ago. Retries are

@@ -7,6 +7,10 @@ enters the log. `core.server.teacher_decisions` makes sure that the table is cur
 A direct message to a protected name is marked as private in the log. Its text is shown only to a sender or receiver who
 owned their name already when it was written. So the next owner of a freed name does not get it.
 
+A device that the teacher has *admitted* without comparing its digits (see `name_requests`) counts as such a next owner.
+The one before it is kept in `earlier_owners`, and takes the name back with `protect`. An older code beats a newer one,
+until the teacher confirms a device or makes a new code.
+
 Wrong codes are not counted, because a classmate could use such a count to lock the owner out. A code is too long to be
 guessed.
 """
@@ -16,8 +20,9 @@ from __future__ import annotations
 from hmac import compare_digest
 from typing import NamedTuple
 
+from coreto.core.chat.name_requests import NameRequest, NameRequests
 from coreto.core.chat.tables import Tables
-from coreto.wire.log import MarkedCommand, ModerateCommand
+from coreto.wire.log import MarkedCommand, ModerateCommand, SourcedCommand
 from coreto.wire.lookalikes import Lookalikes
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import TEACHER, USER_FIELDS, Incoming
@@ -26,6 +31,8 @@ NAMES_MAX = 2_000
 """Maximum protected names. The teacher can protect more."""
 NAMES_PER_MACHINE = 10
 """Maximum names that are protected from one computer."""
+EARLIER_OWNERS_MAX = 40
+"""Maximum codes that can take one name back: the first one, and the latest ones."""
 
 
 class Owner(NamedTuple):
@@ -46,6 +53,11 @@ class Owners:
         self._tables = tables
         self._owners = {str(key[0]): Owner._make(row) for key, row in tables.resident("owners").items()}
         self._lookalikes: Lookalikes | None = None
+        self._earlier: dict[str, list[Owner]] = {}
+        """The owners before each admitted device, the first one first."""
+        for (user, since), (code_hash, machine) in sorted(tables.resident("earlier_owners").items()):
+            self._earlier.setdefault(str(user), []).append(Owner(code_hash, int(since), machine, 0))
+        self.requests = NameRequests(tables)
 
     def names(self) -> list[str]:
         return sorted(self._owners)
@@ -60,6 +72,19 @@ class Owners:
         """Whether the name has an owner who had it already at this log index."""
         return user in self._owners and self._owners[user].since < index
 
+    def since(self, user: str) -> int:
+        """Return the log index at which a name got its owner, or 0 if it has none."""
+        return self._owners[user].since if user in self._owners else 0
+
+    def is_admitted(self, user: str) -> bool:
+        """Whether a name is with a device that the teacher has admitted, but not confirmed."""
+        return user in self._earlier
+
+    def was_freed(self, user: str) -> bool:
+        """Whether a name was freed, and its owner of that time does not have it again."""
+        former = self._tables.get("former_owners", (user,))
+        return former is not None and former[1] != self.since(user)
+
     # The guard.
 
     def judge(self, incoming: Incoming) -> None:
@@ -73,12 +98,18 @@ class Owners:
             if user:
                 self._judge_unprotected(user, incoming)
         elif not compare_digest(owner.code_hash, incoming.code_hash):
-            needs_no_code = owner.is_teacher and incoming.source == TEACHER and service != "protect"
-            if not needs_no_code:
+            if self._earlier_with(user, incoming.code_hash):
+                if service != "protect":
+                    raise RefusalError("name_admitted", user=user)
+            elif not (owner.is_teacher and incoming.source == TEACHER and service != "protect"):
                 raise RefusalError("name_protected", user=user)
 
+    def _earlier_with(self, user: str, code_hash: str) -> Owner | None:
+        return next((one for one in self._earlier.get(user, ()) if compare_digest(one.code_hash, code_hash)), None)
+
     def _judge_unprotected(self, user: str, incoming: Incoming) -> None:
-        if self._owners and incoming.is_write:
+        # Somebody who uses a name already keeps it, whatever names others protect.
+        if self._owners and incoming.is_write and self._tables.get("topics", ("user", user)) is None:
             self._lookalikes = self._lookalikes or Lookalikes(self._owners)
             if similar := self._lookalikes.of(user):
                 raise RefusalError("name_similar", user=user, other=similar)
@@ -99,18 +130,38 @@ class Owners:
 
     def protect(self, index: int, command: MarkedCommand) -> None:
         """Give a name its owner, unless it has one. Its last owner gets their private messages back."""
+        if earlier := self._earlier_with(command.user, command.text):
+            self._drop_earlier(command.user, from_index=earlier.since)
+            self._put(command.user, earlier)
         if command.user in self._owners:
             return
         former = self._tables.get("former_owners", (command.user,))
         since = int(former[1]) if former and former[0] == command.text else index
         self._put(command.user, Owner(command.text, since, command.machine, int(command.by_teacher)))
 
-    def decide(self, index: int, command: ModerateCommand) -> None:
-        """Carry out a decision of the teacher, if it is about names."""
+    def claim(self, index: int, time: float, command: SourcedCommand) -> int:
+        """Store a request for a name, and return its digits. Raise `RefusalError` if it is not allowed."""
+        if command.user not in self._owners:
+            raise RefusalError("request_needless")
+        if self.is_teacher(command.user):
+            raise RefusalError("request_teacher")
+        return self.requests.add(index, time, command)
+
+    def decide(self, index: int, time: float, command: ModerateCommand) -> None:
+        """Carry out a decision of the teacher, if it is about names. Raise `RefusalError` if it is not possible."""
         user = command.target
-        if command.action == "code":
-            owner = self._owners.get(user)
-            self._put(user, owner._replace(code_hash=command.text) if owner else Owner(command.text, index, "", 0))
+        if command.action == "code" and user in self._owners:
+            self._confirm(user, command.text)
+        elif command.action == "code":
+            self._put(user, Owner(command.text, index, "", 0))
+        elif command.action == "confirm":
+            request = self.requests.find(user, command.number, time)
+            if request is None:
+                raise RefusalError("request_unknown")
+            self._confirm(user, request.code_hash)
+        elif command.action == "admit":
+            for request in self.requests.uncontested(time):
+                self._admit(index, request)
         elif command.action == "free" and user in self._owners:
             self._free(user)
         elif command.action == "free_all":
@@ -118,11 +169,42 @@ class Owners:
                 if not self.is_teacher(name):
                     self._free(name)
 
+    def _admit(self, index: int, request: NameRequest) -> None:
+        user, owner = request.user, self._owners[request.user]
+        if request.code_hash == owner.code_hash or self._earlier_with(user, request.code_hash):
+            return  # this device has the name, or can take it: it asks to be confirmed
+        earlier = self._earlier.setdefault(user, [])
+        if len(earlier) >= EARLIER_OWNERS_MAX:
+            self._tables.put("earlier_owners", (user, earlier.pop(1).since), None)
+        earlier.append(owner)
+        self._tables.put("earlier_owners", (user, owner.since), (owner.code_hash, owner.machine))
+        self._put(user, Owner(request.code_hash, index, request.machine, 0))
+        self.requests.close(user)
+
+    def _confirm(self, user: str, code_hash: str) -> None:
+        """Give a name, with all its messages, the only code that works from now on."""
+        self._put(user, self._settle(user)._replace(code_hash=code_hash))
+
+    def _settle(self, user: str) -> Owner:
+        """End all requests for a name and all rights to take it back; return its first owner."""
+        first = self._earlier.get(user, [self._owners[user]])[0]
+        self._drop_earlier(user, from_index=0)
+        self.requests.close(user)
+        return first
+
+    def _drop_earlier(self, user: str, *, from_index: int) -> None:
+        for owner in self._earlier.pop(user, ()):
+            if owner.since < from_index:
+                self._earlier.setdefault(user, []).append(owner)
+            else:
+                self._tables.put("earlier_owners", (user, owner.since), None)
+
     def _put(self, user: str, owner: Owner) -> None:
         self._owners[user], self._lookalikes = owner, None
         self._tables.put("owners", (user,), owner)
 
     def _free(self, user: str) -> None:
-        owner, self._lookalikes = self._owners.pop(user), None
+        owner, self._lookalikes = self._settle(user), None
+        del self._owners[user]
         self._tables.put("owners", (user,), None)
         self._tables.put("former_owners", (user,), (owner.code_hash, owner.since))

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from itertools import accumulate, takewhile
+from itertools import accumulate, islice, takewhile
 from typing import Any
 
 import msgspec
 
 from coreto.core.chat.channels import ReadPosition, identity_of, read_positions
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.moderation import is_muted, is_withheld, machine_of, shown_text
+from coreto.core.chat.moderation import is_muted, is_withheld, listed_until, machine_of, withholding_rule
 from coreto.core.chat.replies import error_data, is_readable, message_bytes, message_row
 from coreto.core.chat.search import search
 from coreto.core.chat.word_index import Indexer
@@ -62,17 +62,32 @@ def answer_read(
 def list_names(request: Users | Channels, chat: Chat) -> dict[str, Any]:
     """Return one page of the sorted user names or channel names. `more` is set if there are further names."""
     kind = "user" if isinstance(request, Users) else "channel"
-    after: Key = (kind, request.after) if request.after else ()
-    rows = chat.tables.scan("topics", (kind,), after=after, limit=request.limit + 1)
-    found = [str(key[1]) for key, _ in rows]
+    found = list(islice(_listed(kind, request.after, request.limit + 1, chat), request.limit + 1))
     names = found[: min(request.limit, _count_fitting(found))]
     answer: dict[str, Any] = {"more": True} if len(names) < len(found) else {}
     if kind == "user":
         if protected := chat.owners.names():
             answer |= {"protected": protected, "teachers": list(filter(chat.owners.is_teacher, protected))}
+        if admitted := list(filter(chat.owners.is_admitted, protected)):
+            answer["admitted"] = admitted
         return {"users": names, **answer}
     topics = _channel_topics(request.after, names[-1] if answer else "", chat)
     return {"channels": names, "users": names, **topics, **answer}
+
+
+def _listed(kind: str, after: str, page: int, chat: Chat) -> Iterator[str]:
+    """Yield the sorted names that follow `after`, reading `page` rows at a time."""
+    while rows := chat.tables.scan("topics", (kind,), after=(kind, after) if after else (), limit=page):
+        yield from (str(name) for (_kind, name), row in rows if kind == "channel" or _is_listed(str(name), row, chat))
+        if len(rows) < page:
+            return
+        after = str(rows[-1][0][1])
+
+
+def _is_listed(user: str, row: Value | None, chat: Chat) -> bool:
+    """`row`: that of the user in the table `topics`."""
+    until = listed_until(chat.tables)
+    return row is not None and (not until or int(row[1]) < until or chat.owners.is_teacher(user))
 
 
 def _count_fitting(texts: Iterable[str]) -> int:
@@ -81,19 +96,31 @@ def _count_fitting(texts: Iterable[str]) -> int:
     return sum(1 for _ in takewhile(lambda size: size <= LIST_BYTES_MAX, sizes))
 
 
-def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, str]]:
-    """Return the topics and the new names of the channels after `after`, up to `last`, as far as they fit.
+def _channel_topics(after: str, last: str, chat: Chat) -> dict[str, dict[str, Any]]:
+    """Return the topics with their authors, and the new names, of the channels after `after`, up to `last`.
 
-    An empty `after` or `last` means no bound.
+    An empty `after` or `last` means no bound. Texts that do not fit into a reply are left out.
     """
     before: Key = (last + "\0",) if last else ()
     rows = chat.tables.scan("channels", (), after=(after,) if after else (), before=before, limit=LIST_ROWS_MAX)
     named = [(str(key[0]), str(about), bool(exists)) for key, (_creator, about, exists) in rows if about]
     texts = [(name, about, exists) for name, about, exists in named if not exists or _topic_of(name, chat)]
-    answer: dict[str, dict[str, str]] = {}
+    answer: dict[str, dict[str, Any]] = {}
     for name, about, exists in texts[: _count_fitting(about for _name, about, _exists in texts)]:
         answer.setdefault("topics" if exists else "renamed", {})[name] = about
+        if exists:
+            answer.setdefault("authors", {})[name] = _topic_author(name, chat)
     return answer
+
+
+def _topic_author(channel: str, chat: Chat) -> dict[str, Any]:
+    """Return who set the topic of a channel that has one."""
+    tables = chat.tables
+    topic, row = tables.get("topics", ("channel", channel)), tables.get("channels", (channel,))
+    assert topic is not None, channel
+    assert row is not None, channel
+    user = identity_of(tables, int(topic[1]), channel).author or str(row[0])
+    return {"user": user, "by_teacher": tables.get("pinned_topics", (int(topic[1]),)) is not None}
 
 
 def _topic_of(channel: str, chat: Chat) -> str:
@@ -117,10 +144,13 @@ def about_user(user: str, chat: Chat) -> dict[str, Any]:
     return {"machine": machine_of(chat.tables, user)} | ({"channels": created[:PLACES_MAX]} if created else {})
 
 
-def about_decision(command: ModerateCommand, chat: Chat) -> dict[str, Any]:
-    """Like `about_user`. After a mute, `affected` lists the other users who last wrote from the muted computer."""
+def about_decision(command: ModerateCommand, index: int, chat: Chat) -> dict[str, Any]:
+    """Like `about_user`, for the decision at a log index. After a mute, `affected` lists the other users who last wrote
+    from the muted computer."""
     user = command.target
     about = about_user(user, chat)
+    if command.action == "admit":
+        about["admitted"] = [name for name in chat.owners.names() if chat.owners.since(name) == index]
     if command.action == "mute_author":
         about |= {"user": user, "machine": command.text, "name_muted": is_muted(chat.tables, user)}
     if command.action in ("mute", "mute_author"):
@@ -149,7 +179,8 @@ def _channel_history(
     """`is_current`: whether no other server can have newer messages."""
     name = _name_now(request, chat)
     if not name:
-        return {"status": "OK", "messages": [], "more": False, "created": request.created, "removed": True}
+        removed = {"status": "OK", "messages": [], "more": False, "created": request.created, "removed": True}
+        return removed | _renamer(request, chat, log)
     topic = chat.tables.get("topics", ("channel", name))
     if topic is None:
         return error_data("refused", "channel_unknown", catalogue, name=name)
@@ -157,7 +188,18 @@ def _channel_history(
     after = 0 if is_current and is_past_the_end(request, chat) else request.after
     answer = history(msgspec.structs.replace(request, channel=name, after=after), chat, log, catalogue)
     news = {"topic": _topic_of(name, chat), "renamed": name if name != request.channel else ""}
+    if news["renamed"]:
+        answer |= _renamer(request, chat, log)
+    elif news["topic"]:
+        answer["author"] = _topic_author(name, chat)["user"]
     return answer | {"created": int(topic[1])} | {key: text for key, text in news.items() if text}
+
+
+def _renamer(request: History, chat: Chat, log: MachineLog) -> dict[str, str]:
+    """Return the `author` of the latest renaming or of the removal of a channel, if it is known."""
+    index = identity_of(chat.tables, request.created, request.channel).renamed
+    command = log.neighbours(index)[index].body if index else None
+    return {"author": command.user} if isinstance(command, Command) else {}
 
 
 def history(request: History, chat: Chat, log: MachineLog, catalogue: Catalogue) -> dict[str, Any]:
@@ -166,7 +208,7 @@ def history(request: History, chat: Chat, log: MachineLog, catalogue: Catalogue)
         found = _page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
         places = [(int(value[0]), int(key[2])) for key, value in found]
     else:
-        found = _page(request, chat, "messages", (chat.messages_key(request.channel) or request.user,))
+        found = _page(request, chat, "messages", (chat.messages_key(request.channel or request.user),))
         places = [(int(key[1]), int(value[0])) for key, value in found]
     wanted_last = request.after is None
     more = len(places) > request.limit
@@ -175,10 +217,12 @@ def history(request: History, chat: Chat, log: MachineLog, catalogue: Catalogue)
     kept: list[dict[str, Any]] = []
     size = 0
     for row in _messages(reversed(places) if wanted_last else places, log):
-        row["message"] = shown_text(chat.tables, row["index"], _author(row), row["message"], catalogue)
+        rule = withholding_rule(chat.tables, row["index"], _author(row), row["message"])
         if not is_readable(row, request.user, chat.owners):
             # The row stays, because clients wait for every seq. With its id, a retry could test a guess of the text.
-            row |= {"message": catalogue.sentence("message_private"), "id": str(row["index"])}
+            rule, row["id"] = "message_private", str(row["index"])
+        if rule:
+            row |= {"message": catalogue.sentence(rule), "rule": rule}
         size += message_bytes(row)
         if size > ANSWER_BYTES_MAX and kept:
             break
@@ -259,7 +303,10 @@ def _active(user: str, chat: Chat, log: MachineLog) -> list[dict[str, Any]]:
     entries = [entry for _, entry in log.entries(max(1, chat.applied - ACTIVE_ENTRIES + 1), chat.applied)]
     times: dict[str, float] = {}
     for entry in reversed(entries):
-        if isinstance(entry.body, Command) and entry.time > entries[-1].time - ACTIVE_SECONDS:
-            times.setdefault(entry.body.user, entry.time)
-    known = [name for name in times if name != user and chat.tables.get("topics", ("user", name)) is not None]
+        command = entry.body
+        if isinstance(command, Command) and command.kind != "claim" and entry.time > entries[-1].time - ACTIVE_SECONDS:
+            times.setdefault(command.user, entry.time)
+    known = [
+        name for name in times if name != user and _is_listed(name, chat.tables.get("topics", ("user", name)), chat)
+    ]
     return [{"user": name, "timestamp": times[name]} for name in known[:ACTIVE_MAX]]

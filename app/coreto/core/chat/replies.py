@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from coreto.core.chat.chat import Outcome
+from coreto.core.chat.name_requests import REQUEST_SECONDS
 from coreto.core.chat.protected_names import Owners
 from coreto.texts import Catalogue
 from coreto.wire.log import Command, Entry, MarkedCommand
@@ -14,7 +15,7 @@ from coreto.wire.services import Refused
 
 _ROW_BYTES = 120
 """Approximate bytes of a message in a reply, without its text."""
-_NAMED_BY_USER = frozenset({"sender_unknown", "name_is_channel"})
+_NAMED_BY_USER = frozenset({"sender_unknown", "name_is_channel", "request_needless", "request_teacher"})
 
 
 def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> dict[str, Any]:
@@ -33,6 +34,8 @@ def outcome_data(outcome: Outcome, command: Command, catalogue: Catalogue) -> di
         return {**error_data(outcome.code, outcome.rule, catalogue, name=name), **data}
     if command.kind in ("login", "protect"):
         data |= {"user": command.user, "seq": outcome.seq}
+    if command.kind == "claim":
+        data |= {"user": command.user, "digits": outcome.seq, "seconds": REQUEST_SECONDS}
     return {"status": "sucesso", "description": "", **data}
 
 

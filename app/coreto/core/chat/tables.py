@@ -23,6 +23,9 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "machines": (("user",), ("address",)),
     "owners": (("user",), ("code_hash", "since", "machine", "is_teacher")),
     "former_owners": (("user",), ("code_hash", "since")),
+    "earlier_owners": (("user", "since"), ("code_hash", "machine")),
+    "name_requests": (("user", "code_hash"), ("digits", "time", "machine", "is_owner_here")),
+    "pinned_topics": (("created",), ("position",)),
     "search": (("first",), ("last", "words", "heads", "checksum")),
     "postings": (("first", "page"), ("entries", "checksum")),
     "moderation": (("what", "name"), ("value",)),
@@ -38,15 +41,19 @@ TABLES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 
 - `places`: `read`, `joined` and `changed` are log indexes. `joined` is 0 if the user has not joined.
 - `channels`: `about` is the topic, and `key` is the name under which `messages` has the messages. If the channel was
-  deleted or renamed, `key` is empty, and `about` is the new name, if there is one.
+  deleted or renamed, `key` is empty, and `about` is the new name, if there is one. A user who has the name of a
+  former channel has a row too, for its `key`.
+- `pinned_topics`: the log index of the topic of each channel whose topic only the teacher can replace.
 - `channel_ids`: see `channels.Identity`. `search`, `postings`: see `word_index.StoredSegment`.
 - `machines`: the computer from which each user wrote last.
-- `owners`: see `owners.Owner`. `former_owners`: the last owner of each name that was freed.
+- `owners`: see `protected_names.Owner`. `former_owners`: the last owner of each name that was freed.
+  `earlier_owners`: those who can take a name back from an admitted device.
+- `name_requests`: see `name_requests.NameRequest`.
 """
 
 LOCAL = ("search", "postings")
 """The tables that each server fills at a time of its own. They are no part of the state hash."""
-RESIDENT = ("moderation", "owners", "starts", "outcomes", "sessions")
+RESIDENT = ("moderation", "owners", "earlier_owners", "name_requests", "starts", "outcomes", "sessions")
 """Small tables that are kept in memory as a whole."""
 REMEMBERED = ("topics", "channels", "machines")
 """The tables with a cache."""

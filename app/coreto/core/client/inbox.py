@@ -60,6 +60,7 @@ class ChannelChange(msgspec.Struct, frozen=True):
     channel: str
     change: Literal["topic", "rename", "remove"]
     text: str = ""
+    author: str = ""
 
 
 class Topic(msgspec.Struct, eq=False):
@@ -73,6 +74,8 @@ class Topic(msgspec.Struct, eq=False):
     """The log index at which the channel was created, or 0 if it is unknown."""
     about: str = ""
     """The topic of the channel."""
+    moved_by: str = ""
+    """The user who renamed the channel last."""
     moving_to: str = ""
     """The new name of the channel, while another subscription still has that name."""
     is_successor: bool = False
@@ -151,6 +154,7 @@ class Inbox:
             self._begin_again(topic, page, now)
             return
         if page.renamed:
+            topic.moved_by = page.author
             self._move(topic, page.renamed, now)
             return
         if page.created != topic.created and (former := self._following(page.created)):
@@ -159,7 +163,7 @@ class Inbox:
         before = topic.last
         self._deliver(topic, page.messages)
         if topic.created and page.about != topic.about:
-            self._shown.append(ChannelChange(topic.name, "topic", page.about))
+            self._shown.append(ChannelChange(topic.name, "topic", page.about, page.author))
         topic.created, topic.about, topic.moving_to = page.created, page.about, ""
         if page.more and fetch.after != LATEST:
             self._fetch(topic, now)
@@ -201,7 +205,7 @@ class Inbox:
     def _begin_again(self, topic: Topic, page: HistoryPage, now: float) -> None:
         """Fetch all messages of the next channel with this name, because ours was deleted."""
         if page.is_removed:
-            self._shown.append(ChannelChange(topic.name, "remove"))
+            self._shown.append(ChannelChange(topic.name, "remove", author=page.author))
         created = 0 if page.is_removed else page.created
         self._topics[topic.name] = successor = Topic(
             topic.name, False, 0, created, page.about, is_successor=page.is_removed, complete=topic.complete
@@ -214,7 +218,7 @@ class Inbox:
         topic.moving_to = name
         other = self._topics.get(name)
         if other is None or not other.created:
-            self._shown.append(ChannelChange(topic.name, "rename", name))
+            self._shown.append(ChannelChange(topic.name, "rename", name, topic.moved_by))
             del self._topics[topic.name]
             self._rename([topic], now)
             return

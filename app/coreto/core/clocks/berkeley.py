@@ -82,14 +82,14 @@ class Berkeley:
         wanted = self._clock.read_corrected(now) + (request.adjust or 0.0) if request.time is None else request.time
         return self._clock.distance_from_wall(now, wanted) <= HAND_SET_TOLERANCE
 
-    def set_clock(self, request: Clock, route: Route, now: float) -> None:
-        """Set or shift our clock at the request of a client (protocol.md §2)."""
+    def set_clock(self, request: Clock, machine: str, route: Route, now: float) -> None:
+        """Set or shift our clock at the request of a client (protocol.md §2). `machine`: its address, if known."""
         before = self._clock.read_corrected(now)
         if request.time is not None:
             self._clock.set(now, request.time)
         else:
             self._clock.adjust(request.adjust or 0.0)
-        name, by = self._identity.name, route[0].hex()
+        name, by = self._identity.name, machine or route[0].hex()
         self._outbox.report(ClockSet(role="server", name=name, seconds=self._clock.read_corrected(now) - before, by=by))
 
     def follow_wall_clock(self, now: float, wall: float) -> None:

@@ -13,7 +13,8 @@ Other clusters. The reference serves only one cluster, and tells the servers of 
 
 External servers. The ports of the course protocol are open to everybody. If the cluster has a key, our servers use
 other ports, which require the key. An *external server* is one that uses an open port. It cannot change the data of a
-server that has used the key, takes no part in the creation of a cluster, and cannot choose its rank.
+server that has used the key, takes no part in the creation of a cluster, and cannot choose its rank. It cannot
+get on the list while the class is closed, or from a muted computer: the coordinator's heartbeats say which these are.
 
 Addresses. In the `list`, `address` is HOST:PORT, because course programs put `tcp://` in front of it. Our servers read
 `addr`, which includes `tcp://`. Earlier versions of our servers expect the whole address in `address`, and get it there
@@ -40,7 +41,17 @@ from coreto.texts import Catalogue
 from coreto.wire.envelope import read, write
 from coreto.wire.refusal import RefusalError
 from coreto.wire.server_list import write_server_list
-from coreto.wire.services import Clock, Election, Heartbeat, Incoming, ListServers, RankRequest, Refused, Status
+from coreto.wire.services import (
+    EVERY_MACHINE,
+    Clock,
+    Election,
+    Heartbeat,
+    Incoming,
+    ListServers,
+    RankRequest,
+    Refused,
+    Status,
+)
 
 SERVERS_MAX = 1024
 """Maximum names that the reference remembers."""
@@ -98,6 +109,8 @@ class Registry:
         self._served = ServedCluster(2 * settings.reference_heartbeat, cluster)
         self._waiting: dict[str, str] = {}
         """Replica ids of the servers that wait for a new cluster, by name."""
+        self._silenced: tuple[str, ...] = ()
+        """From the latest heartbeat of the coordinator."""
         self._number = 0
         self._rate_limit: RateLimit[tuple[Route, Incoming]] = RateLimit(settings.client_rate)
 
@@ -116,12 +129,22 @@ class Registry:
         if machine and isinstance(incoming.request, RankRequest | Heartbeat) and not is_ours:
             address = _seen_from_here(incoming.request.address, machine)
             incoming.request = msgspec.structs.replace(incoming.request, address=address)
-        if not external or self._rate_limit.admits(external, now):
-            self._replies.append(
-                (route, incoming, self._data(route, incoming, now, is_trusted=not external, has_key=has_key))
-            )
-        else:
+        if external and not self._rate_limit.admits(external, now):
             self._rate_limit.refuse(external, (route, incoming), now)
+        elif external and (rule := self._silencing_rule(incoming, machine, now)):
+            self._replies.append((route, incoming, error_data("refused", rule, self._catalogue)))
+        else:
+            data = self._data(route, incoming, now, is_trusted=not external, has_key=has_key)
+            self._replies.append((route, incoming, data))
+
+    def _silencing_rule(self, incoming: Incoming, machine: str, now: float) -> str:
+        """Return the rule that keeps an external server off the list, or an empty string. A listed one stays."""
+        request = incoming.request
+        if not self._silenced or not isinstance(request, RankRequest | Heartbeat) or machine in ("", "127.0.0.1"):
+            return ""
+        if any(server.name == request.user for server in self.live(now)):
+            return ""
+        return "class_closed" if EVERY_MACHINE in self._silenced else "muted" if machine in self._silenced else ""
 
     def lose(self, name: str) -> None:
         """Remove a stopped server from the list until its next heartbeat."""
@@ -201,6 +224,8 @@ class Registry:
                 self._check_cluster(request, now, is_trusted=is_trusted)
                 server = self._hear(route, request, now, is_trusted=is_trusted)
                 server.coordinator, server.epoch = request.coordinator, request.epoch
+                if is_trusted and request.coordinator and server.name == self.coordinator(now):
+                    self._silenced = request.silenced
                 return {"status": "OK", "rank": server.rank}
             case Clock():
                 return {"status": "OK", "time": self._clock.read(now)}

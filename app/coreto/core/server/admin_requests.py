@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.moderation import in_force
+from coreto.core.chat.moderation import in_force, silencing_rule
 from coreto.core.chat.replies import error_data, refusal_data
 from coreto.core.clocks.berkeley import HAND_SET_TOLERANCE, Berkeley
 from coreto.core.consensus.context import Context
@@ -50,6 +50,7 @@ class AdminRequests:
     ) -> None:
         self._identity = context.identity
         self._log = context.log
+        self._clock = context.clock
         self._replica = replica
         self._election = election
         self._membership = membership
@@ -145,6 +146,7 @@ class AdminRequests:
             "no_quorum": replica.lacks_quorum(now),
             "uptime": now - self.started_at,
             "moderation": in_force(self._chat.tables, for_teacher=for_teacher),
+            **self._name_requests(now, for_teacher=for_teacher),
             **({"older_forms": True} if self._has_older_forms else {}),
             **(
                 {"lost_disks": lost_disks, "has_lost_majority": self._membership.has_lost_majority}
@@ -161,6 +163,12 @@ class AdminRequests:
         replica = self._replica
         is_joining = replica.role is Role.FOLLOWER and not self._membership.is_committed_voter
         return replica.role.value if replica.is_voter and not is_joining else "learner"
+
+    def _name_requests(self, now: float, *, for_teacher: bool) -> dict[str, Any]:
+        """Return the number of open requests for names, if there are any. The teacher also gets the requests."""
+        requests = self._chat.owners.requests
+        listed = requests.listed(self._clock.read(now)) if requests.by_user else []
+        return {"requested": len(listed), **({"requests": listed} if for_teacher else {})} if listed else {}
 
     def _copies(self, now: float) -> dict[str, Any]:
         """Return the name of every other voter, the number of entries that it lacks, and the seconds since its last
@@ -180,9 +188,9 @@ class AdminRequests:
     def _data(self, incoming: Incoming, origin: Origin, now: float) -> dict[str, Any] | None:
         match request := incoming.request:
             case Clock():
-                return self._clock_data(request, origin, now)
+                return self._clock_data(request, origin, incoming.source, now)
             case ElectionRequest():
-                return self._election_data(origin, now)
+                return self._election_data(origin, incoming.source, now)
             case Status():
                 return self.status(now, for_teacher=incoming.source == TEACHER)
             case Members():
@@ -190,17 +198,24 @@ class AdminRequests:
             case _:
                 return None
 
-    def _clock_data(self, request: Clock, origin: Origin, now: float) -> dict[str, Any]:
+    def _clock_data(self, request: Clock, origin: Origin, source: str, now: float) -> dict[str, Any]:
         if request.time is not None or request.adjust is not None:
             if not isinstance(origin, DirectOrigin):
                 return error_data("bad_request", "read_only", self._catalogue)
+            if rule := self._silencing_rule(origin, source):
+                return error_data("refused", rule, self._catalogue)
             if not origin.trusted and not self._berkeley.is_near_wall_clock(request, now):
                 return error_data("bad_request", "clock_far", self._catalogue, limit=HAND_SET_TOLERANCE)
-            self._berkeley.set_clock(request, origin.route, now)
+            self._berkeley.set_clock(request, "" if source == TEACHER else source, origin.route, now)
         return {"status": "OK", **self._berkeley.status(now)}
 
-    def _election_data(self, origin: Origin, now: float) -> dict[str, Any]:
-        if isinstance(origin, DirectOrigin) and not self._replica.is_live(now):
+    def _silencing_rule(self, origin: DirectOrigin, source: str) -> str:
+        """Somebody with the key can run a server, so the teacher's decisions could not stop them anyway."""
+        return "" if origin.trusted else silencing_rule(self._chat.tables, source)
+
+    def _election_data(self, origin: Origin, source: str, now: float) -> dict[str, Any]:
+        may_call = isinstance(origin, DirectOrigin) and not self._silencing_rule(origin, source)
+        if may_call and not self._replica.is_live(now):
             self._election.call_now(now, "asked")
         return {"election": "OK", "coordinator": self.coordinator_name(), "epoch": self._replica.epoch.counter}
 

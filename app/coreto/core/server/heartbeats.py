@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import Any
 
 from coreto.core.chat.chat import Chat
+from coreto.core.chat.moderation import silenced_machines
 from coreto.core.consensus.context import Context, Environment
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.replica import Replica, Role
@@ -225,4 +226,5 @@ class Heartbeats:
             leads = self._replica.role is Role.COORDINATOR
             counter = self._replica.epoch.counter
             rank = self._election.rank
-            self._outbox.ask_reference(Heartbeat(name, self._address, leads, counter, rank, replica, cluster))
+            silenced = silenced_machines(self._chat.tables) if leads else ()
+            self._outbox.ask_reference(Heartbeat(name, self._address, leads, counter, rank, replica, cluster, silenced))

@@ -21,6 +21,7 @@ from coreto.core.chat.chat import Chat, Executed
 from coreto.core.chat.commands import command_for
 from coreto.core.chat.moderation import Moderation
 from coreto.core.chat.reads import about_decision, answer_read, is_past_the_end
+from coreto.core.chat.receiver_warning import warn_about_receiver
 from coreto.core.chat.replies import error_data, outcome_data, refusal_data
 from coreto.core.chat.word_index import Indexer
 from coreto.core.consensus.context import Context
@@ -33,7 +34,7 @@ from coreto.core.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
 from coreto.wire.log import EPOCH_ZERO, BrokerKey, Command, Epoch, ModerateCommand
 from coreto.wire.peer import Forward, Result
 from coreto.wire.refusal import RefusalError
-from coreto.wire.services import TEACHER, Incoming, Moderate, Refused
+from coreto.wire.services import TEACHER, DirectText, Incoming, Moderate, Refused
 
 DEFINITE = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request"})
 """Codes of definite refusals: the refused copy is certainly not in the log."""
@@ -175,7 +176,7 @@ class Requests:
             command = self._command_at(outcome.position) if is_retried_message else item.command
             data = outcome_data(outcome, command, self._catalogue)
             if isinstance(command, ModerateCommand) and outcome.code == "ok":
-                data |= about_decision(command, self._chat)
+                data |= about_decision(command, outcome.position, self._chat)
             self._finish(item, outcome.code, data, outcome.position)
             if outcome.code == "ok":
                 first = first or index
@@ -282,6 +283,8 @@ class Requests:
     def _judge(self, item: Open, now: float) -> None:
         try:
             self._chat.owners.judge(item.incoming)
+            if isinstance(request := item.incoming.request, DirectText) and request.warn:
+                warn_about_receiver(request, item.incoming.source, self._chat, self._log)
             if self._moderation.has_decisions:
                 self._moderation.judge(item.incoming, _identify(item), now)
         except RefusalError as refusal:

@@ -8,18 +8,17 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from coreto.client.errors import RefusedError
-from coreto.page.chat.shared_state import HOME
+from coreto.client.refusals import in_own_language
+from coreto.page.chat.shared_state import HOME, USERS_MAX
 from coreto.page.chat.tab_connections import Seat, message_data
 from coreto.page.web.routes import Language
 from coreto.texts import _
 from coreto.wire.limits import IGNORED_MAX, REQUEST_ID_CHARACTERS
-from coreto.wire.name_codes import code_in
+from coreto.wire.name_codes import code_in, has_stray_code
 from coreto.wire.publication import read_history_row
 
 PAGE_MESSAGES = 60
 """Messages in one page of history."""
-USERS_MAX = 2_000
-"""Maximum users that the browser lists. Others can be reached by name."""
 FOUND_MAX = 50
 Index = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
 Name = Annotated[str, msgspec.Meta(min_length=1)]
@@ -44,7 +43,7 @@ class Enter(Request):
 
 def enter(seat: Seat, asked: Enter) -> Data:
     chat = seat.chat
-    _refuse_code(asked.user)
+    _refuse_code(asked.user, asked.name_code)
     try:
         told, has_code = chat.ask("protect" if asked.protect else "login", user=asked.user), asked.protect
     except RefusedError as refusal:
@@ -61,8 +60,8 @@ def enter(seat: Seat, asked: Enter) -> Data:
     return {"user": user} | ({"has_code": True} if has_code else {})
 
 
-def _refuse_code(text: str) -> None:
-    if code_in(text):
+def _refuse_code(text: str, own_code: str) -> None:
+    if has_stray_code(text, (code_in(own_code),)):
         raise RefusedError(
             _(
                 "This looks like the code of a name, so it was not sent: enter the name first, and the code when you "
@@ -70,6 +69,19 @@ def _refuse_code(text: str) -> None:
             ),
             "refused",
         )
+
+
+class Claim(Request):
+    """Ask the teacher for the protected name `user`, which would get `name_code`."""
+
+
+def claim(seat: Seat, asked: Claim) -> Data:
+    request = seat.chat.claim(asked.user, asked.name_code)
+    return {key: request[key] for key in ("user", "digits", "seconds")}
+
+
+def granted(seat: Seat, asked: Claim) -> Data:
+    return {"is_granted": seat.chat.has_code(asked.user, asked.name_code)}
 
 
 class Places(Request):
@@ -108,7 +120,8 @@ def history(seat: Seat, asked: History) -> Data:
     where = {"user": asked.user, "peer": asked.place[1:]} if is_direct else {"channel": asked.place}
     # `Client.history` does not say whether there is more, and a page of long messages is short.
     page = seat.chat.aside.ask("history", **where, before=asked.before, after=asked.after, limit=PAGE_MESSAGES)
-    rows = [read_history_row(row.get("dst", asked.place), row, direct=is_direct) for row in page["messages"]]
+    translated = map(in_own_language, page["messages"])
+    rows = [read_history_row(row.get("dst", asked.place), row, direct=is_direct) for row in translated]
     return {"messages": [message_data(row, asked.user) for row in rows], "more": page["more"]}
 
 
@@ -118,12 +131,15 @@ class Send(Request):
     place: Name
     text: str
     id: Annotated[str, msgspec.Meta(min_length=1, max_length=REQUEST_ID_CHARACTERS)]
+    warn: bool = False
+    """See `wire.services.DirectText`."""
 
 
 def send(seat: Seat, asked: Send) -> Data:
-    _refuse_code(asked.text)
+    _refuse_code(asked.text, asked.name_code)
     if asked.place.startswith("@"):
-        told = seat.chat.ask("message", src=asked.user, dst=asked.place[1:], message=asked.text, id=asked.id)
+        names = {"src": asked.user, "dst": asked.place[1:]}
+        told = seat.chat.ask("message", **names, message=asked.text, id=asked.id, warn=asked.warn)
     else:
         told = seat.chat.ask("publish", user=asked.user, channel=asked.place, message=asked.text, id=asked.id)
     return {"index": told["index"]}
@@ -191,4 +207,6 @@ def moderate(seat: Seat, asked: Moderate) -> Data:
     if asked.action == "code":
         return {"name_code": seat.chat.renew_code(asked.whom)}
     told = seat.chat.moderate(asked.action, user=asked.whom, number=asked.amount)
-    return {"machine": ""} | {key: told[key] for key in ("machine", "user", "name_muted", "affected") if key in told}
+    return {"machine": ""} | {
+        key: told[key] for key in ("machine", "user", "name_muted", "affected", "admitted") if key in told
+    }

@@ -54,6 +54,8 @@ class ChatDesk(Part):
 
     def routes(self) -> Iterator[Route]:
         yield self._route("enter", "write", requests.Enter, self._enter)
+        yield self._route("claim", "write", requests.Claim, self._claim)
+        yield self._route("granted", "read", requests.Claim, requests.granted)
         yield self._route("places", "read", requests.Places, requests.places)
         yield self._route("history", "read", requests.History, requests.history)
         yield self._route("names", "read", requests.Names, requests.names)
@@ -72,13 +74,14 @@ class ChatDesk(Part):
         lobby.hurry()
         state = changes("lobby", lambda: lobby.state)
         texts = iter(()) if call.right == "chat" else changes("texts", lambda: lobby.texts)
+        asking = changes("name_requests", lambda: lobby.name_requests) if call.right == "teach" else iter(())
         while True:
             lobby.wanted = time.monotonic()
             if call.right != "chat":
                 lobby.texts_wanted = lobby.wanted
             seat = self._seats.find(call.tab, call.machine)
             news = seat.take_news() if seat else []
-            yield next(state) + next(texts, b"") + (line({"chat": news}) if news else b"")
+            yield next(state) + next(texts, b"") + next(asking, b"") + (line({"chat": news}) if news else b"")
 
     def close(self) -> None:
         self._lobby.close()
@@ -110,6 +113,11 @@ class ChatDesk(Part):
         self._lobby.hurry()
         return answer
 
+    def _claim(self, seat: Seat, asked: requests.Claim) -> Data:
+        answer = requests.claim(seat, asked)
+        self._lobby.hurry()
+        return answer
+
     def _send(self, seat: Seat, asked: requests.Send) -> Data:
         answer = requests.send(seat, asked)
         if asked.place.startswith("@"):  # the cluster publishes it only to the receiver
@@ -133,7 +141,7 @@ class ChatDesk(Part):
         self._lobby.hurry()
         if asked.action == "hide":
             self._tell({"hidden": True})
-        if asked.action == "code":  # a tab with the old code must notice
+        if asked.action in ("code", "confirm", "admit"):  # a tab with the old code must notice
             self._tell({"names": True})
         return answer
 

@@ -18,6 +18,8 @@ PAUSE_SECONDS = 0.2
 """Minimum seconds between two looks."""
 CHANNELS_MAX = 250
 """Maximum channels that the browser lists. Others can be joined by name."""
+USERS_MAX = 2_000
+"""Maximum users that the browser lists. Others can be reached by name."""
 TEXT_CHANNELS_MAX, TEXTS_MAX = 8, 12
 """The lenses get the latest `TEXTS_MAX` messages of this many channels: as many as the Log lens shows."""
 HOME = "geral"
@@ -31,6 +33,11 @@ class Lobby:
         self._seats = seats
         self.state: dict[str, Any] = {"health": "unknown", "rules": {}, "topics": {}}
         self.state |= {"voters": [], "channels": [], "here": [], "protected": [], "teachers": []}
+        self.state |= {"admitted": [], "authors": {}}
+        self.name_requests: list[dict[str, Any]] = []
+        """The open requests for protected names. They are for the teacher only."""
+        self._listed: set[str] | None = None
+        """While the class is closed: the users who may be shown as being here."""
         self.texts: list[dict[str, Any]] = []
         """The latest messages of public channels. A journal has no texts."""
         self.wanted = self.texts_wanted = float("-inf")
@@ -65,25 +72,31 @@ class Lobby:
         try:
             status = best_status(self._chat.aside).data
         except ClientError:
-            self.state = self.state | {"health": "silent", "here": self._seats.here()}
+            self.state = self.state | {"health": "silent", "here": self._here()}
             return
         rules = status.get("moderation") or {}
         # The names, but not the computers, of those who are muted.
         authors = {"muted_authors": list(rules["muted_authors"])} if "muted_authors" in rules else {}
         rules = {"closed": rules.get("closed"), "slow": rules.get("slow"), "muted": list(rules.get("muted", ()))}
-        seen = {"health": _health(status), "voters": status.get("voters", []), "here": self._seats.here()}
+        self.name_requests = status.get("requests", [])
+        seen = {"health": _health(status), "voters": status.get("voters", []), "here": self._here()}
         state = self.state = self.state | seen | {"rules": rules | authors}
         has_viewers = time.monotonic() < self.texts_wanted + HERE_SECONDS
         position = status.get("cluster"), status.get("applied"), has_viewers
         if position != self._read_at:
             with suppress(ClientError):  # the next look tries again
                 page = self._chat.aside.ask("channels", limit=CHANNELS_MAX)
-                users = self._chat.aside.ask("users", limit=1)
-                names = {key: users.get(key, []) for key in ("protected", "teachers")}
-                self.state = state | names | {"channels": page["channels"], "topics": page.get("topics", {})}
+                users = self._chat.aside.ask("users", limit=USERS_MAX if rules["closed"] else 1)
+                self._listed = set(users["users"]) if rules["closed"] else None
+                names = {key: users.get(key, []) for key in ("protected", "teachers", "admitted")}
+                topics = {key: page.get(key, {}) for key in ("topics", "authors")}
+                self.state = state | names | topics | {"channels": page["channels"], "here": self._here()}
                 if has_viewers:
                     self._read_texts(page["channels"])
                 self._read_at = position
+
+    def _here(self) -> list[str]:
+        return [user for user in self._seats.here() if self._listed is None or user in self._listed]
 
     def _read_texts(self, channels: list[str]) -> None:
         chosen = sorted(channels, key=lambda name: name != HOME)[:TEXT_CHANNELS_MAX]

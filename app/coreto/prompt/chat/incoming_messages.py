@@ -117,14 +117,18 @@ class Arrivals:
                 self._session.chat.unsubscribe(text)  # the user left while the subscription was moving
         elif change.change == "rename":
             self._rename(channel, text)
-            self._session.notices.add(_("The channel {channel} is now called {name}.", channel=channel, name=text))
+            self._announce(_("The channel {channel} is now called {name}.", channel=channel, name=text), change)
         elif change.change == "remove":
             self.drop(channel)
-            self._session.notices.add(_("The channel {channel} was removed.", channel=channel))
+            self._announce(_("The channel {channel} was removed.", channel=channel), change)
         elif not text:
             self._session.notices.add(_("{channel} no longer has a topic.", channel=channel))
         elif self.own_topic != (channel, text):
-            self._session.notices.add(_("The topic of {channel} is: {topic}", channel=channel, topic=text))
+            self._session.notices.add(topic_sentence(channel, text, change.author))
+
+    def _announce(self, sentence: str, change: ChannelChange) -> None:
+        author = [_("{user} did that.", user=change.author)] if change.author else []
+        self._session.notices.add(" ".join([sentence, *author]))
 
     def _rename(self, channel: str, name: str) -> None:
         def renamed(names: tuple[str, ...]) -> tuple[str, ...]:
@@ -193,6 +197,13 @@ class Arrivals:
         self._session.remember(users=speakers)
         for user, when in speakers.items():
             self._session.people.spoke(user, when)
+
+
+def topic_sentence(channel: str, topic: str, author: str) -> str:
+    """The author comes first, so that the text of a topic cannot pass for its signature."""
+    if author:
+        return _("The topic of {channel}, set by {user}, is: {topic}", channel=channel, user=author, topic=topic)
+    return _("The topic of {channel} is: {topic}", channel=channel, topic=topic)
 
 
 def _spoken(message: Received, **marks: Any) -> Spoken:  # noqa: ANN401 -- the marks of a message

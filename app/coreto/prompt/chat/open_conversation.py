@@ -37,7 +37,8 @@ def join(session: ChatSession, place: str) -> Done | Messages:
         new = session.chat.renamed_channels().get(place)
         return join(session, new) if new else _create(session, place)
     topic = session.chat.channel_topics().get(place) if session.interactive and not place.startswith("@") else None
-    where = f"{place} ({topic})" if topic else place
+    author = session.chat.topic_authors().get(place) if topic else None
+    where = f"{place} ({author}: {topic})" if author else f"{place} ({topic})" if topic else place
     if not rows:
         return Done(_("You are in {channel}, where nobody has written yet.", channel=where))
     rows = session.without_ignored(rows)

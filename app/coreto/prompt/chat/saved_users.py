@@ -7,7 +7,6 @@ locks the user's file.
 from __future__ import annotations
 
 import hashlib
-import socket
 from contextlib import suppress
 from pathlib import Path
 
@@ -15,8 +14,8 @@ import msgspec
 
 from coreto.launcher.folder import FolderLock
 from coreto.prompt.interfaces import Remembered
+from coreto.prompt.names.saved_codes import SavedCodes
 from coreto.store.files import make_folder, write_whole
-from coreto.wire.name_codes import TYPED_MAX, code_in
 
 PEOPLE_MAX = 50
 """Maximum files that are searched for the last user."""
@@ -29,6 +28,7 @@ class FileMemory:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
+        self._codes = SavedCodes(folder)
         self._here: FolderLock | None = None
 
     def latest(self) -> str:
@@ -54,22 +54,11 @@ class FileMemory:
         with suppress(OSError):  # with a full disk, the user only has to type their name again next time
             write_whole(self._file(person.user), msgspec.json.encode(person))
 
-    def code_of(self, user: str) -> str:
-        with suppress(OSError), self._code_file(user).open(encoding="ascii", errors="replace") as file:
-            return code_in(file.read(TYPED_MAX))
-        return ""
+    def code_of(self, user: str, cluster: str = "") -> str:
+        return self._codes.code_of(user, cluster)
 
-    def keep_code(self, user: str, code: str) -> None:
-        with suppress(OSError):  # this prompt still has the code, and /protect shows it
-            if code:
-                make_folder(self._folder)
-                write_whole(self._code_file(user), code.encode())
-            else:
-                self._code_file(user).unlink()
-
-    def _code_file(self, user: str) -> Path:
-        # The machines of a lab may share one home folder.
-        return self._file(f"{user}\n{socket.gethostname()}").with_suffix(".code")
+    def keep_code(self, user: str, code: str, cluster: str = "") -> None:
+        self._codes.keep(user, code, cluster)
 
     def close(self) -> None:
         """Release the lock on the user's file."""

@@ -60,6 +60,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     """Problems of the computer on which the cluster runs, as sentences."""
     is_closed: bool = False
     """Whether only the teacher can write."""
+    has_name_requests: bool = False
     cluster: str = ""
     """The cluster id."""
     is_unreachable: bool = False
@@ -109,6 +110,7 @@ def view_of(look: Look, faults: FaultsInForce | None = None, doubted: Collection
         offset=look.offset,
         warnings=tuple(notice(event) for event in faults.warnings) if faults else (),
         is_closed=_is_closed(status.get("moderation")),
+        has_name_requests=bool(status.get("requested")),
         cluster=str(status.get("cluster") or ""),
     )
     trouble = _trouble(look, view, states, certain=faults is not None)

@@ -13,7 +13,7 @@ from coreto.prompt.chat.history import as_spoken, page, spoken_of
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import Command, arguments_of, command
-from coreto.prompt.names.protection import forget_code, log_in, privacy_of
+from coreto.prompt.names.protection import forget_code, log_in, privacy_of, send_with_warning
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
 
@@ -31,6 +31,7 @@ FOUND_MAX = 50
 )
 def _login(session: ChatSession, user: str) -> Done | Messages:
     told = log_in(session, user)
+    session.names.waiting = None
     user = str(told.get("user") or user)
     if session.home is not None and session.user not in ("", user):
         session.forget_user()
@@ -143,8 +144,8 @@ def _publish(session: ChatSession, channel: str, text: str) -> Sent:
     also="msg dm pm tell whisper w mensagem direta privado",
 )
 def _message(session: ChatSession, user: str, text: str) -> Sent:
-    sender = session.require_user()
-    sent = _send(session, user, text, lambda: session.chat.message(sender, user, text), direct=True)
+    session.require_user()
+    sent = _send(session, user, text, lambda: send_with_warning(session, user, text), direct=True)
     if not sent.spoken.private and session.place != f"@{user}" and (privacy := privacy_of(session, user)):
         session.notices.add(privacy)
     session.places.read(f"@{user}")
@@ -164,6 +165,9 @@ def _send(
     session.own.begin(topic, text)
     try:
         reply = ask()
+    except ChatError:
+        session.own.abandon(unknown=False)
+        raise
     except ClientError as error:
         is_unknown = error.code == "unknown"
         session.own.abandon(unknown=is_unknown)

@@ -10,6 +10,7 @@ from coreto.client.errors import RefusedError
 from coreto.output.results import Done, Messages, Sent, Spoken
 from coreto.prompt.chat.export_formats import form_of
 from coreto.prompt.chat.history import all_pages, as_spoken
+from coreto.prompt.chat.incoming_messages import topic_sentence
 from coreto.prompt.chat.open_conversation import join
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import command
@@ -59,7 +60,7 @@ def _topic(session: ChatSession, text: str = "") -> Done | Sent:
         topic = session.chat.channel_topics().get(channel)
         if topic is None:
             return Done(_("{channel} has no topic: to set one, type it after /topic.", channel=channel))
-        return Done(_("The topic of {channel} is: {topic}", channel=channel, topic=topic))
+        return Done(topic_sentence(channel, topic, session.chat.topic_authors().get(channel, "")))
     user = session.require_user()
     session.arrivals.own_topic = channel, text
     reply = session.chat.change_channel(user, channel, topic=text)

@@ -7,11 +7,12 @@ from typing import Any
 
 import msgspec
 
-from coreto.output.results import Done, Fact, Facts
+from coreto.output.results import Done, Fact, Facts, Rows
 from coreto.prompt.cluster.invitation import invite
 from coreto.prompt.commands.cluster import index_of
 from coreto.prompt.errors import UsageError, refused
 from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, command
+from coreto.prompt.names import teacher_answers
 from coreto.prompt.names.protection import renew_code
 from coreto.prompt.session import ChatSession
 from coreto.texts import N_, _
@@ -28,6 +29,9 @@ PORTUGUESE = {
     "liberar": "unmute",
     "esconder": "hide",
     "silenciar-autor": "mute-author",
+    "pedidos": "requests",
+    "confirmar": "confirm",
+    "admitir": "admit",
     "codigo": "code",
     "desproteger": "free",
     "desproteger-todos": "free-all",
@@ -36,14 +40,14 @@ PORTUGUESE = {
 
 
 @command(
-    '/class [close|open|slow NUMBER|mute USER|unmute USER|hide @USER|hide "TEXT"|mute-author "TEXT"|code USER|'
-    "free USER|free-all]",
+    '/class [close|open|slow NUMBER|mute USER|unmute USER|hide @USER|hide "TEXT"|mute-author "TEXT"|requests|'
+    "confirm USER NUMBER|admit|code USER|free USER|free-all]",
     N_("decide who may write; without an argument, show the current rules"),
     "/class close",
     "/class mute bia",
     also="aula turma moderate moderar",
 )
-def _class(session: ChatSession, decision: str = "") -> Done | Facts:
+def _class(session: ChatSession, decision: str = "") -> Done | Facts | Rows:
     typed, _space, rest = decision.partition(" ")
     rest = rest.strip()
     match PORTUGUESE.get(comparable(typed), typed.lower()):
@@ -71,8 +75,15 @@ def _class(session: ChatSession, decision: str = "") -> Done | Facts:
             return _help_with_names(session, other, rest)
 
 
-def _help_with_names(session: ChatSession, action: str, rest: str) -> Done:
+def _help_with_names(session: ChatSession, action: str, rest: str) -> Done | Rows:
+    user, _space, digits = rest.rpartition(" ")
     match action:
+        case "requests" if not rest:
+            return teacher_answers.list_requests(session)
+        case "confirm" if user and digits.isascii() and digits.isdecimal() and int(digits[:9]):
+            return teacher_answers.confirm(session, _name(user.strip()), int(digits[:9]))
+        case "admit" if not rest:
+            return teacher_answers.admit(session)
         case "mute-author" if rest.strip(QUOTES):
             told = session.chat.moderate("mute_author", number=index_of(session, rest.strip(QUOTES)))
             return Done(_who_is_muted(session, told["user"], told))

@@ -11,10 +11,11 @@ from coreto.output.results import Done, Messages, Result
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.name_suggestions import nearest
 from coreto.prompt.interpreter.parse import Parsed, is_command, parse
-from coreto.prompt.names.dialogue import CodeError, without_codes
+from coreto.prompt.names.dialogue import CodeError
 from coreto.prompt.names.protection import YES, answer_banner, login_line, offer
 from coreto.prompt.session import ChatSession
 from coreto.texts import _
+from coreto.wire.name_codes import has_stray_code
 from coreto.wire.names import comparable
 
 FORGOTTEN_SLASH = ("help", "ajuda", "exit", "quit", "sair")
@@ -34,6 +35,8 @@ def execute(session: ChatSession, line: str) -> Result:
     question, session.question = session.question, ""
     if question and comparable(line) in YES:
         line = question
+    else:
+        session.names.unwarned = "", ""
     answered = answer_banner(session, line)
     if isinstance(answered, Done):
         return answered
@@ -99,7 +102,7 @@ def unsent(line: str, error: Exception) -> list[str]:
 
     Return an empty list if the line was a command or a code.
     """
-    if is_command(line) or not line.strip() or isinstance(error, CodeError) or without_codes(line) != line:
+    if is_command(line) or not line.strip() or isinstance(error, CodeError) or has_stray_code(line):
         return []
     text = line.strip()
     is_unknown = isinstance(error, ClientError) and error.code == "unknown"
@@ -135,7 +138,7 @@ def _understood(session: ChatSession, parsed: Parsed) -> Parsed:
 def _explained(error: RefusedError, session: ChatSession, arguments: dict[str, str]) -> RefusedError:
     """Return a server's error in the user's language. If a name was mistyped, suggest the right one."""
     place = arguments.get("channel") or arguments.get("place", "")
-    typed = arguments.get("user") or arguments.get("server") or (place or session.place).removeprefix("@")
+    typed = error.name or arguments.get("user") or arguments.get("server") or (place or session.place).removeprefix("@")
     name = session.user if error.rule == "sender_unknown" else typed
     ours = explained(error, name)
     if error.rule == "channel_unknown":

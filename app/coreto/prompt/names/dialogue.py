@@ -7,10 +7,11 @@ terminal's scrollback. A typed code is taken out of its line before anything els
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 
 from coreto.prompt.errors import ChatError
 from coreto.texts import _
-from coreto.wire.name_codes import CODE
+from coreto.wire.name_codes import CODE, has_stray_code, looks_random
 
 _MISTYPED = re.compile(r"(?<!\S)(?:\w{0,5}-){0,2}[a-z]{3}\d-[a-z]{3}\d\S*", re.IGNORECASE)
 """Enough of a code to give it away."""
@@ -20,8 +21,22 @@ def without_codes(line: str) -> str:
     return _MISTYPED.sub("****", CODE.sub("****", line))
 
 
+def resembles_code(line: str) -> bool:
+    """Whether a line has anything like a code, or a part of one. Ordinary text may."""
+    return without_codes(line) != line
+
+
+class Waiting(NamedTuple):
+    """This prompt's request for a protected name."""
+
+    user: str
+    code: str
+    until: float
+    """When the request expires, in monotonic seconds."""
+
+
 class NameDialogue:
-    """The state of the dialogue. `protecting` has its steps."""
+    """The state of the dialogue. `protection` has its steps."""
 
     def __init__(self) -> None:
         self.is_with_person = False
@@ -35,6 +50,11 @@ class NameDialogue:
         """Whether the next line says if the user's name is to be protected."""
         self.postponed = ""
         """The command that waits for that answer."""
+        self.waiting: Waiting | None = None
+        self.codes: set[str] = set()
+        """The codes that this prompt has used."""
+        self.unwarned: tuple[str, str] = ("", "")
+        """The receiver and the text of the message that is sent without a warning if the next line sends it."""
         self.offered: set[str] = set()
         self.warned = ""
         """The command that shows a code if it is the next line too."""
@@ -42,11 +62,19 @@ class NameDialogue:
     def ask_code(self, user: str) -> None:
         if self.is_with_person:
             self.awaited = user
-            self.banner = _("Type the code of {user}, or press Enter to go back.", user=user)
+            self.banner = _(
+                "Type the code of {user}. Without it, type ask to ask the teacher; Enter goes back.", user=user
+            )
 
     def hides(self, line: str) -> bool:
         """Whether a line must stay off the screen and out of the history."""
-        return (bool(self.awaited) and not line.startswith("/")) or without_codes(line) != line
+        return (bool(self.awaited) and not line.startswith("/")) or self.gives_away(line)
+
+    def gives_away(self, line: str) -> bool:
+        """Whether a line has a code, or enough of one."""
+        if line.startswith("/") and resembles_code(line):
+            return True
+        return has_stray_code(line, self.codes) or any(map(looks_random, _MISTYPED.findall(line)))
 
     def close(self) -> None:
         self.banner = self.awaited = self.postponed = ""

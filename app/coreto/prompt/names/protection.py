@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
@@ -9,16 +10,20 @@ from typing import Any
 from coreto.client.errors import ClientError, RefusedError
 from coreto.net.security import is_open
 from coreto.output.results import Done
+from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.command_definition import BY_NAME, command_named
-from coreto.prompt.names.dialogue import CodeError, without_codes
+from coreto.prompt.names.dialogue import CodeError, Waiting, resembles_code
 from coreto.prompt.session import ChatSession
 from coreto.texts import SENTENCES, _
-from coreto.wire.name_codes import CODE, code_in
+from coreto.wire.name_codes import CODE, code_in, has_stray_code, new_code
 from coreto.wire.names import comparable
 
 YES = ("yes", "y", "sim", "s")
 """Answers with which the user confirms a command."""
 NO = ("no", "n", "nao")
+RECEIVER_WARNINGS = ("receiver_admitted", "receiver_changed")
+ASK = ("ask", "pedir", "?")
+"""Answers with which a user who lacks the code asks the teacher for the name."""
 
 
 def answer_banner(session: ChatSession, line: str) -> str | Done:
@@ -36,13 +41,15 @@ def answer_banner(session: ChatSession, line: str) -> str | Done:
         session.notices.add(_stays_open())
     if banner and not typed:
         return Done(_("You can choose another name with /login.") if awaited else _("The code is no longer shown."))
+    if awaited and comparable(typed) in ASK:
+        return _ask_teacher(session, awaited)
     if awaited and not typed.startswith("/"):
         if not code_in(typed):
             names.ask_code(awaited)
             raise CodeError(_(SENTENCES["name_code_form"]))
         names.typed_code = code_in(typed)
         return login_line(awaited)
-    return _take_code(session, typed) if without_codes(typed) != typed else line
+    return _take_code(session, typed) if resembles_code(typed) else line
 
 
 def login_line(user: str) -> str:
@@ -56,7 +63,7 @@ def _take_code(session: ChatSession, line: str) -> str:
             raise CodeError(_(SENTENCES["name_code_form"]))
         session.names.typed_code = code_in(line)
         return CODE.sub("", line)
-    if code_in(line):
+    if has_stray_code(line, session.names.codes):
         raise CodeError(
             _(
                 "This looks like the code of a name, so it was not sent: enter the name first, and the code when you "
@@ -64,6 +71,21 @@ def _take_code(session: ChatSession, line: str) -> str:
             )
         )
     return line
+
+
+def _ask_teacher(session: ChatSession, user: str) -> Done:
+    waiting = session.names.waiting  # a second code would contest the first
+    code = waiting.code if waiting and waiting.user == user else new_code()
+    request = session.chat.claim(user, code)
+    session.names.waiting = Waiting(request["user"], code, time.monotonic() + request["seconds"])
+    _keep(session, request["user"], code)  # the teacher may agree after this prompt was closed
+    return Done(
+        _(
+            "Show the teacher these digits: {digits}. You are logged in as {user} as soon as the teacher agrees.",
+            digits=request["digits"],
+            user=user,
+        )
+    )
 
 
 def _stays_open() -> str:
@@ -84,20 +106,38 @@ def log_in(session: ChatSession, user: str) -> Mapping[str, Any]:
     try:
         return chat.login(user)
     except RefusedError as refusal:
-        if refusal.rule == "name_protected":
-            session.names.ask_code(user)
+        if refusal.rule != "name_protected":
+            raise
+        cluster = _cluster_id(session) if memory and not typed else ""
+        if memory and cluster and (code := memory.code_of(user, cluster)):
+            session.names.typed_code = code
+            return log_in(session, user)
+        session.names.ask_code(user)
         raise
 
 
 def _keep(session: ChatSession, user: str, code: str) -> None:
+    session.names.codes.add(code)
     if session.memory is not None:
-        session.memory.keep_code(user, code)
+        session.memory.keep_code(user, code, _cluster_id(session))
+
+
+def _cluster_id(session: ChatSession) -> str:
+    with suppress(ClientError):
+        return session.cluster.cluster or str(session.chat.status().get("cluster") or "")
+    return ""
 
 
 def about_name(session: ChatSession, *, is_first: bool) -> str:
     """Return what the greeting says about the user's name. In a cluster that others reach, offer to protect it."""
     user = session.user
     if session.chat.codes.of(user):
+        with suppress(ClientError):
+            if user in session.chat.admitted_names():
+                return _(
+                    "The teacher has admitted you without your earlier private messages. To get them, and your new "
+                    "code, type /protect."
+                )
         return _("Your name is protected; on a shared machine, leave with /logout.")
     with suppress(ClientError):
         protected = session.chat.protected_names()
@@ -142,12 +182,33 @@ def protect(session: ChatSession) -> Done:
         return Done(_("{user} was protected in another window. For a new code, type /class code {user}.", user=user))
     _keep(session, user, code)
     if was_protected or not session.names.is_with_person:
-        return _warning(session, "/protect") or _show(session, user, code)
+        shown = _warning(session, "/protect") or _show(session, user, code)
+        return _ask_to_confirm(session, user, code) if user in chat.admitted_names() else shown
+    if session.control is None:  # the teacher's window may be on a projector
+        _show(session, user, code)
+        return Done(
+            _(
+                "The name {user} is protected. Note down its code: it gets the name back on any device. On a shared "
+                "machine, leave with /logout.",
+                user=user,
+            )
+        )
     return Done(
         _(
             "The name {user} is protected. For another device, /protect shows its code. On a shared machine, leave "
             "with /logout.",
             user=user,
+        )
+    )
+
+
+def _ask_to_confirm(session: ChatSession, user: str, code: str) -> Done:
+    return Done(
+        _(
+            "For your earlier private messages, type /login {user} and your earlier code on one line, or show the "
+            "teacher these digits: {digits}.",
+            user=user,
+            digits=session.chat.claim(user, code)["digits"],
         )
     )
 
@@ -188,6 +249,22 @@ def _show(session: ChatSession, user: str, code: str) -> Done:
         return Done(_("The code of {user} is {code}", user=user, code=code))
     session.names.banner = _("The code of {user} is {code} (Enter hides it)", user=user, code=code)
     return Done(_("On the other device, log in as {user}, and then type this code.", user=user))
+
+
+def send_with_warning(session: ChatSession, user: str, text: str) -> Mapping[str, Any]:
+    """Send a direct message. If the name `user` may have changed hands, raise `RefusedError`, and let a yes send it."""
+    names, sender = session.names, session.require_user()
+    is_confirmed, names.unwarned = names.unwarned == (user, text), ("", "")
+    try:
+        return session.chat.message(sender, user, text, warn=not is_confirmed)
+    except RefusedError as refusal:
+        if refusal.rule not in RECEIVER_WARNINGS:
+            raise
+        if refusal.rule == "receiver_changed" and not (names.is_with_person or session.interactive):
+            return session.chat.message(sender, user, text)  # a script cannot answer, and nothing else would end this
+        names.unwarned = user, text
+        session.question = f'/message "{user}" {text}' if '"' not in user else f"/message {user} {text}"
+        raise ChatError(" ".join([str(refusal), _("To send it anyway, answer yes.")])) from None
 
 
 def privacy_of(session: ChatSession, peer: str) -> str:

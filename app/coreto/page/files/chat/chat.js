@@ -9,7 +9,8 @@ import { nameTexts } from "../texts/names.js";
 import { Composer } from "./composer.js";
 import { Order, topicOf } from "./menus.js";
 import { Messages, Name } from "./messages.js";
-import { Login } from "./names.js";
+import { WaitingRequests } from "./name-requests.js";
+import { FreshCode, Login } from "./names.js";
 import { Sheet } from "./sheet.js";
 import { isDirect } from "./stretch.js";
 
@@ -35,7 +36,14 @@ function Entrance({ talk, tools }) {
 function privacyOf({ user, place, lobby }) {
   const words = nameTexts();
   if (!lobby.protected.includes(place.slice(1))) return words.open(place.slice(1));
+  if (lobby.admitted.includes(place.slice(1)) && place.slice(1) !== user) return words.unconfirmed(place.slice(1));
   return lobby.protected.includes(user) ? words.private : words.halfOpen;
+}
+
+/** The author of the open channel's topic. @param {Talk} talk */
+function topicAuthor({ place, lobby: { authors } }) {
+  const author = Object.hasOwn(authors, place) ? authors[place] : null;
+  return author?.user && html`<span class="chat-author"><${Name} user=${author.user} />${author.by_teacher && html` <span class="chat-teacher">${nameTexts().teacher}</span>`}: </span>`;
 }
 
 /** @param {Talk} talk @param {string} place */
@@ -83,8 +91,10 @@ function Heading({ talk, status }) {
       <span class="end row"><${Order} talk=${talk} /><button class="chat-plain chat-here" onClick=${show("people")}>${words.here(lobby.here.length)}</button>${status}
         <button class="chat-plain chat-menu" aria-label=${words.menu} disabled=${!place} onClick=${show("menu")}>☰</button></span>
     </div>
-    ${about && html`<p class="soft ${isDirect(place) ? "" : "chat-cut"}" title=${about}><bdi>${about}</bdi></p>`}
+    ${about && html`<p class="soft ${isDirect(place) ? "" : "chat-cut"}" title=${about}>${topicAuthor(talk)}<bdi>${about}</bdi></p>`}
     ${talk.options.byClock && html`<p class="warn">${words.byClockHelp}</p>`}
+    ${talk.freshCode && html`<${FreshCode} talk=${talk} />`}
+    ${talk.nameRequests.length > 0 && html`<${WaitingRequests} talk=${talk} />`}
   </div>`;
 }
 

@@ -13,8 +13,8 @@ import { HOME } from "./talk.js";
 
 const SLOW_SECONDS = [0, 5, 10, 30, 60];
 
-/** What a phone must not do to a name. */
-export const AS_TYPED = { autocapitalize: "none", autocorrect: "off", autocomplete: "off", spellcheck: false };
+/** What a phone must not do to a name. Where `autocorrect` is a property, it is a boolean, for which "off" is true. */
+export const AS_TYPED = { autocapitalize: "none", autocorrect: "autocorrect" in (globalThis.HTMLElement?.prototype ?? {}) ? false : "off", autocomplete: "off", spellcheck: false };
 
 /** @param {string} label @param {() => unknown} act */
 const item = (label, act, look = "") => html`<button class="chat-item ${look}" onClick=${act}>${label}</button>`;

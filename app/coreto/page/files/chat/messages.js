@@ -76,6 +76,8 @@ function notShown(talk, unsent) {
   const words = chatTexts();
   const { state, failure = {} } = unsent;
   const discard = () => talk.outbox.drop((one) => one === unsent);
+  const isWarning = failure.rule?.startsWith("receiver_");
+  const again = () => talk.outbox.send(Object.assign(unsent, isWarning && { isConfirmed: true }));
   const edit = () => {
     talk.drafts.set(talk.place, [talk.drafts.get(talk.place), unsent.text].filter(Boolean).join("\n"));
     discard();
@@ -85,7 +87,7 @@ function notShown(talk, unsent) {
     <p>${textOf(talk, unsent)}${state === "waiting" && html`<span class="chat-state soft"><${Icon} name="wait" /> ${words.waiting}</span>`}
       ${state === "stored" && html`<span class="chat-state ok"><${Icon} name="ok" /></span>`}</p>
     ${state === "failed" && html`<p class="chat-why bad" role="alert"><${Icon} name="bad" /> <b>${["unknown", "no_contact"].includes(failure.code ?? "") ? words.perhapsNotSent : words.notSent}</b> ${sentenceOf(failure)}</p>
-      <div class="row chat-wrap"><button class="chat-again" onClick=${() => talk.outbox.send(unsent)}>${words.again}</button>
+      <div class="row chat-wrap"><button class="chat-again" onClick=${again}>${isWarning ? nameTexts().sendAnyway : words.again}</button>
         <button onClick=${edit}>${words.edit}</button><button onClick=${discard}>${words.discard}</button></div>`}
   </li>`;
 }

@@ -2,12 +2,14 @@
 
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { html, useEffect, useRef, useState } from "../base/view.js";
-import { chatTexts } from "../texts/chat.js";
+import { language } from "../texts/catalogue.js";
+import { chatTexts, sentenceOf } from "../texts/chat.js";
 import { nameTexts } from "../texts/names.js";
 import { moderate } from "./actions.js";
 import { codeOf, keepCode } from "./codes.js";
-import { AS_TYPED } from "./menus.js";
+import { AS_TYPED, Ask } from "./menus.js";
 import { Name } from "./messages.js";
+import { AskTeacher, NameRequests } from "./name-requests.js";
 
 /** @typedef {import("./talk.js").Talk} Talk */
 
@@ -42,22 +44,67 @@ export function Login({ talk, notice }) {
       <button class="primary">${isWaiting ? chat.loading : chat.enter}</button></div>
     ${needsCode ? code : mayProtect && box}${notice}
     <p class="soft">${needsCode ? words.whereIsCode : mayProtect && isTicked ? words.protectHelp : words.unprotected}</p>
+    ${needsCode && !talk.lobby.teachers.includes(name) && html`<${AskTeacher} key=${name} talk=${talk} user=${name} />`}
   </form>`;
 }
 
-/** A code that is in the document only after a touch. @param {{ talk: Talk, code: string }} props */
-function Covered({ talk, code }) {
+/** A code, with the two ways to keep it. @param {{ user: string, code: string }} props */
+function CodeToKeep({ user, code }) {
+  const words = nameTexts();
+  const shown = useRef(/** @type {HTMLElement | null} */ (null));
+  const [done, setDone] = useState({ isCopied: false, isOffered: false });
+  const copy = () => {
+    // `navigator.clipboard` needs HTTPS.
+    getSelection()?.selectAllChildren(/** @type {HTMLElement} */ (shown.current));
+    setDone({ ...done, isCopied: document.execCommand("copy") });
+  };
+  /** A browser offers to save a password when its form is submitted and then goes away. @param {SubmitEvent} event */
+  const offer = (event) => {
+    event.preventDefault();
+    setDone({ ...done, isOffered: true });
+  };
+  const form = html`<form onSubmit=${offer}>
+    <input class="unseen" tabindex="-1" aria-hidden="true" name="username" autocomplete="username" value=${user} />
+    <input class="unseen" tabindex="-1" aria-hidden="true" name="password" type="password" autocomplete="new-password" value=${code} />
+    <button>${words.save}</button></form>`;
+  return html`<p class="chat-code" ref=${shown}>${code}</p>
+    <div class="row chat-wrap"><button onClick=${copy}>${done.isCopied ? words.copied : words.copy}</button>
+      ${done.isOffered ? html`<span class="soft">${words.notOffered}</span>` : form}</div>`;
+}
+
+/** Shows a new code once. @param {{ talk: Talk }} props */
+export const FreshCode = ({ talk }) => html`<div class="chat-fresh">
+  <p class="row"><span>${nameTexts().keepIt}${talk.lobby.admitted.includes(talk.user) && ` ${nameTexts().earlierMessages}`}</span>
+    <button class="chat-plain end" aria-label=${nameTexts().hideCode} onClick=${() => talk.change({ freshCode: "" })}>✕</button></p>
+  <${CodeToKeep} user=${talk.user} code=${talk.freshCode} /></div>`;
+
+/** A code that is in the document only after a touch. @param {{ talk: Talk, code: string, user?: string }} props */
+function Covered({ talk, code, user = talk.user }) {
   const [isShown, setShown] = useState(false);
-  if (isShown) return html`<p class="chat-code">${code}</p>`;
+  if (isShown) return html`<${CodeToKeep} user=${user} code=${code} />`;
   return html`${talk.right !== "chat" && html`<p class="warn">${nameTexts().projector}</p>`}
     <button onClick=${() => setShown(true)}>${nameTexts().show}</button>`;
+}
+
+/** Replace the code of an admitted device with an earlier one. A wrong one logs nobody out. @param {Talk} talk @param {string} code */
+async function takeBack(talk, code) {
+  const { user } = talk;
+  const answer = await talk.post("chat/enter", { lang: language(), user, name_code: code, protect: true });
+  if (answer.error) return talk.change({ notice: sentenceOf(answer) });
+  keepCode(user, code);
+  talk.change({ sheet: null, notice: "", freshCode: "" });
+  await talk.sync();
 }
 
 /** @param {{ talk: Talk }} props */
 export function OwnName({ talk }) {
   const words = nameTexts();
   const code = codeOf(talk.user);
-  if (code) return html`<p>${words.isProtected}</p><${Covered} talk=${talk} code=${code} />`;
+  const earlier = html`<p>${words.isAdmitted}</p>
+    <${Ask} label=${words.earlierCode} button=${chatTexts().enter} act=${(/** @type {string} */ typed) => takeBack(talk, typed)} />
+    <${AskTeacher} talk=${talk} user=${talk.user} />`;
+  if (code)
+    return html`<p>${words.isProtected}</p><${Covered} talk=${talk} code=${code} />${talk.lobby.admitted.includes(talk.user) && earlier}`;
   if (talk.lobby.protected.includes(talk.user)) return html`<p>${words.ofTeacher}</p>`;
   return html`<p>${words.unprotected}</p>
     <button class="primary" onClick=${() => talk.enter(talk.user, { protect: true })}>${words.protect}</button>`;
@@ -70,7 +117,7 @@ export const LogOut = ({ talk }) => html`<p>${nameTexts().forgets}</p>
 
 /** @param {{ talk: Talk, user: string, code: string }} props */
 export const NewCode = ({ talk, user, code }) =>
-  html`<p>${nameTexts().renewed(user)}</p><${Covered} talk=${talk} code=${code} />`;
+  html`<p>${nameTexts().renewed(user)}</p><${Covered} talk=${talk} user=${user} code=${code} />`;
 
 /** @param {Talk} talk @param {string} user */
 async function renewCode(talk, user) {
@@ -92,8 +139,8 @@ export function ProtectedNames({ talk }) {
     <button class="end" onClick=${confirm(words.reallyRenew(user), () => renewCode(talk, user))}>${words.renew}</button>
     <button onClick=${confirm(words.reallyFree(user), () => moderate(talk, "free", { whom: user }))}>${words.free}</button></div>`;
   if (!talk.lobby.protected.length) return html`<p class="soft">${words.none}</p>`;
-  return html`<button onClick=${confirm(words.reallyFreeAll, () => moderate(talk, "free_all"))}>${words.freeAll}</button>
-    ${talk.lobby.protected.map(row)}`;
+  return html`<${NameRequests} talk=${talk} />${talk.lobby.protected.map(row)}
+    <button onClick=${confirm(words.reallyFreeAll, () => moderate(talk, "free_all"))}>${words.freeAll}</button>`;
 }
 
 /**

@@ -10,6 +10,7 @@ import { ring } from "./actions.js";
 import { Chat } from "./chat.js";
 import { Invitation } from "./invitation.js";
 import { RoomChoices } from "./room.js";
+import { NameRequests } from "./name-requests.js";
 import { BeforeInvitation } from "./names.js";
 import { isDirect } from "./stretch.js";
 import { HOME, Talk } from "./talk.js";
@@ -69,5 +70,6 @@ addPanel({
   place: "over",
   isShown: () => isInviting,
   View: () => html`<${Dialog} look="wide" title=${lessonTexts().invitation.title} closeLabel=${chatTexts().close} onClose=${toggleInvitation}>
-    <${BeforeInvitation} talk=${talk} isShared=${Boolean(page.here.phone)}><${Invitation} /><${RoomChoices} /><//><//>`,
+    <${BeforeInvitation} talk=${talk} isShared=${Boolean(page.here.phone)}><${Invitation} /><${RoomChoices} /><//>
+    ${talk.nameRequests.length > 0 && html`<${NameRequests} talk=${talk} />`}<//>`,
 });

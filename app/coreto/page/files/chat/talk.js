@@ -4,6 +4,7 @@ import { recall, remember } from "../base/preferences.js";
 import { keepInTab, keptInTab } from "../base/tab-storage.js";
 import { language } from "../texts/catalogue.js";
 import { chatTexts, sentenceOf } from "../texts/chat.js";
+import { nameTexts } from "../texts/names.js";
 import { codeOf, keepCode, unconfirmed } from "./codes.js";
 import { Conversations, isForReader } from "./conversations.js";
 import { Drafts } from "./drafts.js";
@@ -21,6 +22,9 @@ const RECENT_MAX = 500; // messages that are kept for a page or a list that is o
 const PASSING = ["no_quorum", "no_coordinator", "overloaded", "unknown", "silence", "no_contact"]; // codes of errors that pass
 const NAME_LOST = ["name_protected", "name_freed", "name_similar"]; // rules after which the user must log in again
 
+/** @param {string} sentence @param {string} author */
+const signed = (sentence, author) => (author ? `${sentence} ${nameTexts().didThat(author)}` : sentence);
+
 export class Talk {
   user = keptInTab("user") || recall("user");
   right = "chat";
@@ -31,7 +35,11 @@ export class Talk {
   readUntil = Infinity;
   conversations = new Conversations();
   /** @type {import("./types.js").Lobby} */
-  lobby = { health: "unknown", voters: [], rules: {}, channels: [], topics: {}, here: [], protected: [], teachers: [] };
+  lobby = { health: "unknown", voters: [], rules: {}, channels: [], topics: {}, here: [], protected: [], teachers: [], admitted: [], authors: {} };
+  /** For the teacher. @type {import("./types.js").NameRequest[]} */
+  nameRequests = [];
+  /** A code that this browser has just got, until the user has noted it. */
+  freshCode = "";
   /** The name that the servers refused last. */
   refused = { user: "", needsCode: false };
   /** Who did something in the last ten minutes. @type {string[]} */
@@ -117,6 +125,7 @@ export class Talk {
   hear(line) {
     if (line.hello) this.#greet(line.hello);
     if (line.lobby) this.#takeLobby(line.lobby);
+    if (line.name_requests) this.change({ nameRequests: line.name_requests });
     for (const news of line.chat ?? []) {
       if (news.message) this.#arrive(news.message);
       else if (news.channel) this.#follow(news);
@@ -128,8 +137,9 @@ export class Talk {
 
   /** @param {import("./types.js").Lobby} lobby */
   #takeLobby(lobby) {
-    const hasChanged = lobby.protected.includes(this.user) !== this.lobby.protected.includes(this.user);
+    const hasChanged = /** @type {const} */ (["protected", "admitted"]).some((list) => lobby[list].includes(this.user) !== this.lobby[list].includes(this.user));
     this.change({ lobby });
+    if (hasChanged && !lobby.admitted.includes(this.user)) this.#readAgain(); // earlier private messages may be ours now
     if (hasChanged) this.sync(); // the servers say whether the name is still ours
   }
 
@@ -165,23 +175,23 @@ export class Talk {
     return message.user !== this.user && !this.ignored.includes(message.user);
   }
 
-  /** @param {{ channel: string, change: string, text: string }} news */
-  #follow({ channel, change, text }) {
-    if (change === "rename") this.renamed(channel, text);
+  /** @param {{ channel: string, change: string, text: string, author: string }} news */
+  #follow({ channel, change, text, author }) {
+    if (change === "rename") this.renamed(channel, text, author);
     if (change !== "remove") return;
     this.conversations.all.delete(channel);
     // The heading stays, so that nothing that is being typed goes to another conversation.
-    if (channel === this.place) this.change({ notice: chatTexts().removed(channel) });
+    if (channel === this.place) this.change({ notice: signed(chatTexts().removed(channel), author) });
     this.sync();
   }
 
   /** @param {string} former @param {string} place */
-  renamed(former, place) {
+  renamed(former, place, author = "") {
     this.conversations.rename(former, place);
     for (const one of [...this.#recent, ...this.outbox.all]) if (one.place === former) one.place = place;
     this.drafts.set(place, this.drafts.get(former) ?? this.drafts.get(place) ?? "");
     this.drafts.set(former, "");
-    if (this.place === former) this.change({ place, notice: chatTexts().renamed(former, place) });
+    if (this.place === former) this.change({ place, notice: signed(chatTexts().renamed(former, place), author) });
     this.sync();
   }
 
@@ -281,6 +291,7 @@ export class Talk {
   /** @param {string} name @param {{ protect?: boolean, code?: string }} how `code` was typed @returns {Promise<Failure>} */
   async enter(name, { protect = false, code = "" } = {}) {
     this.#isEntering = true;
+    const known = code || codeOf(name);
     let answer = await (protect || code ? this.#protect(name, code) : this.#enter(name));
     if (answer.rule === "name_freed") {
       keepCode(name, "");
@@ -294,7 +305,8 @@ export class Talk {
     }
     if (answer.user !== this.user) this.#become(answer.user);
     this.#hasEntered = true;
-    this.change({ refused: { user: "", needsCode: false } });
+    const isFresh = !known && this.right === "chat"; // any other page may be on a projector
+    this.change({ refused: { user: "", needsCode: false }, ...(isFresh && { freshCode: codeOf(answer.user) }) });
     await this.sync();
     return {};
   }
@@ -316,7 +328,8 @@ export class Talk {
     }
     const answer = await this.ask("enter", { user, name_code: code, protect: true });
     if (answer.has_code) keepCode(answer.user, code);
-    if (!PASSING.includes(answer.code)) keepCode(unconfirmed(user), "");
+    // The code of a refused name stays: a request for the name may be waiting with it.
+    if (!PASSING.includes(answer.code) && answer.rule !== "name_protected") keepCode(unconfirmed(user), "");
     return answer;
   }
 
@@ -340,7 +353,7 @@ export class Talk {
   #become(user) {
     keepInTab("user", user);
     remember("user", user);
-    Object.assign(this, { user, place: "", sheet: null, notice: "" });
+    Object.assign(this, { user, place: "", sheet: null, notice: "", freshCode: "" });
     this.drafts.clear();
     this.#forget();
   }
@@ -406,7 +419,7 @@ export class Talk {
 
   /** @param {import("./types.js").Unsent} unsent @returns {Promise<Failure>} */
   async #deliver(unsent) {
-    const send = () => this.ask("send", { user: unsent.user, place: unsent.place, text: unsent.text, id: unsent.id });
+    const send = () => this.ask("send", { user: unsent.user, place: unsent.place, text: unsent.text, id: unsent.id, warn: !unsent.isConfirmed });
     const { place } = unsent;
     let answer = await send();
     if (answer.rule === "sender_unknown" && !(await this.#enter(unsent.user)).error) answer = await send();

@@ -37,6 +37,8 @@ export interface Unsent {
   after: number;
   state: "waiting" | "stored" | "failed";
   failure?: Failure;
+  /** Whether the user wants it sent although the receiver's name may have changed hands. */
+  isConfirmed?: boolean;
   /** The log index, once it is stored. */
   index?: number;
 }
@@ -61,6 +63,18 @@ export interface Lobby {
   /** The protected names, and those of them that belong to the teacher. */
   protected: string[];
   teachers: string[];
+  /** The names that are with a device which the teacher has admitted, but not confirmed. */
+  admitted: string[];
+  /** Who set each topic. */
+  authors: Record<string, { user: string; by_teacher: boolean }>;
+}
+
+/** A request for a protected name, as the teacher sees it. */
+export interface NameRequest {
+  user: string;
+  digits: number;
+  machine: string;
+  contested: boolean;
 }
 
 export interface Command {

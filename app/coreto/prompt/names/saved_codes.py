@@ -1,0 +1,79 @@
+"""Stores the codes of protected names in files of the user's account.
+
+Each address of a cluster has its own folder. A file has the code and the cluster's id, so the code is found again when
+the cluster has a new address, and is sent to no other cluster.
+
+The computers of a lab may share one account and its home folder. There, each host name has its own files. A folder on
+the computer's own disk does without the host name, which a laptop may get from each new network.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import socket
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+from coreto.store.files import make_folder, write_whole
+from coreto.wire.name_codes import code_in
+
+FILE_CHARACTERS_MAX = 256
+_MOUNTS = Path("/proc/self/mounts")
+_NETWORK_FILE_SYSTEMS = ("nfs", "cifs", "smb", "afs", "ceph", "lustre", "9p", "virtiofs", "vboxsf", "fuse.")
+
+
+class SavedCodes:
+    """The codes for one address. No method raises an error."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    def code_of(self, user: str, cluster: str = "") -> str:
+        """Return the code that was stored for this address or, if `cluster` is given, for that cluster at another."""
+        files = self._elsewhere(user, cluster) if cluster else [self._folder / name for name in self._names(user)]
+        return next(filter(None, (code_in(_read(file)[0]) for file in files)), "")
+
+    def keep(self, user: str, code: str, cluster: str = "") -> None:
+        """Store a code in place of all others for this name in this cluster. An empty code deletes them."""
+        own, *others = (self._folder / name for name in self._names(user))
+        with suppress(OSError):  # this prompt still has the code, and /protect shows it
+            if code:
+                make_folder(self._folder)
+                write_whole(own, f"{code}\n{cluster}".encode())
+            for file in (*(() if code else (own,)), *others, *self._elsewhere(user, cluster)):
+                file.unlink(missing_ok=True)
+
+    def _names(self, user: str) -> list[str]:
+        """Return the name of the file to write, and then that of a file which an earlier version may have written."""
+        keys = [f"{user}\n{socket.gethostname()}"]
+        if is_on_own_disk(self._folder):
+            keys.insert(0, f"{user}\n")
+        return [f"{hashlib.sha256(key.encode()).hexdigest()[:32]}.code" for key in keys]
+
+    def _elsewhere(self, user: str, cluster: str) -> list[Path]:
+        with suppress(OSError):
+            files = self._folder.parent.glob(f"*/{self._names(user)[0]}") if cluster else ()
+            return [file for file in sorted(files) if file.parent != self._folder and _read(file)[1] == cluster]
+        return []
+
+
+def _read(path: Path) -> tuple[str, str]:
+    """Return the code and the cluster in a file; either may be empty."""
+    with suppress(OSError), path.open(encoding="ascii", errors="replace") as file:
+        code, _break, cluster = file.read(FILE_CHARACTERS_MAX).partition("\n")
+        return code, cluster.strip()
+    return "", ""
+
+
+def is_on_own_disk(folder: Path) -> bool:
+    """Whether a folder, which need not exist yet, is known to be on a disk of this computer."""
+    with suppress(OSError):
+        place = next(one for one in (folder.resolve(), *folder.resolve().parents) if one.exists())
+        if sys.platform == "darwin":
+            return place.stat().st_dev == Path("/private/var").stat().st_dev
+        mounts = [line.split()[1:3] for line in _MOUNTS.read_text("utf-8", "replace").splitlines()]
+        kinds = {Path(point.replace("\\040", " ")): kind for point, kind in mounts}
+        kind = next((kinds[one] for one in (place, *place.parents) if one in kinds), "")
+        return kind != "" and not kind.startswith(_NETWORK_FILE_SYSTEMS)
+    return False  # Windows, where no network changes the host name

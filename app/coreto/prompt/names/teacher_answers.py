@@ -1,0 +1,45 @@
+"""The teacher's answers to requests for protected names: `/class requests`, `confirm` and `admit`."""
+
+from __future__ import annotations
+
+from coreto.output.results import Column, Done, Rows
+from coreto.prompt.errors import ChatError
+from coreto.prompt.session import ChatSession
+from coreto.texts import SENTENCES, _
+
+
+def list_requests(session: ChatSession) -> Done | Rows:
+    status = session.chat.status()
+    if not status.get("requested"):
+        return Done(_("Nobody is asking for a name."))
+    if "requests" not in status:
+        raise ChatError(_(SENTENCES["teacher_only"]))
+    labels = {"user": _("user"), "digits": _("digits"), "machine": _("machine"), "contested": _("contested")}
+    rows = tuple(tuple(str(one[key]) if key == "digits" else one[key] for key in labels) for one in status["requests"])
+    advice = _(
+        "Compare the digits on the person's screen, and type /class confirm USER DIGITS. Or type /class admit for all "
+        "that are not contested: they get no earlier private messages."
+    )
+    columns = tuple(Column(key, label) for key, label in labels.items())
+    return Rows(_("Requests for names: {count}", count=len(rows)), columns, rows, advice)
+
+
+def confirm(session: ChatSession, user: str, digits: int) -> Done:
+    session.chat.moderate("confirm", user=user, number=digits)
+    return Done(
+        _("{user} has the name again, with all its messages. Its earlier codes have stopped working.", user=user)
+    )
+
+
+def admit(session: ChatSession) -> Done:
+    admitted = session.chat.moderate("admit")["admitted"]
+    sentences = [
+        _("Admitted, without earlier private messages: {users}.", users=", ".join(admitted))
+        if admitted
+        else _("Nobody was admitted.")
+    ]
+    if left := dict.fromkeys(one["user"] for one in session.chat.status().get("requests", ())):
+        sentences.append(
+            _("Still waiting: {users}. To compare their digits, type /class requests.", users=", ".join(left))
+        )
+    return Done(" ".join(sentences))

@@ -1,0 +1,137 @@
+"""A muted student, and a student in a closed class, try every service at a server and at the reference."""
+
+import msgspec
+import pytest
+
+from coreto.core.application_clock import ApplicationClock
+from coreto.core.effects import AskReference
+from coreto.core.reference.registry import Registry
+from coreto.core.settings import DEFAULTS
+from coreto.journal.events import ClockSet
+from coreto.texts import Catalogue
+from coreto.wire.services import READERS
+from tests.core.chat.test_moderation import ANAS, BIAS
+from tests.core.chat.test_owners import MINE, OTHER, Room
+from tests.support.machines import ROUTE, request
+
+VISIBLE = {
+    "login": [{"user": "palavrão"}],
+    "protect": [{"user": "palavrão", "name_code": OTHER}],
+    "channel": [{"channel": "palavrão"}, {"channel": "palavrão", "user": "bia"}],
+    "change_channel": [
+        {"user": "bia", "channel": "grupo", **change} for change in ({"topic": "x"}, {"rename": "x"}, {"remove": True})
+    ],
+    "publish": [{"user": user, "channel": "geral", "message": "x"} for user in ("bia", "caio")],
+    "message": [{"src": user, "dst": "caio", "message": "x"} for user in ("bia", "caio")],
+    "clock": [{"adjust": 34}, {"time": 1_700_000_034.0}],
+    "rank": [{"user": "palavrão", "address": "tcp://*:1"}],
+    "heartbeat": [{"user": "palavrão", "address": "tcp://*:1", "coordinator": True, "epoch": 99}],
+}
+"""Requests that change something that the class sees, if the class is open."""
+INVISIBLE = {
+    "claim": [{"user": "ana", "name_code": OTHER}],
+    "moderate": [{"action": "open"}, {"action": "unmute", "user": "bia"}, {"action": "admit"}],
+    "place": [{"user": "bia", "place": "geral", "joined": True}],
+    "history": [{"channel": "geral"}],
+    "search": [{"user": "bia", "text": "x"}],
+    "places": [{"user": "bia"}],
+    "promote": [{"name": "a"}],
+    "remove": [{"name": "a"}],
+    **{service: [{}] for service in ("users", "channels", "status", "election", "members", "list")},
+}
+DECISIONS = {
+    "closed": lambda room: room.decide("close"),
+    "muted": lambda room: room.decide("mute", user="bia"),
+    "muted as an author": lambda room: room.decide("mute_author", number=room.abuse),
+}
+
+
+def attempts(table):
+    return [
+        pytest.param(service, data, id=f"{service}-{at}") for service in table for at, data in enumerate(table[service])
+    ]
+
+
+class Classroom(Room):
+    """A server and its reference. bia has no cluster key."""
+
+    def __init__(self):
+        super().__init__()
+        self.reference = Registry({}, {}, ApplicationClock(1000.0), DEFAULTS, Catalogue("en"))
+        self.protect("ana", MINE, ANAS)
+        self.tell("login", user="caio")
+        self.tell("channel", channel="grupo", user="bia")
+        self.write("bia", BIAS)
+        self.abuse = self.node.log.last.index
+
+    def send_heartbeat(self):
+        self.node._contact.is_registered = True
+        self.wait(DEFAULTS.reference_heartbeat + 0.1)
+        heartbeat = [effect.request for effect in self.others if isinstance(effect, AskReference)][-1]
+        self.reference.on_request(ROUTE, request("heartbeat", **msgspec.structs.asdict(heartbeat)), self.time.now)
+
+    def attempt(self, service, data):
+        raw, now = request(service, **data), self.time.now
+        self.node.on_request(ROUTE, raw, now, trusted=False, source=BIAS)
+        self.end_turn()
+        self.reference.on_request(ROUTE, raw, now, external=b"bia", machine=BIAS)
+
+    def seen(self):
+        channels, status = self.tell("channels"), self.tell("status")
+        return {
+            "users": self.tell("users")["users"],
+            "channels": (channels["channels"], channels.get("topics")),
+            "messages": len([item for item in self.published if item.topic != b"servers"]),
+            "cluster": [status[key] for key in ("moderation", "voters", "epoch")],
+            "clocks": [event for event in self.events if isinstance(event, ClockSet)],
+            "servers": [server.name for server in self.reference.live(self.time.now)],
+        }
+
+    def changes(self, service, data):
+        self.send_heartbeat()
+        before = self.seen()
+        self.attempt(service, data)
+        return [key for key, value in self.seen().items() if value != before[key]]
+
+
+def test_every_service_is_tried():
+    assert READERS.keys() == {*VISIBLE, *INVISIBLE}, "say whether the class sees what the new service does"
+
+
+@pytest.mark.parametrize(("service", "data"), attempts(VISIBLE))
+def test_request_is_visible_in_an_open_class(service, data):
+    assert Classroom().changes(service, data)
+
+
+@pytest.mark.parametrize("decision", DECISIONS)
+@pytest.mark.parametrize(("service", "data"), attempts(VISIBLE | INVISIBLE))
+def test_silenced_student_changes_nothing_that_the_class_sees(decision, service, data):
+    room = Classroom()
+    DECISIONS[decision](room)
+    assert room.changes(service, data) == []
+
+
+def test_student_who_came_to_a_closed_class_is_listed_once_it_is_open():
+    room = Classroom()
+    room.decide("close")
+    room.attempt("login", {"user": "duda"})
+    room.decide("close")
+    assert room.tell("users", after="bia", limit=1).get("more") is None
+    room.decide("open")
+    assert room.seen()["users"] == ["ana", "bia", "caio", "duda"]
+
+
+def test_listed_server_of_a_student_stays_listed_in_a_closed_class():
+    room, heartbeat = Classroom(), {"user": "grupo-3", "address": "tcp://*:1"}
+    room.attempt("heartbeat", heartbeat)
+    room.decide("close")
+    for _second in range(round(DEFAULTS.reference_expiry) + 1):
+        room.send_heartbeat()
+        room.attempt("heartbeat", heartbeat)
+    assert "grupo-3" in room.seen()["servers"]
+
+
+def test_changed_clock_is_reported_with_the_address_of_its_author():
+    room = Classroom()
+    room.attempt("clock", {"adjust": 34})
+    assert [event.by for event in room.seen()["clocks"]] == [BIAS]
