@@ -220,6 +220,8 @@ _CURES = {
     "gone": (N_("If {host} should still run, read the last lines that it printed."),),
     "unanswered": (
         N_("Start a server again: {broker} has nobody to pass requests to."),
+        N_("{host} has the same routing id as {rival}. If one socket of {peer} connects to both, it ignores {host}: "
+           "give each its own id (ZMQ_IDENTITY)."),
         N_("If {peer} is only slow, let {host} wait longer than {waited} s. Otherwise read what {peer} printed at that "
            "moment."),
         N_("Read what {router} printed at that moment. If it did answer, its ROUTER socket dropped the reply: the "

@@ -102,7 +102,8 @@ def test_curve_is_counted_as_encrypted(pair):
 
 
 def test_drawn_sockets_receive_what_the_model_says():
-    counts, retries, disagreements = judge([*range(repetitions(50)), 200])  # in that one, a waiting REQ loses its peer
+    # 200: a waiting REQ loses its peer. 256: a busy REP loses its peer. 812: a REP connects to two equal routing ids.
+    counts, retries, disagreements = judge([*range(repetitions(50)), 200, 256, 812])
     assert disagreements == []
     assert {"accepted", "filtered", "no_delimiter", "unasked_reply", "ignored_peer"} <= counts.keys()
     assert retries["retry on the same socket"] > 0 < retries["retry on a new socket"]

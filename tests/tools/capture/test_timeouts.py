@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.support.captures import Wire, tapped
+from tests.support.captures import Wire, handshake, messages_of, tapped
 from tests.tools.capture.test_losses import findings, idle
-from tests.tools.capture.test_mistakes import ALFA, ANA
+from tests.tools.capture.test_mistakes import ALFA, ANA, BIA
 
 
 def test_client_that_retries_on_a_new_socket_has_given_up():
@@ -37,3 +37,23 @@ def test_relaxed_client_that_asks_again_needs_request_ids(ids, cures):
             end.send(*request_id, b"", body)
             wire.wait(1)
     assert [found.cure for found in findings(idle(wire, 6))] == cures
+
+
+def test_request_that_a_busy_rep_has_not_answered_when_its_client_leaves_may_be_unread():
+    wire = Wire()
+    near, far = wire.connect(ANA, "DEALER", ALFA, "REP")
+    for end, body in ((near, b"first"), (near, b"second"), (far, b"done")):
+        end.send(b"", body)
+    near.close()
+    assert [one.is_doubtful for one in messages_of(wire)] == [False, True, False]
+
+
+def test_rep_that_connects_to_two_askers_with_one_routing_id_is_not_told_to_answer():
+    wire = Wire()
+    for address in (ANA, BIA):
+        near, far = wire.tcp(ALFA, address, 5555)
+        near.write(handshake("REP"))
+        far.write(handshake("REQ", b"client"))
+    far.send(b"", b"price")
+    (found,) = findings(idle(wire, 6))
+    assert found.cure.startswith("bia has the same routing id as ana.")

@@ -178,6 +178,7 @@ class Conversations:
                 one.sender.connections -= 1
                 one.sender.ended = self._now()
                 one.model.close()
+                one.back.model.discard_unread(request for requests in one.open.values() for request in requests)
             self._observer.on_closed(side)
         elif stream.is_ended and not (stream.zmtp.socket and stream.back.zmtp.socket):
             asking = stream.back if _listens(stream) else stream

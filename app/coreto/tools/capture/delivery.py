@@ -9,6 +9,7 @@ send. The RFCs leave open what becomes of a wrong envelope and of a second peer;
 from __future__ import annotations
 
 from collections import defaultdict, deque
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import AnyStr
 
@@ -43,6 +44,9 @@ class Socket:
 
     def close(self) -> None:
         """Take note that the connection has ended."""
+
+    def discard_unread(self, unanswered: Iterable[WireMessage]) -> None:
+        """Take the requests that had no reply when the connection ended."""
 
 
 class Unseen(Socket):
@@ -108,6 +112,11 @@ class Rep(Socket):
     def receive(self, message: WireMessage) -> str:
         return "" if b"" in message.frames[:-1] else "no_delimiter"
 
+    def discard_unread(self, unanswered: Iterable[WireMessage]) -> None:
+        """While the program works on one request, the others wait in a queue that ends with their connection."""
+        for request in unanswered:
+            request.is_doubtful = not request.dropped
+
 
 @dataclass(slots=True)
 class Peers:
@@ -159,6 +168,9 @@ class Exclusive(Socket):
         for holders in (self.peers.first, self.peers.latest):
             if holders.get(self.routing_id) is self:
                 del holders[self.routing_id]
+
+    def discard_unread(self, unanswered: Iterable[WireMessage]) -> None:
+        self._served.discard_unread(unanswered)
 
 
 class Publisher(Socket):

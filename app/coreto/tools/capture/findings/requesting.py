@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from coreto.tools.capture.conversations import Side
-from coreto.tools.capture.delivery import Exclusive
+from coreto.tools.capture.delivery import Exclusive, Socket
 from coreto.tools.capture.findings.listing import CASES_MAX, FINDINGS_MAX, Case, Findings, Key
 from coreto.tools.capture.formats.payloads import write_name
 from coreto.tools.capture.hosts import Hosts
@@ -142,6 +142,7 @@ class Requesting:
                 fields |= _timeout(request, side)
                 if request.receiver_socket == "ROUTER":
                     fields["router"] = request.receiver.name
+                fields |= _rival(side.back.model)
             key = Key(code, (request.author, request.receiver), request.kind)
             self._findings.add(key, request.time, request.id, (), **fields)
             if len(self.reported) < REPORTED_MAX:
@@ -196,6 +197,14 @@ def _timeout(request: WireMessage, side: Side) -> dict[str, str]:
     if not ends or request.origin is not None or min(ends) - request.time >= REPLY_SECONDS:
         return {}
     return {"cause": "gave_up", "waited": f"{min(ends) - request.time:.1f}"}
+
+
+def _rival(socket: Socket) -> dict[str, str]:
+    """Return the fields of a finding if another asker was there first with the same routing id. The receiver opened
+    both connections, so the capture does not show whether they belong to one socket."""
+    if isinstance(socket, Exclusive) and socket.routing_id and socket.is_second and socket.rival:
+        return {"rival": socket.rival.name}
+    return {}
 
 
 def _has_lost_its_servers(broker: Host, time: float) -> bool:
