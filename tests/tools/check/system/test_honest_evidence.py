@@ -2,6 +2,7 @@
 
 import re
 
+import msgpack
 import msgspec
 import pytest
 
@@ -23,7 +24,7 @@ def test_every_ok_counts_its_cases_and_names_what_it_left_out():
     assert [rule for rule, cause in causes.items() if not re.search(r"Cases examined: [1-9]", cause)] == []
     examined_in_full = [rule for rule, cause in causes.items() if "Not examined: " not in cause]
     assert examined_in_full == ["P1", "P9", "P13", "P21"]
-    assert "replication, whose clock values may be data" in causes["P22"]
+    assert "copies, which may carry the value of the original" in causes["P22"]
 
 
 class BareAnswerToAnElection:
@@ -56,6 +57,20 @@ class BareCopy:
 def test_timestamp_and_clock_are_looked_for_in_every_message(habit, part, result):
     verdicts = verdicts_of(planted(habit, part))
     assert [verdicts[rule].result for rule in ("P10", "P21")] == [result, result]
+
+
+@pytest.mark.parametrize(("body", "result"), [(b"READY", "ok"), (msgpack.packb({"op": "result"}), "differs")])
+def test_message_to_the_broker_is_left_out_only_if_it_is_a_bare_signal(body, result):
+    class Reports:
+        class World:
+            server_socket = "DEALER"
+
+        class Server:
+            def after_reply(self):
+                self.world.links[self.name, "broker", 5556][0].send(body)
+
+    verdict = verdicts_of(planted(Reports, 1))["P10"]
+    assert (verdict.result, "such as READY" in verdict.cause) == (result, result == "ok")
 
 
 class StampsTheReplyFirst:

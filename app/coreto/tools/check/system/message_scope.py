@@ -19,22 +19,22 @@ class Scope(NamedTuple):
     """The demand clearly covers these, so one that breaks it is `wrong`."""
     further: list[Message]
     """The assignment can be read in two ways for these, so one that breaks the demand only `differs`. Examples are
-    replication, whose format is free, and messages that the assignment does not name."""
+    replication, whose format is free, what a broker writes itself, and messages that the assignment does not name."""
     signals: list[Message]
-    """What a broker or a proxy writes itself, and a worker's signals to its broker, such as READY. The assignment
-    demands nothing of them."""
+    """Single values that go to or come from a broker or a proxy, such as a worker's READY. They belong to the routing,
+    and have no room for a field."""
+
+
+def relays_of(facts: Facts) -> set[str]:
+    return {*facts.having("broker"), *facts.having("proxy")}
 
 
 def scope_of(facts: Facts, demanded: list[Message]) -> Scope:
-    known, relays = {message.number for message in demanded}, {*facts.having("broker"), *facts.having("proxy")}
+    known, relays = {message.number for message in demanded}, relays_of(facts)
     scope = Scope(demanded, [], [])
     for message in facts.recorded:
         if message.number not in known and message.wire.origin is None and message.sender != VISITOR:
-            is_signal = message.sender in relays or _is_signal_to_broker(facts, message)
+            stays_at_relay = message.receiver in relays and message.pattern != "publication" and not message.wire.passed
+            is_signal = (message.sender in relays or stays_at_relay) and not any(leaf.path for leaf in message.leaves)
             (scope.signals if is_signal else scope.further).append(message)
     return scope
-
-
-def _is_signal_to_broker(facts: Facts, message: Message) -> bool:
-    is_to_broker = message.sender in facts.servers and message.wire.receiver.role == "broker"
-    return is_to_broker and message.pattern != "reply" and not message.wire.passed

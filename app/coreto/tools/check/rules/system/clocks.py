@@ -29,7 +29,7 @@ from coreto.tools.check.system.causality import (
     with_unclear_clock,
 )
 from coreto.tools.check.system.facts import Facts
-from coreto.tools.check.system.message_scope import scope_of
+from coreto.tools.check.system.message_scope import relays_of, scope_of
 
 HABIT_SHARE = 0.25
 """Share of a program's messages of one kind that must break a rule."""
@@ -87,7 +87,9 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
     """
     scope = scope_of(facts, facts.clocked)
     judged = [one for one in (*scope.demanded, *scope.further) if one.time <= facts.end]
-    copies = {one for one in judged if facts.purpose(one) == "copy" and facts.clock_of(one) is not None}
+    relays = relays_of(facts)
+    passed_on = (one for one in judged if facts.purpose(one) == "copy" or one.sender in relays)
+    copies = {one for one in passed_on if facts.clock_of(one) is not None}
     cases = against_highest(facts, [message for message in judged if message not in copies])
     falls = [pair for pair in cases if not rises(facts, pair)]
     stale = [pair for pair in falls if not _may_be_overtaken(facts, pair) and facts.is_fault_free(pair[1].time)]
@@ -99,7 +101,7 @@ def _rises_on_all_sockets(facts: Facts) -> Conclusion:
                            *habit[0], fix=_("add 1 just before each message is sent"))  # fmt: skip
         sentence += " " + _("Does it add 1 to the same counter before each of these messages?")
         return (question if habit[0][1] in scope.demanded else differs)(sentence, *habit[0])
-    left_out = [_("replication, whose clock values may be data ({count})", count=len(copies))] if copies else []
+    left_out = [_("copies, which may carry the value of the original ({count})", count=len(copies))] if copies else []
     if falls:
         left_out.append(_("single values that did not rise, as when threads race ({count})", count=len(falls)))
     return checked([second for _first, second in cases], needs="P21")._replace(left_out=left_out)

@@ -50,7 +50,7 @@ def not_clearly_demanded(sentence: str, *messages: Message) -> Conclusion:
 
 def signals_left_out(scope: Scope) -> list[str]:
     count = len(scope.signals)
-    return [_("the broker's own messages, and the servers' signals to it ({count})", count=count)] if count else []
+    return [_("the broker's signals, such as READY ({count})", count=count)] if count else []
 
 
 def has_field(facts: Facts, scope: Scope, lacks: Callable[[Message], bool], template: str) -> Conclusion:
