@@ -87,6 +87,18 @@ def test_own_address_is_waited_for_if_its_old_socket_closes_late(context, addres
         closing.join()
 
 
+def test_own_port_is_waited_for_when_it_is_bound_on_every_interface(context):
+    address = free_address()
+    everywhere = address.replace("127.0.0.1", "0.0.0.0")
+    closing = threading.Timer(3 * BIND_TRIES * BIND_PAUSE, bound_socket(context, zmq.ROUTER, [address], "").close)
+    closing.start()
+    try:
+        with bound_socket(context, zmq.ROUTER, [everywhere], "") as again:
+            assert bound_to(again) == everywhere
+    finally:
+        closing.join()
+
+
 @pytest.mark.parametrize("address", ["tcp://127.0.0.1", "nonsense", "smoke://signals", ""])
 def test_invalid_address_gives_a_clear_error(context, address):
     for make in (lambda: bound_socket(context, zmq.ROUTER, [address], "--bind"), lambda: client_of(context, address)):

@@ -40,7 +40,7 @@ from coreto.launcher.runner import StartError
 from coreto.launcher.supervisor import Supervisor
 from coreto.launcher.thread_runner import ThreadRunner
 from coreto.net.malloc_tuning import TRIM_SECONDS, give_memory_back
-from coreto.net.sockets import end_context, make_context
+from coreto.net.sockets import AddressError, end_context, make_context
 from coreto.texts import ExplainedError
 
 __all__ = ["Cluster", "Outputs", "StartError"]
@@ -169,6 +169,8 @@ class Cluster:
         try:
             self._apply(wanted)
         except ExplainedError as error:
+            if isinstance(error, AddressError):
+                error.flag = "--base-port"  # `coreto up` has no flag for a single role's address
             with contextlib.suppress(ExplainedError):  # the former address may be gone
                 self._apply(former)
             raise RefusalError("not_opened", reason=str(error)) from None

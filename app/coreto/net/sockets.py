@@ -28,7 +28,7 @@ BIND_TRIES = 50
 BIND_PAUSE = 0.01
 """Number of attempts to bind an address in use, and the seconds between them."""
 REBIND_TRIES = 400
-"""Number of attempts if the address was our own before a restart. ZeroMQ closes a socket later, in a thread of its own.
+"""Number of attempts if the port was our own before a restart. ZeroMQ closes a socket later, in a thread of its own.
 Windows then keeps the port until every peer has closed its connection too (SO_EXCLUSIVEADDRUSE)."""
 HANDSHAKE_MS = 15_000
 """A connection is closed if its handshake is not complete after this many milliseconds. A handshake takes about two
@@ -286,9 +286,10 @@ def was_bound(address: str) -> bool:
 
 
 def bind_soon(socket: Socket, address: str) -> None:
-    """Bind an address, retrying while it is in use: briefly, or for seconds if it was our own. Raise `ZMQError` if that
-    fails."""
-    was_ours = _is_restarted or address in _bound_before
+    """Bind an address, retrying while it is in use: briefly, or for seconds if its port was our own. Raise `ZMQError` if
+    that fails."""
+    # Opening a cluster binds the same ports on other interfaces.
+    was_ours = _is_restarted or _port_of(address) in map(_port_of, tuple(_bound_before))
     for tries_left in reversed(range(REBIND_TRIES if was_ours else BIND_TRIES)):
         try:
             socket.bind(address)
@@ -299,6 +300,10 @@ def bind_soon(socket: Socket, address: str) -> None:
         else:
             _bound_before.add(address)
             return
+
+
+def _port_of(address: str) -> str:
+    return address.rpartition(":")[2]
 
 
 def _limit(socket: Socket, *, from_clients: bool) -> None:
