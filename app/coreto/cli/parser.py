@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import argparse
+import importlib
 import json
 import os
-import pkgutil
 import shutil
 import sys
 from collections import deque
@@ -150,7 +150,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         _report(error, as_json="--json" in arguments or (command is not None and command.get_default("json") is True))
         raise SystemExit(USAGE) from None
     # Only the requested command is imported, so that the program starts quickly.
-    options.run = pkgutil.resolve_name(options.run)
+    module, _colon, function = options.run.partition(":")
+    options.run = getattr(importlib.import_module(module), function)
     return options
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import msgspec
@@ -87,6 +86,8 @@ def ask_each(
             return ServerAnswer(server, answer)
         except ClientError as error:
             return ServerAnswer(server, None, error)
+
+    from concurrent.futures import ThreadPoolExecutor  # it loads `logging`, which would slow down every start
 
     with ThreadPoolExecutor(AT_ONCE_MAX, "coreto-ask") as pool:
         return list(pool.map(ask_one, servers))

@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 from msgspec.structs import replace
@@ -19,12 +19,14 @@ from coreto.launcher.description import ClusterDescription, LabPart
 from coreto.launcher.joined import JoinedServers
 from coreto.launcher.key_file import exposure
 from coreto.launcher.notices import replaced_by
-from coreto.launcher.opening import Opening
 from coreto.launcher.requests import Events, InForce
 from coreto.launcher.supervisor import Supervisor
 from coreto.net.role_commands import write_order
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
+
+if TYPE_CHECKING:
+    from coreto.launcher.opening import Opening
 
 
 class OtherMachines:
@@ -98,6 +100,8 @@ class OtherMachines:
     def _enter_lab(self, cluster: ClusterDescription) -> LabPart:
         assert cluster.data is not None
         if self._opening is None:
+            from coreto.launcher.opening import Opening  # a cluster on one computer starts faster without it
+
             self._opening = Opening(self._context, cluster.data, cluster.cluster_id, self._wake)
             if warning := exposure(cluster.data):
                 self._events.say(warning)

@@ -286,8 +286,8 @@ def was_bound(address: str) -> bool:
 
 
 def bind_soon(socket: Socket, address: str) -> None:
-    """Bind an address, retrying while it is in use: briefly, or for seconds if its port was our own. Raise `ZMQError` if
-    that fails."""
+    """Bind an address, retrying while it is in use: briefly, or for seconds if its port was our own. Raise `ZMQError`
+    if that fails."""
     # Opening a cluster binds the same ports on other interfaces.
     was_ours = _is_restarted or _port_of(address) in map(_port_of, tuple(_bound_before))
     for tries_left in reversed(range(REBIND_TRIES if was_ours else BIND_TRIES)):

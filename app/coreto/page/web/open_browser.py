@@ -7,7 +7,6 @@ import shlex
 import subprocess
 import sys
 import threading
-import webbrowser
 from contextlib import suppress
 
 from coreto.launcher.unpacked import system_environment
@@ -20,6 +19,8 @@ OPENERS = ("xdg-open", "gio open", "x-www-browser", "firefox", "chromium", "chro
 def open_browser(address: str) -> None:
     """Open an address in the browser, in the background. Do nothing if the computer has no screen."""
     if sys.platform in ("win32", "darwin") or any(os.environ.get(name) for name in SCREENS):
+        import webbrowser  # most starts open no browser
+
         is_packaged = sys.platform == "linux" and hasattr(sys, "_MEIPASS")
         opener = _open_with_system_libraries if is_packaged else webbrowser.open
         threading.Thread(target=opener, args=(address,), name="coreto-browser", daemon=True).start()
