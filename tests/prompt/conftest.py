@@ -363,6 +363,9 @@ class FakeChat:
     def unsubscribe(self, topic):
         self.topics.discard(topic)
 
+    def call_on_arrival(self, wake):
+        self.wake = wake
+
     def arrivals(self):
         taken, self.arrived = self.arrived, []
         return taken

@@ -288,12 +288,17 @@ class NetworkChat(Client):
         """
         return self._inbox.arrivals(self._reader)
 
+    def call_on_arrival(self, wake: Callable[[], None]) -> None:
+        """From now on, call `wake` in another thread whenever `arrivals` has something new."""
+        self._inbox.on_arrival[self._reader] = wake
+
     def received(self) -> list[Received]:
         """Return the messages that have arrived since the previous call, without waiting."""
         return self._inbox.received(self._reader)
 
     def close(self) -> None:
         """Stop all subscriptions and close every socket."""
+        self._inbox.on_arrival.pop(self._reader, None)
         self._inbox.leave(reader=self._reader)
         if self._has_own_inbox:
             self._inbox.stop()

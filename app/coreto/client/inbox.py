@@ -119,6 +119,8 @@ class InboxWorker(Worker):
         self._proxy: Line | None = None
         self._has_proxy = True
         self._proxy_lost_at = 0.0
+        self.on_arrival: dict[int, Callable[[], None]] = {}
+        """For some readers, what to call in this thread when they have something new to take."""
 
     # For other threads.
 
@@ -234,9 +236,12 @@ class InboxWorker(Worker):
         self._look_at_entrances(ready, now)
         # Readers share a request only if they have the same code: the reply may hold private messages.
         fetches: defaultdict[tuple[Fetch, str], list[_Reader]] = defaultdict(list)
-        for reader in self._readers.values():
+        for number, reader in self._readers.items():
             reader.inbox.tick(now)
-            reader.received.extend(map(_received, reader.inbox.take()))
+            if arrived := reader.inbox.take():
+                reader.received.extend(map(_received, arrived))
+                if wake := self.on_arrival.get(number):
+                    wake()
             for fetch in reader.inbox.fetches():
                 fetches[fetch, reader.codes.of(fetch.topic)].append(reader)
         for (fetch, code), readers in fetches.items():

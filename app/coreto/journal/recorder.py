@@ -9,6 +9,7 @@ from collections.abc import Callable
 import msgspec
 
 from coreto.journal.event import Event
+from coreto.journal.heartbeat_window import HeartbeatWindow
 from coreto.journal.sink import Sink
 from coreto.journal.wall_clock import wall_time
 
@@ -45,12 +46,15 @@ class Recorder:
         *,
         lamport: Callable[[], int] = int,
         detailed: bool = False,
+        heartbeats: HeartbeatWindow | None = None,
         now: Callable[[], tuple[float, float]] | None = None,
         life: str = "",
     ) -> None:
         """`clock` converts a monotonic time to application time. If `detailed` is true, the role also records its
-        messages. A simulator passes its own `now` (like `MachineTime.now`), and the id of the run (`life`)."""
+        messages, but heartbeats only within `heartbeats`, if that is given. A simulator passes its own `now` (like
+        `MachineTime.now`), and the id of the run (`life`)."""
         self.detailed = detailed
+        self.heartbeats = heartbeats or HeartbeatWindow(always=True)
         self._lane = lane
         self._sink = sink
         self._clock = clock

@@ -134,6 +134,11 @@ class Cluster:
         """From now on, let the roles record their messages too."""
         self.change(lambda description: replace(description, detailed=True))
 
+    def record_heartbeats(self) -> None:
+        """Let the roles record their heartbeats too, for a while. May be called often, and from any thread."""
+        if not self._supervisor.records_heartbeats:
+            self._control.submit(self._supervisor.record_heartbeats)
+
     def stop(self) -> None:
         """Stop every role and release the data folder."""
         self._control.stop()  # first, so that it restarts no role
@@ -292,4 +297,5 @@ class Cluster:
             case Restart(name=name) if name in self.description.resting:
                 return self._wake(request)
             case _:
+                self._supervisor.record_heartbeats()  # they show what a fault does
                 return self._supervisor.injector.handle(request)

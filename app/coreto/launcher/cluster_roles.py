@@ -24,7 +24,8 @@ def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
     folder = DataFolder(cluster.data)
     shared = [] if cluster.successor else [*_shared_roles(cluster, folder), *_views(cluster)]
     servers = [_server(cluster, folder, birth) for birth in cluster.running]
-    return {config.name: replace(config, detailed=cluster.detailed) for config in (*shared, *servers)}
+    recorded = {"detailed": cluster.detailed, "heartbeats": cluster.heartbeats}
+    return {config.name: replace(config, **recorded) for config in (*shared, *servers)}
 
 
 def endpoints(cluster: ClusterDescription) -> Endpoints:

@@ -60,6 +60,8 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     settings: Settings = DEFAULTS
     detailed: bool = False
     """Whether to record messages, in addition to all other events."""
+    heartbeats: bool = True
+    """Whether these always include the heartbeats, or only for a while after `Supervisor.record_heartbeats`."""
     log: tuple[str, ...] = ()
     """Where a new cluster stores its log (see `LogStream.open`); empty if the servers store it on their own disks."""
     open_rate: float = CLIENT_RATE

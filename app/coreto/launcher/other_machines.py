@@ -140,6 +140,8 @@ class OtherMachines:
         # The sender is not authenticated, so the reply must not contain anything private.
         if isinstance(question, InForce):
             return self._supervisor.injector.handle(question)
+        if question.traffic:
+            self._submit(self._supervisor.record_heartbeats)
         return {"events": msgspec.to_builtins(self._events.select(question))}
 
     def _joined_changed(self, name: str) -> None:

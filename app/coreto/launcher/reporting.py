@@ -38,7 +38,7 @@ KILL, START = b"kill", b"start"
 """Commands to end the server immediately, and to start it again. STOP, PAUSE and RESUME are the same for all
 workers."""
 REPORT_SECONDS = 0.1
-"""Seconds between two reports."""
+"""Minimum seconds between two reports."""
 REPEAT_SECONDS = 1.0
 """Seconds without a confirmation after which a report is sent again; also the longest pause between two reports."""
 ALONE_SECONDS = 10.0
@@ -53,6 +53,8 @@ READINGS = 60
 """Maximum readings of the other clock that are compared."""
 DRAIN_MAX = 64
 LIFE_BYTES = 4
+_NEWS = b""
+"""The command that wakes the thread; any other is the address of a new first machine."""
 
 Line = AnyEvent | ChildMarked
 
@@ -95,8 +97,9 @@ class Reporting(Worker):
         self._lines: deque[Line] = deque(maxlen=LINES_MAX)
         self._room = MESSAGES_EACH
         """Number of events about messages that may still be recorded before the next report."""
-        self.is_running = False
-        """Whether the server is running. Other threads set this."""
+        self._is_running = False
+        self._awaits_news = False
+        """Whether the thread sleeps because there is nothing to report."""
         self._report = EventBatch(name, self._life, 0)
         """The latest report. The first one only requests the time."""
         self._is_confirmed = False
@@ -116,10 +119,27 @@ class Reporting(Worker):
                 return
             self._room -= 1
         self._lines.append(cast(AnyEvent, event))
+        self._wake()
 
     def marked(self, number: int) -> None:
         """Report that the server has carried out all commands up to the `Mark` with this number."""
         self._lines.append(ChildMarked(number))
+        self._wake()
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the server is running. Other threads set this."""
+        return self._is_running
+
+    @is_running.setter
+    def is_running(self, is_running: bool) -> None:
+        self._is_running = is_running
+        self._wake()
+
+    def _wake(self) -> None:
+        if self._awaits_news:
+            self._awaits_news = False
+            self.tell(_NEWS)
 
     def open(self) -> None:
         inner = inner_address(self._address, self._key)
@@ -128,6 +148,8 @@ class Reporting(Worker):
 
     def on_message(self, message: bytes) -> None:
         """Report to the computer with this address from now on."""
+        if message == _NEWS:
+            return
         self._address = with_host(self._address, message.decode())
         self._clock = OtherClock()
         self.drop(self._socket)
@@ -135,7 +157,11 @@ class Reporting(Worker):
 
     def deadline(self, now: float) -> float:
         """Return the time at which the next report is due."""
-        return self._sent_at + REPORT_SECONDS if self._is_confirmed else now + REPORT_SECONDS
+        self._awaits_news = self._is_confirmed  # before the look for news, which another thread may add meanwhile
+        if self._is_confirmed and (self._lines or self.is_running != self._report.is_running):
+            self._awaits_news = False
+            return self._sent_at + REPORT_SECONDS
+        return self._sent_at + REPEAT_SECONDS
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Carry out commands, and send a report if one is due."""
@@ -145,12 +171,8 @@ class Reporting(Worker):
                 self._on_confirmed(order, now)
             else:
                 self._obey(frames[-1])
-        if self._is_confirmed and now >= self._sent_at + REPORT_SECONDS:
-            has_news = self._lines or self.is_running != self._report.is_running
-            if has_news or now >= self._sent_at + REPEAT_SECONDS:
-                self._send_next(now)
-        elif not self._is_confirmed and now >= self._sent_at + REPEAT_SECONDS:
-            self._send(now)
+        if now >= self.deadline(now):
+            self._send_next(now) if self._is_confirmed else self._send(now)
         if now >= self._heard_at + ALONE_SECONDS:
             self._heard_at = now
             self._end_faults()

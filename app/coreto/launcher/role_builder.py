@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from coreto.journal.heartbeat_window import HeartbeatWindow
 from coreto.journal.sink import Sink
 from coreto.launcher.role_config import BrokerConfig, ProxyConfig, ReferenceConfig, RoleConfig, ServerConfig, ViewConfig
 from coreto.net.sockets import Context
@@ -34,7 +35,7 @@ class RoleHooks(NamedTuple):
 def build_role(config: RoleConfig, context: Context, hooks: RoleHooks) -> Worker:
     """Return a role that is complete, but has not begun."""
     role = _construct(config, context, hooks.sink)
-    role.detailed = config.detailed
+    role.detailed, role.heartbeats = config.detailed, HeartbeatWindow(always=config.heartbeats)
     role.on_end = lambda ended: hooks.on_end()
     role.on_files_scarce, role.on_mark, role.on_perish = hooks.on_files_scarce, hooks.on_mark, hooks.on_perish
     if isinstance(role, ServerRole):

@@ -24,6 +24,8 @@ class _Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag
     name: str
     detailed: bool = False
     """Whether to record messages, in addition to all other events."""
+    heartbeats: bool = True
+    """Whether these always include the heartbeats, or only after `RecordHeartbeats`."""
 
 
 class _AnsweringConfig(_Config, frozen=True, kw_only=True):

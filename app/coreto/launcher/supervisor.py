@@ -20,6 +20,7 @@ from typing import Any, cast
 
 from coreto.faults.fault import Request
 from coreto.journal.events import ClockRound, Event, RoleEnded, RoleStarted
+from coreto.journal.heartbeat_window import WATCH_SECONDS, HeartbeatWindow
 from coreto.launcher.cluster_events import ClusterEvents
 from coreto.launcher.cluster_roles import role_configs
 from coreto.launcher.description import ClusterDescription
@@ -31,8 +32,11 @@ from coreto.launcher.restarts import Restarts
 from coreto.launcher.role_config import RoleConfig, ServerConfig, orders_between
 from coreto.launcher.runner import Ending, RoleReports, Runner, StartError, not_ready
 from coreto.launcher.spawn import STOP_SECONDS
-from coreto.net.role_commands import Back, Gone, RecordMessages, write_order
+from coreto.net.role_commands import Back, Gone, RecordHeartbeats, RecordMessages, write_order
 from coreto.texts import ExplainedError, _
+
+FOR_EVER = 1e9
+"""Seconds; JSON has no infinity."""
 
 
 class Supervisor:
@@ -58,6 +62,7 @@ class Supervisor:
         self._nats = nats
         self._configs: dict[str, RoleConfig] = {}
         self._restarts = Restarts()
+        self._heartbeats = HeartbeatWindow(always=description.heartbeats)
         every_role = ChainMap[str, Any](*cast(list[dict[str, Any]], [self.runner.roles, self.joined, nats]))
         self.injector = FaultInjector(
             every_role, self.server_names, self._start_again, self._wipe, self._role_gone, events.note
@@ -118,6 +123,23 @@ class Supervisor:
     def is_running(self, name: str) -> bool:
         return self.injector.state(name) == "running"
 
+    @property
+    def records_heartbeats(self) -> bool:
+        """Whether the roles will go on recording heartbeats for a good while. Any thread may ask."""
+        return self._heartbeats.seconds_left > WATCH_SECONDS / 2
+
+    def record_heartbeats(self) -> None:
+        """Let every role record its heartbeats for a while, because something happens or somebody looks."""
+        if not self.records_heartbeats:
+            self._heartbeats.extend(WATCH_SECONDS)
+            for name in (*self.runner.roles, *self.joined):
+                self._tell_heartbeats(name)
+
+    def _tell_heartbeats(self, name: str) -> None:
+        role, seconds = self.joined.get(name) or self.runner.roles.get(name), self._heartbeats.seconds_left
+        if role is not None and seconds:
+            role.tell(write_order(RecordHeartbeats(min(seconds, FOR_EVER))))
+
     # Reports.
 
     def hear(self, event: Event) -> None:
@@ -160,6 +182,7 @@ class Supervisor:
             self.injector.greet(name)
             if self.description.detailed:
                 server.tell(write_order(RecordMessages()))
+            self._tell_heartbeats(name)
         elif name in self.joined and self.injector.judge_end(name) in ("killed", "cut"):
             self._events.note(RoleEnded(role="cluster", name=name, reason="killed"))
 
@@ -184,6 +207,7 @@ class Supervisor:
             raise StartError(not_ready(name, STOP_SECONDS))
         self._events.note(RoleStarted(role="cluster", name=name))
         self._tell_others(name, Back(name))
+        self._tell_heartbeats(name)
         self._tell_first_machine(name)
 
     def _tell_first_machine(self, name: str) -> None:

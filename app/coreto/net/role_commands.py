@@ -57,6 +57,12 @@ class RecordMessages(Request, frozen=True, tag="record_messages"):
     """From now on, record messages, in addition to all other events."""
 
 
+class RecordHeartbeats(Request, frozen=True, tag="record_heartbeats"):
+    """If messages are recorded, include the heartbeats for this many seconds (see `journal.heartbeat_window`)."""
+
+    seconds: float
+
+
 class HoldClockRounds(Request, frozen=True, tag="hold_clock_rounds"):
     """Give up the current comparison of clocks, and begin none for this many seconds; 0 ends the wait."""
 
@@ -85,6 +91,7 @@ AnyOrder = (
     | FirstMachine
     | Follow
     | RecordMessages
+    | RecordHeartbeats
     | HoldClockRounds
     | Confirmed
     | Mark

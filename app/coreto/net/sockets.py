@@ -225,6 +225,14 @@ def send(socket: Socket, frames: Sequence[bytes]) -> bool:
     return True
 
 
+class _Read(threading.local):
+    messages = 0
+
+
+READ = _Read()
+"""How many messages the current thread has read with `receive_all`."""
+
+
 def receive_all(
     socket: Socket,
     limit: int,
@@ -258,6 +266,7 @@ def receive_all(
         if suspects:
             suspects.discard(connection_of(part))
         messages.append(frames)
+    READ.messages += len(messages)
     return messages
 
 

@@ -14,11 +14,13 @@ from typing import NoReturn
 import zmq
 
 from coreto.faults.links import FaultTable
+from coreto.journal.heartbeat_window import HeartbeatWindow
 from coreto.net.client_hosts import ClientHosts
 from coreto.net.connection_limiter import ConnectionLimiter, usual_limits
 from coreto.net.links import Link
 from coreto.net.selector import Selector
-from coreto.net.sockets import Context, Frames, Socket, has_message, send
+from coreto.net.sockets import READ, Context, Frames, Socket, has_message, send
+from coreto.net.spin_guard import SpinGuard
 
 STOP, PAUSE, RESUME = b"stop", b"pause", b"resume"
 START_SECONDS = 20.0
@@ -44,6 +46,11 @@ class Worker:
         self._number = next(_numbers)
         self._context = context
         self._selector = Selector()
+        self._spin_guard = SpinGuard()
+        self.turns = 0
+        """How often the thread has woken up."""
+        self.pauses = 0
+        """How often the thread had to pause, because its turns achieved nothing (see `SpinGuard`)."""
         self._sockets: list[Socket] = []
         self._links: list[Link] = []
         self._doors: dict[Socket, ConnectionLimiter] = {}
@@ -66,6 +73,8 @@ class Worker:
         self.detailed = False
         """Whether to record the messages of this role, in addition to all its other events. Set this before the
         start."""
+        self.heartbeats = HeartbeatWindow(always=True)
+        """When the recorded messages include the heartbeats. Set this before the start."""
         self.on_perish: Callable[[], None] = lambda: None
         """Called in the thread when it is killed."""
         self.on_files_scarce: Callable[[], None] = lambda: None
@@ -258,8 +267,10 @@ class Worker:
 
     def loop(self, control: Socket) -> None:
         """Run the loop until the command to stop arrives."""
+        ready: set[Socket] = set()
         while not self._stopping.is_set():
-            ready = self._wait_for_something()
+            ready = self._wait_for_something(had_input=bool(ready))
+            self.turns += 1
             if control in ready:
                 ready.discard(control)
                 if not self._hear(control):
@@ -273,14 +284,17 @@ class Worker:
         if self._killed.is_set():
             self.perish()
 
-    def _wait_for_something(self) -> set[Socket]:
+    def _wait_for_something(self, *, had_input: bool) -> set[Socket]:
         now = time.monotonic()
         until = min(self.deadline(now), now + IDLE_SECONDS)
         for door in self._doors.values():
             until = min(until, door.due)
         if self.faults.was_used:
             until = min([until, *(link.deadline() for link in self._links)])
-        return self._selector.wait(max(until - now, 0.0))
+        if pause := self._spin_guard.pause(now, until, READ.messages, had_input=had_input):
+            self.pauses += 1
+            self._stopping.wait(pause)
+        return self._selector.wait(max(until - now - pause, 0.0))
 
     def _look_at_doors(self, ready: set[Socket], now: float) -> None:
         self._broken.clear()

@@ -323,6 +323,9 @@ class Chat(PlaceKeeper, Protocol):
         """Return the messages and the changes of subscribed channels that arrived since the last call. A subscription
         follows a renamed channel."""
 
+    def call_on_arrival(self, wake: Callable[[], None]) -> None:
+        """From now on, call `wake` in another thread whenever `arrivals` has something new."""
+
     def close(self) -> None:
         """Release sockets and threads."""
 

@@ -11,7 +11,7 @@ from coreto.journal.recorder import Recorder
 from coreto.journal.traffic_events import CLIENTS, STREAM, Item, Received, Sent
 from coreto.wire.broker_messages import Answers, BackendMessage, Open, Ready, Work
 from coreto.wire.envelope import is_failure, read_reply
-from coreto.wire.log import Batch
+from coreto.wire.log import Batch, Epoch
 from coreto.wire.message_head import stamp_of
 from coreto.wire.message_ids import other_message_id, peer_message_id, server_message_id
 from coreto.wire.peer import (
@@ -32,7 +32,7 @@ from coreto.wire.peer import (
     Result,
 )
 from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announcement
-from coreto.wire.services import WRITES, Request, read_index
+from coreto.wire.services import WRITES, Heartbeat, ListServers, Request, read_index
 from coreto.wire.timestamps import as_clock
 
 LINKS_MAX = 256
@@ -45,6 +45,7 @@ class _Traffic:
     def __init__(self, role: str, recorder: Recorder) -> None:
         self._role = role
         self._recorder = recorder
+        self._heartbeats = recorder.heartbeats
 
     def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **more: Any) -> None:  # noqa: ANN401
         self._recorder.note(Received(role=self._role, peer=peer, kind=kind, message=message, stamp=stamp, **more))
@@ -76,6 +77,8 @@ class BrokerTraffic(_Traffic):
             self._links[link] = message
             if len(self._links) > LINKS_MAX:
                 del self._links[next(iter(self._links))]
+            if not self._heartbeats.records_received:
+                return
         server = self._links.get(link)
         if server is not None:
             name = server_message_id(server.replica, server.incarnation, message.clock)
@@ -112,6 +115,8 @@ class ServerTraffic(_Traffic):
         self._published = 0
         self._names: dict[str, str] = {}
         """The names that servers have sent, by replica id."""
+        self._latest_ack: dict[tuple[str, str], tuple[Epoch, int]] = {}
+        """What the latest ack has confirmed, by the replica ids of its sender and its receiver."""
         node.replica.reports.detailed = node.replica.reports.is_live = True
 
     # Input; called after the node has handled the message.
@@ -120,6 +125,8 @@ class ServerTraffic(_Traffic):
         """Record a message from a server. `taken`: False if the node ignored the message."""
         if taken and isinstance(message, Hello | Join):
             self.met(message.sender, message.name)
+        if self._is_heartbeat(message, self._me.replica) and not self._heartbeats.records_received:
+            return
         epoch, first, last = entries_of(message)
         self._received(
             self._name_of(message.sender), _kind_of(message), peer_message_id(message), message.clock,
@@ -132,6 +139,8 @@ class ServerTraffic(_Traffic):
         self._received("broker", _kind_of(message), name, message.clock, count=count_of(message))
 
     def from_reference(self, data: dict[str, Any]) -> None:
+        if not self._heartbeats.records_received:
+            return
         stamp = as_clock(data.get("clock")) or 0
         self._received("reference", "answer", other_message_id("reference", stamp), stamp)
 
@@ -180,6 +189,8 @@ class ServerTraffic(_Traffic):
 
     def to_peer(self, replica: str, message: PeerMessage, size: int) -> None:
         """Record a message to a server, and its size in bytes."""
+        if self._is_heartbeat(message, replica) and not self._heartbeats.records_sent:
+            return
         epoch, first, last = entries_of(message)
         self._sent(
             self._name_of(replica), _kind_of(message), peer_message_id(message), message.clock,
@@ -192,6 +203,8 @@ class ServerTraffic(_Traffic):
         self._sent(STREAM, "append", "", newest.stamp, epoch=newest.epoch.counter, first=first, last=newest.last)
 
     def to_broker(self, message: BackendMessage) -> None:
+        if isinstance(message, Ready) and not self._heartbeats.records_sent:
+            return
         name = server_message_id(self._me.replica, self._me.incarnation, message.clock)
         self._sent(
             "broker", _kind_of(message), name, message.clock, items=items_of(message), count=count_of(message),
@@ -200,6 +213,8 @@ class ServerTraffic(_Traffic):
 
     def to_reference(self, request: Request, stamp: int) -> None:
         """Record a request to the reference."""
+        if isinstance(request, Heartbeat | ListServers) and not self._heartbeats.records_sent:
+            return
         name = other_message_id(self._me.name, stamp) if getattr(request, "user", "") else ""
         self._sent("reference", str(request.__struct_config__.tag), name, stamp)
 
@@ -225,6 +240,18 @@ class ServerTraffic(_Traffic):
         if self._published:
             self._sent("proxy", "publication", "", 0, count=self._published)
             self._published = 0
+
+    def _is_heartbeat(self, message: PeerMessage, receiver: str) -> bool:
+        """Whether a message is an append without entries, or an ack that confirms nothing new."""
+        if not isinstance(message, Ack):
+            return isinstance(message, Append) and not message.batches
+        way, confirmed = (message.sender, receiver), (message.epoch, message.match)
+        if self._latest_ack.get(way) == confirmed:
+            return True
+        if len(self._latest_ack) >= NAMES_MAX:
+            self._latest_ack.clear()
+        self._latest_ack[way] = confirmed
+        return False
 
     def _name_of(self, replica: str) -> str:
         return self._names.get(replica) or self._node.log.name_of(replica)

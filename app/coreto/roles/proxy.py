@@ -19,10 +19,10 @@ from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.journal.traffic_events import Sent
 from coreto.net.connection_limiter import ConnectionLimiter, usual_limits
-from coreto.net.role_commands import Mark, read_order
+from coreto.net.role_commands import Mark, RecordHeartbeats, RecordMessages, read_order
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_socket, inner_socket, send
-from coreto.net.worker import PAUSE, RESUME, STOP, Worker
+from coreto.net.worker import IDLE_SECONDS, PAUSE, RESUME, STOP, Worker
 from coreto.roles.role import DRAIN_MAX, Role
 from coreto.roles.subscriptions import Listeners
 from coreto.wire.dialect import Dialect
@@ -35,7 +35,7 @@ to subscribers."""
 FRAMES_EACH = 2
 """Frames of a publication: its topic and its body."""
 REPORT_SECONDS = 0.1
-"""Seconds between two reports of how many publications were sent."""
+"""Seconds between two reports of how many publications were sent, while there are some or somebody watches."""
 ANSWER_MS = 20
 """Maximum wait for the counters, in milliseconds."""
 
@@ -56,7 +56,7 @@ class Reporter:
             self._recorder.note(Sent(role="proxy", peer="clients", kind="publication", count=count))
 
 
-class Entrance(Worker):
+class Entrance(Role):
     """Receives publications over TCP, and passes them to libzmq's proxy. Reports how many publications were sent.
     Closes connections of subscribers if there are too many, and the connection of any subscriber that sends an endless
     message."""
@@ -101,9 +101,10 @@ class Entrance(Worker):
         if now >= self._subscribers.due:
             self._subscribers.measure(now, is_empty=True)
         if self.detailed and now >= self._next_report:
-            self._next_report = now + REPORT_SECONDS
             before, self._counted = self._counted, max(self._counted, self._count())
             self._reporter.passed(self._counted - before)
+            is_watched = self._counted > before or self.heartbeats.records_sent
+            self._next_report = now + (REPORT_SECONDS if is_watched else IDLE_SECONDS)
 
     def deadline(self, now: float) -> float:
         """Return the time of the next check of the subscribers' connections or of the next report, whichever is
@@ -144,7 +145,7 @@ class ProxyRole(Worker):
             self._entrance = Entrance(
                 self._context, by_tcp, inside[0], self._subscribers, self._reporter, self._count_passed
             )
-            self._entrance.detailed = self.detailed
+            self._entrance.detailed, self._entrance.heartbeats = self.detailed, self.heartbeats
             self._entrance.on_files_scarce = self.on_files_scarce
             self._entrance.start()
 
@@ -154,6 +155,8 @@ class ProxyRole(Worker):
             super().tell(_LIBZMQ_COMMANDS[message])
         elif isinstance(order := read_order(message), Mark):
             self.on_mark(order.number)
+        elif isinstance(order, RecordMessages | RecordHeartbeats) and self._entrance is not None:
+            self._entrance.tell(message)
 
     def close(self) -> None:
         # The entrance's thread uses the doorkeeper, so that thread must end first.

@@ -31,6 +31,9 @@ from coreto.wire.names import printable
 _DOOR = b"door"
 """First frame in the routes of programs that are not trusted; no connection has this routing id."""
 
+ROUTINE = frozenset({"heartbeat", "list"})
+"""The services that are recorded as heartbeats are."""
+
 
 class ReferenceRole(Role):
     """One thread with one file and one ROUTER. If the cluster has a key, a second ROUTER accepts only programs that
@@ -126,6 +129,8 @@ class ReferenceRole(Role):
 
     def _note_request(self, raw: bytes) -> None:
         incoming = read(raw)
+        if incoming.service in ROUTINE and not self.heartbeats.records_received:
+            return
         user = getattr(incoming.request, "user", "")
         stamp = incoming.clock or 0
         self._recorder.note(
@@ -137,6 +142,8 @@ class ReferenceRole(Role):
 
     def _note_reply(self, body: bytes) -> None:
         service, stamp = stamp_of(body)
+        if service in ROUTINE and not self.heartbeats.records_sent:
+            return
         name = other_message_id(self.name, stamp)
         self._recorder.note(Sent(role="reference", peer=CLIENTS, kind=service, message=name, stamp=stamp))
 

@@ -11,7 +11,7 @@ from coreto.core.settings import DEFAULTS, Settings
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.journal.wall_clock import wall_time
-from coreto.net.role_commands import AnyOrder, Back, Gone, Mark, PutFaults, RecordMessages, read_order
+from coreto.net.role_commands import AnyOrder, Back, Gone, Mark, PutFaults, RecordHeartbeats, RecordMessages, read_order
 from coreto.net.sockets import Context
 from coreto.net.worker import Worker
 from coreto.texts import Catalogue, ExplainedError, Sentence
@@ -32,7 +32,7 @@ class Shared(NamedTuple):
 
     def recorder(self, role: Worker, lamport: Callable[[], int]) -> Recorder:
         """Return the recorder for the events of a role; `lamport` returns the role's current Lamport value."""
-        return Recorder(role.name, self.sink, lamport=lamport, detailed=role.detailed)
+        return Recorder(role.name, self.sink, lamport=lamport, detailed=role.detailed, heartbeats=role.heartbeats)
 
 
 class HaltError(ExplainedError):
@@ -78,6 +78,8 @@ class Role(Worker):
             case RecordMessages() as order:
                 self.detailed = True
                 self.ordered(order)
+            case RecordHeartbeats(seconds):
+                self.heartbeats.extend(seconds)
             case None:
                 return
             case order:

@@ -91,7 +91,12 @@ class ServerRole(Role):
     def open(self) -> None:
         self._lamport = Lamport()
         self._recorder = Recorder(
-            self.name, self._shared.sink, self.clock.read, lamport=lambda: self._lamport.value, detailed=self.detailed
+            self.name,
+            self._shared.sink,
+            self.clock.read,
+            lamport=lambda: self._lamport.value,
+            detailed=self.detailed,
+            heartbeats=self.heartbeats,
         )
         self._store = ServerStore(self._folder)
         self._lines = ServerSockets(self, self._context, self._addresses, self._shared.settings)

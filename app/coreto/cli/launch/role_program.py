@@ -64,7 +64,8 @@ def run_role(config: RoleConfig, options: RoleOptions, describe: Described, foll
     `describe` returns a notice with the role's address. A server that joined a running `coreto up` reports to it, and
     `follower` knows where that machine is.
     """
-    config = replace(config, detailed=options.detailed or options.journal is not None)
+    is_detailed = options.detailed or options.journal is not None
+    config = replace(config, detailed=is_detailed, heartbeats=is_detailed)
     if options.steered:
         return run_steered(config, options, Steering())
     folder = config.folder if isinstance(config, ServerConfig | ReferenceConfig) else None

@@ -58,6 +58,7 @@ def describe(options: UpOptions) -> ClusterDescription:
         owner=own_secret(secret_file()),
         # At the prompt, /why needs the messages to explain an entry. A service records them once its page is open.
         detailed=options.journal is not None or not options.no_repl,
+        heartbeats=options.journal is not None,
         views=("text", "json") if options.json_view else ("text",),
         with_foreign=options.foreign_servers,
         log=options.log,

@@ -196,6 +196,8 @@ class LivePage:
         self._setup = msgspec.structs.replace(self._setup, is_shared=fetch.is_shared)
         state_events, messages = self._queue.take()
         self._queue.takes_messages = fetch.messages
+        if fetch.messages:
+            self._cluster.record_heartbeats()
         self._sent.extend(state_events)
         return [*state_events, *messages]
 

@@ -81,6 +81,11 @@ class Arrivals:
             shown, self._to_show = self._to_show, []
         return shown
 
+    @property
+    def has_backlog(self) -> bool:
+        """Whether `take` has left some messages for its next call."""
+        return bool(self._backlog)
+
     def follow_changes(self) -> None:
         """Process the changes of channels that have arrived, so that the next command uses the current names."""
         with self._receiving:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
@@ -41,11 +42,13 @@ from coreto.prompt.session import ChatSession
 from coreto.prompt.written_files import write_file
 from coreto.texts import N_, _, plural
 from coreto.views.event_descriptions import say
-from coreto.views.picture.event_selection import AROUND, LAST_EVENTS
+from coreto.views.picture.event_selection import AROUND, LAST_EVENTS, heartbeats
 from coreto.views.picture.text import write_text
 from coreto.views.why import why_clock, why_coordinator, why_down, why_order
 from coreto.wire.names import comparable
 
+HEARTBEAT_WAIT = 0.4
+"""Seconds in which every server sends some heartbeats."""
 MEASURE_SECONDS = 1.0
 """Seconds between the two measurements that give a rate."""
 CLOCK_COLUMNS = (
@@ -294,7 +297,10 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
 
 @command("/trace [NUMBER] [messages]", N_("show the last events"), "/trace 20 messages", also="rastro")
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
-    events = session.need_journal().events(int(count or TRACE_DEFAULT), traffic=bool(what))
+    journal, most = session.need_journal(), int(count or TRACE_DEFAULT)
+    if what and not heartbeats(journal.events(traffic=True, since=time.time() - HEARTBEAT_WAIT)):
+        threading.Event().wait(HEARTBEAT_WAIT)  # that request has begun their recording
+    events = journal.events(most, traffic=bool(what))
     title = plural(len(events), N_("The last event:"), N_("The last {count} events:"))
     return _told(title, ((event, say(event)) for event in events))
 

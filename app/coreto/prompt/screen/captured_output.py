@@ -8,6 +8,7 @@ from __future__ import annotations
 import io
 import threading
 from collections import deque
+from collections.abc import Callable
 
 KEPT_MAX = 1_000
 """Maximum lines kept between two repaints; the oldest are dropped first."""
@@ -16,8 +17,10 @@ KEPT_MAX = 1_000
 class CapturedOutput(io.TextIOBase):
     """Replaces standard output and standard error; any thread may write to it."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_line: Callable[[], None] = lambda: None) -> None:
+        """`on_line` is called when a line is complete."""
         super().__init__()
+        self._on_line = on_line
         self._lock = threading.Lock()
         self._rest = ""
         self._lines: deque[str] = deque(maxlen=KEPT_MAX)
@@ -26,6 +29,8 @@ class CapturedOutput(io.TextIOBase):
         with self._lock:
             *lines, self._rest = (self._rest + text).split("\n")
             self._lines.extend(lines)
+        if lines:
+            self._on_line()
         return len(text)
 
     def isatty(self) -> bool:

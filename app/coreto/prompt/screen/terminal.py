@@ -4,8 +4,8 @@ Theory of operation. The event loop of prompt-toolkit only handles the terminal.
 threads (see the module `lanes`). Another thread checks the cluster regularly, and one more synchronizes the read
 positions with other prompts.
 
-At most ten times a second, the input line is removed, the new messages are written, and the input line is drawn again
-below them. The terminal remains in raw mode, so that no keystroke is lost.
+When there is something new, but at most ten times a second, the input line is removed, the new messages are written,
+and the input line is drawn again below them. The terminal remains in raw mode, so that no keystroke is lost.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import os
 import sys
 from collections.abc import Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, redirect_stderr, redirect_stdout
+from contextlib import ExitStack, redirect_stderr, redirect_stdout, suppress
 from functools import lru_cache, partial
 from itertools import groupby
 from operator import itemgetter
@@ -59,7 +59,10 @@ from coreto.texts import _
 from coreto.texts.user_text import HIDDEN, bare
 
 REPAINT_SECONDS = 0.1
-"""Seconds between two repaints."""
+"""Minimum seconds between two repaints."""
+
+ATTENTIVE_SECONDS = 3.0
+"""For this long after a command or a message, the prompt looks for more without being woken."""
 
 BURST_MESSAGES_MAX = 20
 """Maximum messages shown at each repaint."""
@@ -95,7 +98,10 @@ class TerminalPrompt:
         self._history_file = history_file
         self._color_depth = ColorDepth.DEPTH_1_BIT if no_color else None
         self._style = Style.from_dict(STYLES)
-        self._printed = CapturedOutput()
+        self._printed = CapturedOutput(self._wake)
+        self._loop: asyncio.AbstractEventLoop
+        self._news: asyncio.Event | None = None
+        """Set if there may be something to paint; None while the event loop does not run."""
         self._days = Days()
         self.left: Leave | None = None
         """How the user left the prompt; None if the prompt is still running."""
@@ -119,6 +125,8 @@ class TerminalPrompt:
     async def _live(self, first_lines: list[str], first_commands: list[str]) -> None:
         self._loop = asyncio.get_running_loop()
         self._loop.set_exception_handler(_report_error)
+        self._news = asyncio.Event()
+        self._session.chat.call_on_arrival(self._wake)
         self._prompt = self._make_prompt()
         self._say("", *first_lines)
         with ExitStack() as stack:
@@ -169,6 +177,7 @@ class TerminalPrompt:
         task = self._tasks.create_task(end())
         self._lines.add(task)
         task.add_done_callback(self._lines.discard)
+        self._wake()
 
     def _cancel_commands(self) -> None:
         """Handle Ctrl-C on an empty line: cancel the current command and the commands that wait for it."""
@@ -221,27 +230,41 @@ class TerminalPrompt:
 
     # Received messages.
 
+    def _wake(self) -> None:
+        """Paint soon. May be called from any thread."""
+        if self._news is not None and not self._news.is_set():
+            with suppress(RuntimeError):  # the event loop has ended
+                self._loop.call_soon_threadsafe(self._news.set)
+
     async def _paint_all(self) -> None:
-        waiting = 0
+        assert self._news is not None
+        waiting, attentive_until = 0, self._loop.time() + ATTENTIVE_SECONDS
         while True:
+            if self._loop.time() >= attentive_until:
+                await self._news.wait()
             await asyncio.sleep(REPAINT_SECONDS)
-            self._paint()
+            is_busy = self._news.is_set() or bool(self._lines)
+            self._news.clear()
+            if self._paint() or is_busy:
+                attentive_until = self._loop.time() + ATTENTIVE_SECONDS
             if waiting != (waiting := self._lanes.waiting()):  # the status line shows it
                 self._prompt.app.invalidate()
 
-    def _paint(self) -> None:
+    def _paint(self) -> bool:
+        """Write what is new; return whether there was anything."""
         session = self._session
         received = session.take_received(ARRIVALS_MAX)
         if session.view.bell and any((spoken.mention or spoken.direct) and not spoken.own for spoken in received):
             self._output.bell()
         news, printed_lines = session.notices.take_news(), self._printed.take()
         if not (received or news or printed_lines):
-            return
+            return self._session.arrivals.has_backlog
         columns = self._columns()
         self._write(paint_burst(received, BURST_MESSAGES_MAX, session.view, session.place, columns, self._days))
         self._say("warning", *news)
         printed = [part for line in printed_lines for part in fold_line(_coloured(line), columns, INDENT)]
         self._write_fragments([fragment for line in printed for fragment in (*line, ("", "\n"))])
+        return True
 
     async def _look_around(self, eye: ThreadPoolExecutor) -> None:
         loop = asyncio.get_running_loop()
@@ -251,6 +274,8 @@ class TerminalPrompt:
             if looks % NAMES_EVERY == 0:
                 await loop.run_in_executor(eye, self._session.refresh_names)
             looks += 1
+            if self._paint():  # the notices of this check, and those of other threads
+                self._wake()
             if login := self._session.take_postponed_login():
                 self._submit(login, is_shown=False)
             if self._drawn != self._status():  # drawing costs more than anything else that an idle prompt does

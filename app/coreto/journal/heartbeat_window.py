@@ -1,0 +1,47 @@
+"""The time during which a role records heartbeats (journal.md).
+
+Nine in ten messages of a quiet cluster are heartbeats. They are recorded only for a journal file, while a page is open,
+and for a while after a fault or a look at the messages.
+
+The roles do not begin and end at the same moment. A message that is recorded as sent, but not as received, would be
+drawn as lost. So each role records what it receives a little earlier and longer than what it sends.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable
+
+WATCH_SECONDS = 30.0
+"""How long heartbeats are recorded after the latest reason to record them."""
+EARLIER_SECONDS, LONGER_SECONDS = 0.05, 3.0
+"""By how much the recording of received heartbeats begins earlier, and ends later."""
+
+
+class HeartbeatWindow:
+    """Says whether a heartbeat is recorded now."""
+
+    def __init__(self, *, always: bool, now: Callable[[], float] = time.monotonic) -> None:
+        self._now = now
+        self._since = -math.inf
+        self._until = math.inf if always else -math.inf
+
+    def extend(self, seconds: float) -> None:
+        """Record heartbeats for at least this long."""
+        now = self._now()
+        if now >= self._until:
+            self._since = now + EARLIER_SECONDS
+        self._until = max(self._until, now + seconds)
+
+    @property
+    def seconds_left(self) -> float:
+        return max(0.0, self._until - self._now())
+
+    @property
+    def records_sent(self) -> bool:
+        return self._since <= self._now() < self._until
+
+    @property
+    def records_received(self) -> bool:
+        return self._now() < self._until + LONGER_SECONDS
