@@ -92,6 +92,22 @@ def test_events_recorded_before_the_connection_arrive_in_order(join, listen):
     assert [event.epoch for event in heard.events] == list(range(ROUNDS))
 
 
+def test_reports_without_news_sleep_until_there_is_some(join, listen, monkeypatch):
+    monkeypatch.setattr("coreto.net.worker.IDLE_SECONDS", 3600)
+    _journal, heard = listen()
+    server, _orders = join()
+    server.record(announced(1))
+    wait_until(lambda: heard.events, "the first event")
+    monkeypatch.setattr("coreto.launcher.reporting.REPEAT_SECONDS", 3600)
+    time.sleep(1.1)
+    turns = server.turns
+    time.sleep(0.3)
+    assert server.turns <= turns + 2
+    assert server.pauses == 0
+    server.record(announced(2))
+    wait_until(lambda: len(heard.events) == 2, "the second event")
+
+
 def test_messages_above_the_limit_are_dropped_but_other_events_are_kept(join, listen):
     server, _orders = join()
     for _number in range(MESSAGES_EACH + ROUNDS):

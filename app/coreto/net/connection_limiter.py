@@ -34,7 +34,7 @@ fill one port, and the prompt must still reach the reference and the servers."""
 DRAIN_EVENTS = 1000
 """Maximum reports of new and closed connections that one call of `look` handles."""
 MEASURE_SECONDS = 0.1
-"""Minimum seconds between two measurements of the received bytes."""
+"""Usual seconds between two measurements of the received bytes."""
 MEASURE_COST = 0.0002
 """Minimum seconds between two measurements, for each open connection."""
 
@@ -110,7 +110,9 @@ class ConnectionLimiter:
             close_connection(descriptor)
         self._had_endless = bool(endless)
         self.read = 0
-        self._next_measure = now + max(MEASURE_SECONDS, len(self.limits) * MEASURE_COST)
+        # At whole multiples, so that a thread wakes up once for all its ports.
+        steps = round((now + max(MEASURE_SECONDS, len(self.limits) * MEASURE_COST)) / MEASURE_SECONDS)
+        self._next_measure = steps * MEASURE_SECONDS
         self._plan()
 
     def close(self) -> None:

@@ -446,3 +446,19 @@ def test_prompt_stops_without_waiting_for_an_answer(chat, person, monkeypatch, c
     assert given_up == [True]
     gc.collect()
     assert caplog.records == []
+
+
+def test_prompt_at_rest_paints_only_when_it_is_woken(person, chat, monkeypatch):
+    monkeypatch.setattr("coreto.prompt.screen.terminal.ATTENTIVE_SECONDS", 0.0)
+    monkeypatch.setattr("coreto.prompt.screen.terminal.REFRESH_SECONDS", 3600.0)
+    ana = person("/login ana", "/join geral")
+    ana.sees("You are in geral")
+    looks, arrivals = [], chat.arrivals
+    monkeypatch.setattr(chat, "arrivals", lambda: looks.append(1) or arrivals())
+    time.sleep(1)
+    assert len(looks) <= 3
+    chat.publish("bia", "geral", "oi")
+    chat.wake()
+    ana.sees("<bia> oi")
+    print("from another thread")
+    ana.sees("from another thread")

@@ -1,0 +1,113 @@
+"""Measures what a new `coreto server` costs: joining a cluster with many messages, idling, and starting after a kill.
+
+The first machine runs without a prompt. The server's work, its search index included, counts as done when its database
+has not changed for some seconds. With `--beside FOLDER`, another checkout is measured next. Run by `scripts/measure
+join`, on Linux.
+"""
+
+from __future__ import annotations
+
+import argparse
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from coreto.benchmark.runs import resident_mib
+from coreto.client.direct_requests import ask_direct
+from coreto.client.errors import ClientError
+from coreto.net.sockets import Context, make_context
+from scripts.measuring.flood import Flood, prepare
+from scripts.measuring.steps import cpu_seconds
+from tests.support.ports import free_base_port
+from tests.support.program import COMMAND, environment
+from tests.support.waiting import wait_until
+
+QUIET_SECONDS = 6.0
+"""The work is done when the database has not changed for this long."""
+JOIN_SECONDS, IDLE_SECONDS, LOOK_SECONDS = 1800.0, 10.0, 0.5
+JOINED_PORT = 40
+"""The joined server's port, counted from the first port of the cluster."""
+
+
+def main() -> None:
+    """Measure and print."""
+    parser = argparse.ArgumentParser(prog="scripts/measure join", description=__doc__)
+    parser.add_argument("--messages", type=int, default=100_000, help="in the log (default: 100000)")
+    parser.add_argument("--beside", type=Path, help="folder of another checkout")
+    options = parser.parse_args()
+    context = make_context()
+    for checkout in [Path.cwd(), *([options.beside] if options.beside else [])]:
+        with tempfile.TemporaryDirectory(prefix="coreto-figures-") as folder:
+            _measure(context, checkout, Path(folder), options.messages)
+    context.destroy(linger=0)
+
+
+def _measure(context: Context, checkout: Path, folder: Path, messages: int) -> None:
+    base = free_base_port()
+    broker, address = f"tcp://127.0.0.1:{base}", f"tcp://127.0.0.1:{base + JOINED_PORT}"
+    ports = ("--base-port", str(base))
+    with _running(checkout, "up", "--no-repl", "--no-page", "--servers", "1", "--data", str(folder / "first"), *ports):
+        wait_until(lambda: _applied(context, broker), "the cluster")
+        prepare(context, broker)
+        Flood(context, broker, messages).run()
+        _wait_until_quiet(folder / "first", 0)
+        joined = ("server", "--name", "lab-02", "--bind", address, "--data", str(folder / "joined"), *ports)
+        for step in (f"joining at {messages} messages", "a start after kill -9"):
+            with _running(checkout, *joined) as server:
+                began = time.monotonic()
+                wait_until(lambda: _has_applied(context, address, messages), "the whole log", JOIN_SECONDS)
+                seconds = time.monotonic() - began
+                used = _wait_until_quiet(folder / "joined", server.pid)
+                print(
+                    f"{checkout.name}, {step}: {used:.1f} s of its processor, the log applied after {seconds:.1f} s, "
+                    f"at most {_peak_mib(server.pid):.0f} MiB, then {resident_mib(server.pid):.0f} MiB"
+                )
+                before = cpu_seconds(server.pid)
+                time.sleep(IDLE_SECONDS)
+                print(f"  then idle: {(cpu_seconds(server.pid) - before) / IDLE_SECONDS:.2%} of a core", flush=True)
+
+
+@contextmanager
+def _running(checkout: Path, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
+    """Run a command with the code of a checkout, and kill it at the end."""
+    surroundings = environment() | {"PYTHONPATH": str(checkout / "app")}
+    with subprocess.Popen([*COMMAND, *arguments], env=surroundings, stdout=subprocess.DEVNULL) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def _applied(context: Context, address: str) -> int:
+    try:
+        return int(ask_direct(context, address, "status").data.get("applied", 0))
+    except ClientError:
+        return 0
+
+
+def _has_applied(context: Context, address: str, messages: int) -> bool:
+    time.sleep(LOOK_SECONDS)  # each question costs the server something
+    return _applied(context, address) >= messages
+
+
+def _wait_until_quiet(folder: Path, pid: int) -> float:
+    """Wait until the servers' files stop changing; return the processor time of `pid` at their last change."""
+    latest, changed_at, used = 0, time.monotonic(), 0.0
+    while time.monotonic() < changed_at + QUIET_SECONDS:
+        newest = max(file.stat().st_mtime_ns for file in folder.rglob("server.db*"))
+        if newest != latest:
+            latest, changed_at, used = newest, time.monotonic(), cpu_seconds(pid)
+        time.sleep(LOOK_SECONDS / 5)
+    return used
+
+
+def _peak_mib(pid: int) -> float:
+    lines = Path(f"/proc/{pid}/status").read_text("ascii").splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM:")) / 1024
+
+
+if __name__ == "__main__":
+    main()

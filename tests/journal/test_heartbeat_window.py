@@ -1,0 +1,27 @@
+"""When heartbeats are recorded."""
+
+from coreto.journal.heartbeat_window import HeartbeatWindow
+
+
+def test_receivers_begin_earlier_and_end_later_than_senders():
+    now = 100.0
+    window = HeartbeatWindow(always=False, now=lambda: now)
+    assert (window.records_sent, window.records_received) == (False, False)
+    window.extend(10)
+    seen = []
+    for now in (100.0, 101.0, 110.5, 120.0):  # noqa: B007 -- the window reads it
+        seen.append((window.records_sent, window.records_received))
+    assert seen == [(False, True), (True, True), (False, True), (False, False)]
+
+
+def test_extending_leaves_no_gap_and_never_shortens():
+    now = 100.0
+    window, always = (HeartbeatWindow(always=always, now=lambda: now) for always in (False, True))
+    window.extend(10)
+    now = 105.0
+    for one in (window, always):
+        one.extend(1)
+    assert window.records_sent
+    assert window.seconds_left == 5
+    now = 1e6
+    assert always.records_sent
