@@ -397,6 +397,9 @@ class FakeControl:
             "screens": "http://192.168.0.10:5580/#k=w",
         }
 
+    def wake(self, name):
+        self._answer()
+
     def other_addresses(self, room):
         return []
 
