@@ -151,11 +151,13 @@ class LoneLearner:
         self._screens += 1
         label = f"{self._name}-{self._screens:02}"
         expect(self.card.locator("[aria-busy=true]")).to_have_count(0)
+        expect(self.page.locator(".log-card:not(:has(table))")).to_have_count(0)  # a script is being simulated
+        self.window.picture(f"{label}.1280.en")
         found = OF_A_CLASS.findall(self.page.inner_text("body"))
         if self.looks:
             found += self._unreadable() + accessibility_problems(self.page)
         if self.looks and os.environ.get(PICTURES):
-            for size, language in ((PROJECTOR, "en"), (PROJECTOR, "pt"), (LAPTOP, "en"), (PROJECTOR, "")):
+            for size, language in ((PROJECTOR, "pt"), (LAPTOP, "en"), (PROJECTOR, "")):
                 self.page.set_viewport_size({"width": size[0], "height": size[1]})
                 self.page.locator(".choices button", has_text=language.upper() or "EN").dispatch_event("click")
                 if language:

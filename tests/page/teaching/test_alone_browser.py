@@ -23,6 +23,11 @@ def take_alone(browser, name, **how):
         assert learner.problems == []
 
 
+@pytest.mark.parametrize(("name", "by_keyboard"), [("failover", False), ("vector-clocks", True)])
+def test_sample_of_the_lessons_is_taken_to_its_end(name, by_keyboard, browser):
+    take_alone(browser, name, by_keyboard=by_keyboard)
+
+
 @pytest.mark.parametrize("name", LESSONS)
 def test_lesson_by_mouse_explains_each_wrong_answer_on_readable_screens(name, browser):
     take_alone(browser, name, by_keyboard=False, looks=True)

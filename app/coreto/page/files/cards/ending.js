@@ -43,10 +43,10 @@ const Typed = () =>
   attempt.lines.length > 0 &&
   html`<p class="soft lesson-action">${learnerTexts().typed} ${attempt.lines.map((line) => html`<code>${line}</code>`)}</p>`;
 
-/** The commands, until the learner has found the way in. */
-const Commands = () =>
-  html`<p class="soft">${learnerTexts().how}</p>
-    <dl class="lesson-commands">${learnerTexts().commands.map(([line, effect]) => html`<dt><code>${line}</code></dt><dd>${effect}</dd>`)}</dl>`;
+/** @param {{ isOpen: boolean }} props */
+const Commands = ({ isOpen }) =>
+  html`<details open=${isOpen}><summary class="soft">${learnerTexts().how}</summary>
+    <dl class="lesson-commands">${learnerTexts().commands.map(([line, effect]) => html`<dt><code>${line}</code></dt><dd>${effect}</dd>`)}</dl></details>`;
 
 /** What the latest check or message has shown. */
 function Findings() {
@@ -83,7 +83,7 @@ function Challenge({ card }) {
     return html`${task}<${Typed} /><p class="lesson-verdict right" role="status"><b><${Icon} name="ok" /> ${words.solved}</b></p><p>${marked(card.result)}</p>`;
   }
   const hasRoom = !attempt.objections && !attempt.help;
-  const form = html`${hasRoom && html`<${Commands} />`}<form class="row" onSubmit=${submit}>
+  const form = html`<${Commands} isOpen=${hasRoom} /><form class="row" onSubmit=${submit}>
     <input aria-label=${words.line} placeholder=${words.line} maxlength=${LINE_CHARACTERS_MAX} autocomplete="off" autocapitalize="none" spellcheck=${false} />
     <button disabled=${presenter.isWorking}>${words.send}</button></form>${!hasRoom && attempt.help < 2 && html`<${Typed} />`}`;
   return html`${task}${card.moves.length ? html`<p class="soft">${words.howInSandbox}</p>` : form}<div role="status"><${Findings} /></div><${Help} card=${card} />`;

@@ -164,7 +164,7 @@ function Grid({ picture, scroll }) {
   /** @param {number} index @param {number} place */
   const heading = (index, place) =>
     html`<th scope="col" class="${lineAt(index, picture)} ${isJump(indexes, place) ? "jump" : ""}">${index}</th>`;
-  return html`<table class="log-grid ${all.length > ROOMY_MAX ? "tight" : ""} ${picture.epochs.length === 1 ? "one-epoch" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${words.table}>
+  return html`<table class="log-grid ${all.length > ROOMY_MAX ? "tight" : ""} ${picture.epochs.length === 1 ? "one-epoch" : ""} ${page.isScript ? "scripted" : ""}" style=${{ "--letters": longestName(state) }} aria-label=${words.table}>
     <colgroup><col class="names" />${indexes.map((index) => html`<col style=${columnStyle(index, picture)} />`)}${refused && html`<col />`}</colgroup>
     <thead>
       <tr class="zones"><td>${scroll}</td>
@@ -227,7 +227,8 @@ function sentencesOf(picture) {
   if (refusal && !followed && (!focus || focus.verdict === "committed" || !isMessage(focus.entry))) {
     return [refusal, ""];
   }
-  return [focus ? sentenceOf(focus, picture) : words.empty, refusal];
+  const nothing = page.isScript ? words.simulating : words.empty;
+  return [focus ? sentenceOf(focus, picture) : nothing, refusal];
 }
 
 /** Whether an entry would only distract somebody alone from those of a card. @param {Entry} entry */

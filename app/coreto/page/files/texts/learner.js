@@ -27,7 +27,7 @@ const en = {
   endings: { summary: "What you learned", challenge: "Challenge", code: "The code", sheet: "Test yourself" },
   willType: "Coreto will type:",
   typed: "You typed:",
-  how: "Type chat messages, and commands like these:",
+  how: "Type messages, or these commands",
   commands: [
     ["/kill s1", "stop a program"],
     ["/restart s1", "start it again"],
@@ -82,7 +82,7 @@ const pt = {
   endings: { summary: "O que você aprendeu", challenge: "Desafio", code: "O código", sheet: "Teste o que aprendeu" },
   willType: "O Coreto vai digitar:",
   typed: "Você digitou:",
-  how: "Digite mensagens, e comandos como estes:",
+  how: "Digite mensagens, ou estes comandos",
   commands: [
     ["/kill s1", "mata um programa"],
     ["/restart s1", "inicia de novo"],

@@ -14,6 +14,7 @@ const spelled = (lang, count) => NUMBERS[lang][count] ?? String(count);
 const share = (lang, count, all) => `${count} ${lang === "en" ? `of ${all} disk` : `de ${all} disco`}${all === 1 ? "" : "s"}`;
 
 const en = {
+  simulating: "The simulation is starting …",
   empty: "No server has reported its log yet.",
   /** @type {Record<import("../model/log.js").Standing["verdict"], (facts: Facts) => string>} */
   verdicts: {
@@ -118,6 +119,7 @@ const en = {
 
 /** @type {typeof en} */
 const pt = {
+  simulating: "A simulação está começando …",
   empty: "Nenhum servidor informou o seu log ainda.",
   verdicts: {
     committed: ({ name, disks, voters, majority, user }) =>
