@@ -77,12 +77,12 @@ def test_subscriber_learns_every_change_of_its_channel_and_misses_no_message(cha
     chat.create_channel(channel)
     chat.publish(user, channel, "in another channel")
     chat.publish(user, name, "after")
-    arrive(ChannelChange(channel, "rename", name), (name, "after"))
+    arrive(ChannelChange(channel, "rename", name, user), (name, "after"))
     assert [(found.topic, found.seq) for found in chat.search(user, "BEFORE", places=[name])] == [(name, 1)]
     chat.change_channel(user, name, topic="sexta")
-    arrive(ChannelChange(name, "topic", "sexta"))
+    arrive(ChannelChange(name, "topic", "sexta", user))
     chat.change_channel(user, name, remove=True)
-    arrive(ChannelChange(name, "remove"))
+    arrive(ChannelChange(name, "remove", author=user))
 
 
 def test_client_can_be_closed_twice(house):

@@ -3,10 +3,13 @@
 `kill -9` left both folders. The second is the first, after ana had protected her name and got a private message.
 """
 
+import socket
+
 import pytest
 
 from coreto.client import Client, RefusedError
-from tests.compatibility.test_first_version import unpacked
+from coreto.prompt.names.saved_codes import SavedCodes
+from tests.compatibility.test_first_version import ran, unpacked
 
 CODE = "kfm7-pqa3-zzt9-wec4"
 
@@ -27,3 +30,36 @@ def test_folder_keeps_its_messages_and_protects_the_same_names(name, code, new_c
         client.protect("bia")
         assert client.message("ana", "bia", "oi")["private"]
         assert cluster.end() == 0
+
+
+def test_folder_of_the_release_0_3_0_keeps_its_names_and_codes(new_cluster, tmp_path):
+    """ana and Lara have protected names, and Iara was locked out by Lara's. The teacher has freed bia's name and closed
+    the class, and duda came after that. `kill -9` left the folder."""
+    codes = {"ana": CODE, "bia": "abc2-def3-ghj4-kmn5", "Lara": "msg2-msg3-msg4-msg5"}
+    data = unpacked("data-dcca0175", tmp_path)
+    with new_cluster("--data", data) as cluster, Client(cluster.broker) as client:
+        assert client.users() == ["Iara", "Lara", "ana", "bia", "caio", "duda"]
+        assert client.protected_names() == ["Lara", "ana"]
+        assert (client.channel_topics(), client.topic_authors()) == ({"geral": "avisos"}, {"geral": "caio"})
+        for user, rule in (("ana", "name_protected"), ("Iara", "class_closed")):
+            with pytest.raises(RefusedError) as refusal:
+                client.publish(user, "geral", "oi")
+            assert refusal.value.rule == rule
+        ran("exec", "--data", data, "/class open")
+        for user, code in codes.items():
+            client.protect(user, code)
+        for user in ("ana", "bia"):
+            assert [(row.message, row.private) for row in client.history(user=user)] == [(f"nota de {user}", True)]
+        assert client.publish("Iara", "geral", "voltei")["seq"] == 2
+        client.login("joao")
+        assert client.history(user="joao") == [], "a deleted channel had this name"
+        ran("exec", "--data", data, f"/class confirm ana {client.claim('ana', codes['bia'])['digits']}")
+        client.login("ana", codes["bia"])
+        assert [row.message for row in client.history(user="ana")] == ["nota de ana"]
+        assert cluster.end() == 0
+
+
+def test_code_that_the_prompt_of_0_3_0_has_stored_is_found(tmp_path, monkeypatch):
+    monkeypatch.setattr(socket, "gethostname", lambda: "laptop")
+    (tmp_path / "4745e0aaaad8eead77f799962a3b27d1.code").write_text(CODE, "ascii")
+    assert SavedCodes(tmp_path).code_of("ana") == CODE
