@@ -1,9 +1,10 @@
 """Decides which computer is the *first machine* of a lab, and lets every server follow it (take-over.md).
 
-Theory of operation. In a lab, servers run on several computers. One computer, the first machine, also runs the broker,
-the proxy and the reference, and its user is the teacher. If it is lost, a person starts `coreto up --take-over` on
-another one. Two people may do that at once, calls get lost, and the lost machine may return and believe that it is
-still the first. Yet the lab must end with one first machine, and so with one teacher.
+Theory of operation. In a lab, servers run on several computers. A write needs a majority of the *voters* among them;
+the others, the *learners*, only copy the log. One computer, the first machine, also runs the shared roles (broker,
+proxy and reference), and its user is the teacher. If it is lost, a person starts `coreto up --take-over` on another
+one. Two people may do that at once, calls get lost, and the lost machine may return and believe that it is still the
+first. Yet the lab must end with one first machine, and so with one teacher.
 
 There is no election. Each take-over has a *generation*: the newest number that the servers know plus one, and a random
 text that breaks a tie. The highest generation wins. Servers store the description of the machine that they follow
@@ -13,15 +14,15 @@ Three parts decide:
 
 - `next_with_key` and `next_without_key` make the description with which a take-over begins (T1).
 - `Claimant` runs in every `coreto up` of a lab. In rounds, it *asks* all servers whom they follow. It steps down if it
-  believes in a higher generation (T4, T5), and it *calls* the servers that must change (T6).
-- `Follower` runs in every server that was started with `coreto server`. It follows a caller that is not outdated (T2),
-  and the machine at which its operator has started it (T3).
+  believes in a higher generation (T4, T5), unless that is its own (T7). It *calls* the servers that must change (T6).
+- `Follower` runs in every server that was started with `coreto server`. It follows a caller that is not outdated (T2).
+  It also follows the machine at which its operator has started it, which *greets* it with a description (T3).
 
-There are two secrets. Everybody who runs a server has the *join code*, which is enough to ask. Only the teacher has the
-*teacher's key*. A call must prove that key, and the key *seals* descriptions. So a student with the join code can
-neither move a server nor invent a successor. A take-over without the teacher's key makes a new key. No server accepts
-its calls, so people must restart the servers by hand, and the former first machine steps down when a majority of the
-voters has moved.
+There are two secrets. Everybody who runs a server has the *join code*, which is enough to ask and to greet. Only the
+teacher has the *teacher's key*. A call must prove that key, and the key *seals* descriptions. So a student with the
+join code can neither move a server nor invent a successor. A take-over without the teacher's key has a key of its own.
+No server accepts its calls, so people must restart the servers by hand. The former first machine steps down when a
+majority of the voters has moved; if only half of them have, both machines stay first.
 
 For a while two machines may both be first. That loses no message, because two brokers may serve one cluster
 (replication.md §7). Nothing here has a socket or a clock: drivers pass in what has arrived, and perform the effects in
@@ -88,7 +89,7 @@ class TeacherKey(msgspec.Struct, frozen=True):
     def sealed(self, first: FirstMachine) -> FirstMachine:
         fields = msgspec.to_builtins(replace(first, seal=""))
         if not first.revision:
-            del fields["revision"]  # files of format 1 lack this field, and their seals must stay valid
+            del fields["revision"]  # format 1 of `lab.json` lacks this field, and its seals must stay valid
         return replace(first, seal=hmac.new(self.secret, msgspec.json.encode(fields), "sha256").hexdigest())
 
     def has_sealed(self, first: FirstMachine) -> bool:
@@ -140,7 +141,8 @@ class StepDown(msgspec.Struct, frozen=True):
 
 
 class Reconnect(msgspec.Struct, frozen=True):
-    """Connect the server to the broker, the proxy and the reference at this address."""
+    """Connect the server to the broker, the proxy and the reference at this address. The ports stay, because every
+    machine of a lab is started with the same `--base-port`."""
 
     host: str
 
@@ -154,7 +156,7 @@ def next_with_key(survey: Survey, key: TeacherKey, own: FirstMachine, tie_break:
     `own`: what this machine has stored. The survey may have missed its generation, for example that of its own last
     take-over. `Claimant.on_address` later fills in the address, and seals the description.
     """
-    # A student can make a learner follow any key, by starting it there.
+    # Learners do not count: a student could start one at the student's own `coreto up`, whose key it then follows.
     if not any(key.has_sealed(first) for name, first in survey.answers.items() if name in survey.voters):
         return None
     former = survey.credible(key)[0]
@@ -210,8 +212,8 @@ class Claimant:
         if not credible or not is_newer(credible[0], self.first):
             return []
         ours, newest = self.first, credible[0]
-        has_our_ports = (newest.host, newest.base_port) == (ours.host, ours.base_port)
-        if not self.is_replaced and (has_our_ports or newest.generation == ours.generation):
+        has_our_address = (newest.host, newest.base_port) == (ours.host, ours.base_port)
+        if not self.is_replaced and (has_our_address or newest.generation == ours.generation):
             # That is this machine itself: its file was deleted, or replaced with an old copy (T7).
             ours = replace(ours, generation=newest.generation, revision=newest.revision + 1, replaced=newest.replaced)
             self.first = self._key.sealed(ours)
@@ -239,7 +241,7 @@ class Follower:
         """The machine that the server follows; None until the first greeting."""
         self.host = first.host if first and host in first.replaced and not has_broker else host
         """Where the server connects (T3). Yesterday's command may name a machine that has been replaced since. If that
-        machine runs a broker, it may have taken the lab back: its greeting will show."""
+        machine runs a broker, it may have taken the lab back, so `on_greeting` decides."""
         is_moved_by_hand = has_broker and first is not None and host != first.host
         self._ignores_calls_until = now + GREETING_SECONDS if is_moved_by_hand else now
         """Otherwise the former machine could call the server back before the chosen one has greeted it."""
@@ -261,7 +263,8 @@ class Follower:
         """
         known, self._ignores_calls_until = self.first, -inf
         if known and known.teacher == greeter.teacher and is_newer(known, greeter):
-            return [*self._connect(known.host)]  # the greeter is replaced, and its next round will show it that
+            # The greeter has been replaced. It will step down when it next asks us whom we follow.
+            return [*self._connect(known.host)]
         return [*self._keep(greeter)]
 
     def _keep(self, first: FirstMachine) -> list[Store]:
