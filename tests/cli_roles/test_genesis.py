@@ -24,10 +24,11 @@ def joined(tmp_path, monkeypatch):
     return folder
 
 
-def test_founding_server_with_data_from_a_different_cluster_explains_how_to_wipe_the_data(joined):
+def test_founding_server_with_data_from_a_different_cluster_is_refused_and_not_told_to_wipe_it(joined):
     finished = run("server", "--name", NAME, "--reference", NOWHERE, "--genesis", "3", "--lang", "en")
     assert finished.returncode == 1
-    assert f"coreto reset --data {joined}" in finished.stderr
+    assert f"{joined} has the data of another cluster" in finished.stderr
+    assert "reset" not in finished.stderr
 
 
 def test_reset_finds_a_joined_server_by_name(joined):

@@ -88,7 +88,7 @@ def _preview(best: Survey, selects: Selects) -> tuple[int, list[str]]:
 def _nothing_found(offline: OfflineFolder) -> str:
     sentence = _("Nothing was erased: no message or topic in {folder} matches.", folder=offline.path)
     if kept := offline.cluster.earlier_copies():
-        older = _("These older copies were not searched, and can be deleted: {paths}.", paths=", ".join(map(str, kept)))
+        older = _("These older copies were not searched: {paths}.", paths=", ".join(map(str, kept)))
         return f"{sentence} {older}"
     return sentence
 
