@@ -35,6 +35,8 @@ DRAIN_EVENTS = 1000
 """Maximum reports of new and closed connections that one call of `look` handles."""
 MEASURE_SECONDS = 0.1
 """Usual seconds between two measurements of the received bytes."""
+SLACK_SECONDS = 0.02
+"""A measurement may be this much earlier or later, so that it needs no wake-up beside those for heartbeats."""
 MEASURE_COST = 0.0002
 """Minimum seconds between two measurements, for each open connection."""
 
@@ -87,6 +89,10 @@ class ConnectionLimiter:
         self._plan()
         return has_lost
 
+    def may_measure(self, now: float) -> bool:
+        """Whether a thread that is awake should call `measure` now."""
+        return now >= self.due - 2 * SLACK_SECONDS
+
     def _plan(self) -> None:
         is_needed = self._had_endless or (len(self.limits) and sys.platform == "linux")
         self.due = self._next_measure if is_needed else math.inf
@@ -110,9 +116,7 @@ class ConnectionLimiter:
             close_connection(descriptor)
         self._had_endless = bool(endless)
         self.read = 0
-        # At whole multiples, so that a thread wakes up once for all its ports.
-        steps = round((now + max(MEASURE_SECONDS, len(self.limits) * MEASURE_COST)) / MEASURE_SECONDS)
-        self._next_measure = steps * MEASURE_SECONDS
+        self._next_measure = now + max(MEASURE_SECONDS, len(self.limits) * MEASURE_COST) + SLACK_SECONDS
         self._plan()
 
     def close(self) -> None:

@@ -305,7 +305,7 @@ class Worker:
                     self._broken.add(socket)
                 if door.is_short_of_files:
                     self.on_files_scarce()
-            if now >= door.due:
+            if door.may_measure(now):
                 door.measure(now, is_empty=not has_message(socket))
                 self._selector.sent(socket)
 

@@ -98,7 +98,7 @@ class Entrance(Role):
         if now >= self._settle:
             self._settle = now + SETTLE_SECONDS
             self._subscribers.limits.suspects.clear()
-        if now >= self._subscribers.due:
+        if self._subscribers.may_measure(now):
             self._subscribers.measure(now, is_empty=True)
         if self.detailed and now >= self._next_report:
             before, self._counted = self._counted, max(self._counted, self._count())

@@ -74,7 +74,8 @@ def _measure(context: Context, checkout: Path, folder: Path, messages: int) -> N
 def _running(checkout: Path, *arguments: str) -> Iterator[subprocess.Popen[bytes]]:
     """Run a command with the code of a checkout, and kill it at the end."""
     surroundings = environment() | {"PYTHONPATH": str(checkout / "app")}
-    with subprocess.Popen([*COMMAND, *arguments], env=surroundings, stdout=subprocess.DEVNULL) as process:
+    nowhere = subprocess.DEVNULL
+    with subprocess.Popen([*COMMAND, *arguments], env=surroundings, stdout=nowhere, stderr=nowhere) as process:
         try:
             yield process
         finally:
