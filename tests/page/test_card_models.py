@@ -95,7 +95,7 @@ def test_last_report_of_an_unplugged_server_proves_no_fact():
 def test_server_on_another_machine_that_falls_silent_is_unknown_although_no_broker_says_so():
     timers = [{"event": "timer_set", "name": name, "host": f"10.0.0.{ord(name)}"} for name in "abc"]
     beats = [log(name, 4, 4) for _round in range(8) for name in "bc"]
-    three = {"voters": "abc", "learners": "", "ways": [["b", "c", "beat", 1, 0, [], 0]]}
+    three = {"voters": "abc", "learners": "", "ways": [[name, "c", "beat", 1, 0, [], 0] for name in "ab"]}
     assert after(*timers, *beats[:4], **three)["health"]["count"] == 3
     assert after(*timers, *beats, **three)["health"]["count"] == 2
     assert after(*timers, *beats, log("a", 4, 4), **three)["health"]["count"] == 3

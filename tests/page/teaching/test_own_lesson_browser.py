@@ -98,6 +98,7 @@ def test_lesson_from_notepad_is_given_with_two_phones_and_its_votes_open_as_a_ta
 
 def test_planted_wrong_answer_is_not_announced_and_the_card_can_be_tried_again_or_skipped(browser):
     planted = documents()["en/lessons/failover.md"].replace(b"Answer B", b"Answer A").replace(b"{critical}  ", b"s4  ")
+    planted = planted.replace(b"Why not A", b"Why not B")
     with taught_cluster() as (cluster, address), windows(browser) as window:
         prof, phone = window(cluster.address, PROJECTOR), window(address)
         page, surprise = prof.page, prof.page.locator(".lesson-surprise")

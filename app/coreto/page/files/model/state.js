@@ -55,6 +55,7 @@ const newRole = (name) => ({
   log: null,
   said: null,
   host: "",
+  reportsMessages: false,
   silence: null,
   isUnreachable: false,
   isGuess: false,
@@ -177,6 +178,7 @@ function isBack({ name, since }, { clocks = {}, told, time }) {
  * @returns {Role}
  */
 function afterSilence(role, { clocks = {}, ways, time }) {
+  if (!role.reportsMessages) return ways.some(([source]) => source === role.name) ? { ...role, reportsMessages: true } : role;
   if (role.life !== "up" || role.isUnreachable || Object.hasOwn(clocks, role.name)) return role.silence ? { ...role, silence: null } : role;
   if (!ways.length) return role;
   const { since = time, frames = 0 } = role.silence ?? {};

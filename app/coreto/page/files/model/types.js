@@ -70,6 +70,7 @@
  * @property {Log | null} log
  * @property {JournalEvent | null} said its latest event in an election
  * @property {string} host the address of its machine, or ""
+ * @property {boolean} reportsMessages whether it has reported a message that it sent, so that its silence means something
  * @property {{ since: number, frames: number } | null} silence the frames in which others reported messages, and it did not
  * @property {boolean} isUnreachable whether its reports have stopped, as when its cable is pulled; see known.js
  * @property {boolean} isGuess whether the tap has inferred `kind`
