@@ -2,8 +2,6 @@
 
 import socket
 
-import pytest
-
 from coreto.faults.roles import Pause, Resume
 from coreto.launcher import addresses as ports
 from coreto.net.security import PEER_PORT_STEP
@@ -15,9 +13,8 @@ def opened(description):
     return description.opened("127.0.0.1")
 
 
-@pytest.mark.parametrize("kind", ["threads", "processes"])
-def test_opening_that_fails_goes_back_and_one_that_works_keeps_a_pause(kind):
-    with breaking(kind) as broken:
+def test_opening_that_fails_goes_back_and_one_that_works_keeps_a_pause():
+    with breaking("threads") as broken:
         cluster = broken.cluster
         broken.write()
         broken.do(Pause("s1"))

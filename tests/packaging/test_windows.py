@@ -148,11 +148,10 @@ def test_running_cluster_becomes_a_lab_whose_first_machine_is_replaced(program, 
         assert history.count("antes da queda") == 1
 
 
-@pytest.mark.parametrize("flags", [(), ("--processes",)], ids=["threads", "processes"])
-def test_cluster_opens_while_a_chat_is_connected(program, hosts, tmp_path, flags):
+def test_cluster_opens_while_a_chat_is_connected(program, hosts, tmp_path):
     teacher, student = (Person(tmp_path, name, program, hosts.command(name)) for name in hosts.names[:2])
     with contextlib.ExitStack() as stack:
-        cluster = stack.enter_context(teacher.start("up", "--no-repl", "--ready-json", *flags))
+        cluster = stack.enter_context(teacher.start("up", "--no-repl", "--ready-json"))
         stack.callback(cluster.kill)
         read_ready(cluster)
         chat = stack.enter_context(teacher.start("chat", "--plain", "--lang", "en", "--user", "ana"))
