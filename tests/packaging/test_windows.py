@@ -156,7 +156,7 @@ def test_cluster_opens_while_a_chat_is_connected(program, hosts, tmp_path):
         read_ready(cluster)
         chat = stack.enter_context(teacher.start("chat", "--plain", "--lang", "en", "--user", "ana"))
         stack.callback(chat.kill)
-        print("antes do convite", file=chat.stdin, flush=True)
+        print("/join geral\nantes do convite", file=chat.stdin, flush=True)
         assert any("Published" in line for line in chat.stdout)
 
         assert f"coreto chat --host {hosts.address('h1')}" in teacher.run("exec", "invite terminal")
