@@ -37,6 +37,7 @@ _LISTED = re.compile(r"\| \[([^]]+)\]\((\S+)\) \| \[([^]]+)\]\((\S+)\) \|$", re.
 """A row in the list of all pages: a page in both languages."""
 _ITEM = re.compile(r"^- \[([^]]+)\]\(([\w-]+)\.md\)", re.MULTILINE)
 """A chapter in the list on the first page of a folder."""
+_TYPE_COMMENT = re.compile(r"(?m)^ */\*\* @.*\*/\n")
 _SOURCE = re.compile(r"core(?:/[a-z_]{1,40}){1,2}\.py|page/files/model/[a-z-]{1,40}\.js")
 """The source files to which a lesson can link; the executable contains them too."""
 _SOURCE_LINK = re.compile(rf"\]\(\.\./(\.\./\.\./app/coreto/({_SOURCE.pattern}))\)")
@@ -85,12 +86,12 @@ def source_of(path: str) -> bytes | None:
 
 
 def function_in(source: str, name: str) -> str:
-    """Return a function or method of a Python or JavaScript file, without its indentation; or an empty string."""
+    """Return a function or method of a Python or JavaScript file, without indentation and types; or an empty string."""
     found = re.search(
         rf"(?m)^( *)(?:def|(?:export )?function) {re.escape(name)}\(.*\n(?:\n*\1[ )].*\n)*(?:\1}}\n)?",
         source.replace("\r\n", "\n"),
     )
-    return textwrap.dedent(found[0]) if found else ""
+    return textwrap.dedent(_TYPE_COMMENT.sub("", found[0])) if found else ""
 
 
 def with_sources(pages: Mapping[str, bytes]) -> dict[str, bytes]:

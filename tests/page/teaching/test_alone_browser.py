@@ -3,6 +3,7 @@
 import pytest
 from playwright.sync_api import expect
 
+from tests.support.browser import accessibility_problems
 from tests.support.classroom import PROJECTOR, windows
 from tests.support.lesson_cards import LESSONS
 from tests.support.lone_learner import LoneLearner
@@ -43,6 +44,8 @@ def test_first_screen_leads_to_lesson_1_and_later_to_the_card_where_the_learner_
     with shown_cluster() as cluster, windows(browser) as window:
         learner = LoneLearner(window(cluster.address, PROJECTOR), by_keyboard=False)
         page = learner.page
+        expect(page.locator(".lesson-invite")).to_be_in_viewport(ratio=1)
+        assert accessibility_problems(page) == []
         page.click(f'.lesson-invite button:has-text("Lesson 1: {first.title}")')
         expect(learner.card.locator("h1")).to_have_text(first.cards[0].sentence)
         learner.activate(learner.button("End the lesson"))

@@ -47,8 +47,8 @@ function WayIn() {
     showTab("learn");
     start(lesson.name, false, card);
   };
-  return html`<p class="row lesson-invite"><span>${listing.progress.lesson ? words.goOn : words.begin}</span>
-    <button class="primary" onClick=${begin}><span>${number > 0 && `${words.lesson(number)}: `}${marked(lesson.title)}${card > 0 && ` · ${words.place(card + 1, lesson.cards.length)}`}</span></button></p>`;
+  return html`<section class="row lesson-invite" aria-label=${words.title}><span>${listing.progress.lesson ? words.goOn : words.begin}</span>
+    <button class="primary" onClick=${begin}><span>${number > 0 && `${words.lesson(number)}: `}${marked(lesson.title)}${card > 0 && ` · ${words.place(card + 1, lesson.cards.length)}`}</span></button></section>`;
 }
 
 /** @param {{ lesson: import("./types.js").Lesson, number: number }} props `number` is 0 for a teacher's own lesson */

@@ -248,9 +248,11 @@ function LogLens() {
   const refused = (!followed && pin?.refused) || "";
   const marked = (pin && !refused) || page.isScript ? pinnedEntry() : undefined;
   const columns = columnsOf(page.state, count, followed || end);
+  // A bot's message that is on its way would be taken for the one that a card asks about.
+  const isShown = (/** @type {number} */ index) => !page.isGuided || page.isScript || index <= commitOf(page.state);
   const { state, indexes } = pin
     ? pinnedColumns(app.player.history, page.state, pin.stored, count - (refused ? 1 : 0), isNoise)
-    : { state: page.state, indexes: columns.indexes };
+    : { state: page.state, indexes: columns.indexes.filter(isShown) };
   const line = pin ? (indexes.findLast((index) => index <= commitOf(state)) ?? 0) : commitOf(state);
   const picture = pictureOf({ state, indexes, line, marked, refused });
   const [headline, warning] = sentencesOf(picture);

@@ -10,7 +10,7 @@ const en = {
     `Bully has ${["no coordinator", "one coordinator", "two coordinators", "three coordinators"][bullies.length]}` +
     `${bullies.length ? `: ${listOf(bullies)}` : ""}. By majority, ${elected[0] ?? "nobody"} coordinates.`,
   reaches: "reaches",
-  majorityRule: "In the end, the highest rank that reaches 2 of 3 coordinates.",
+  majorityRule: "The highest rank that reaches 2 of 3 servers wins.",
   coordinates: "coordinator",
   follows: (/** @type {string} */ name) => `follows ${name}`,
   waits: "no majority",

@@ -35,7 +35,7 @@ const en = {
     ["/partition s1 | s2,s3", "cut between groups"],
     ["/skew s1,s2 +3s", "turn clocks"],
   ],
-  howInSandbox: "● is an event, and → sends a message. It arrives when you deliver it.",
+  howInSandbox: "● is an event, and → sends a message. Then a button appears under them that delivers it.",
   line: "Command or message",
   send: "Send",
   check: "Check",
@@ -49,8 +49,9 @@ const en = {
   /** Why a challenge is not solved, where a card's sentence would not fit. @type {Record<string, (names: string[], text: string) => string>} */
   objections: {
     unwritten: () => "Write a message, after your last change to the cluster.",
+    running: () => "The program that must die is still running.",
     refused: () => "Your message was refused.",
-    touched: (names) => `You must leave ${listOf(names)} alone. Start over.`,
+    touched: (names) => `You must not touch ${listOf(names)}. Start over.`,
     stopped: (names) => `You killed or paused ${listOf(names)}. Start over.`,
     ahead: ([name], seconds) => `The clock of ${name} has moved by ${Math.round(Number(seconds))}\u00a0s.`,
     believers: (names) =>
@@ -90,7 +91,7 @@ const pt = {
     ["/partition s1 | s2,s3", "separa grupos"],
     ["/skew s1,s2 +3s", "mexe em relógios"],
   ],
-  howInSandbox: "● é um evento, e → envia uma mensagem. Ela chega quando você a entrega.",
+  howInSandbox: "● é um evento, e → envia uma mensagem. Aí aparece, logo abaixo, um botão que a entrega.",
   line: "Comando ou mensagem",
   send: "Enviar",
   check: "Conferir",
@@ -103,6 +104,7 @@ const pt = {
   solved: "Resolvido.",
   objections: {
     unwritten: () => "Escreva uma mensagem, depois da sua última mudança no cluster.",
+    running: () => "O programa que precisa morrer ainda está no ar.",
     refused: () => "A sua mensagem foi recusada.",
     touched: (names) => `Não vale mexer em ${listOf(names)}. Recomece.`,
     stopped: (names) => `Você matou ou pausou ${listOf(names)}. Recomece.`,
