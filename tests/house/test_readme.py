@@ -53,8 +53,10 @@ def typed(text: str) -> list[str]:
 
 
 def without_remark(line: str) -> str:
-    """What is typed, without what the page says of it."""
-    return line[:PROMPT_COLUMNS] if line.startswith(PROMPT) else REMARK.sub("", line)
+    """What is typed, without what the page says of it. A chat message is written in the page's language."""
+    if not line.startswith(PROMPT):
+        return REMARK.sub("", line)
+    return line[:PROMPT_COLUMNS] if line.startswith(f"{PROMPT}/") else PROMPT
 
 
 def named(text: str) -> list[str]:
