@@ -82,10 +82,10 @@ class Hosts:
         """Leave a host without an address in this network."""
         self._on(name, "address", "flush", "dev", "eth0")
 
-    def readdress(self, name: str) -> str:
+    def readdress(self, name: str, offset: int = 100) -> str:
         """Give a host another address, as a new DHCP lease does, and return it; `address` still returns the first
         one."""
-        new = f"{NETWORK}.{self.names.index(name) + 101}"
+        new = f"{NETWORK}.{self.names.index(name) + 1 + offset}"
         self.end_lease(name)
         self._on(name, "address", "add", f"{new}/24", "dev", "eth0")
         return new

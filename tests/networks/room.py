@@ -120,8 +120,8 @@ class Machine:
         self.signal(signal.SIGKILL)
         wait_until(lambda: not self.running, "the machine is off")
 
-    def readdress(self):
-        self.address = self.hosts.readdress(self.name)
+    def readdress(self, offset=100):
+        self.address = self.hosts.readdress(self.name, offset)
 
     def add_vpn(self):
         """Give this machine the second address 10.8.0.6, with the default route."""

@@ -42,7 +42,7 @@ FOUND_BY = {
     "decisions are applied first": (3, range(3)),
     "inherited decisions are applied first": (3, range(14, 54)),
     "hidden is not published": (3, range(3, 23)),
-    **dict.fromkeys(OF_NAMES, (3, range(10))),
+    **dict.fromkeys(OF_NAMES, (3, range(40))),
     "read positions never fall": (3, range(3)),
     "no read before the start is known": (3, range(48, 49)),
     "everybody reads behind what anybody was shown": (3, range(3)),
