@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import sys
 import threading
 import warnings
 from collections.abc import Callable, Sequence
@@ -194,7 +195,9 @@ def connected_socket(
         show(key, socket, teacher)
     socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not patient and not address.startswith("inproc:")
     if key is None and is_open(address):
-        socket.connect_timeout, socket.tcp_maxrt = CONNECT_MS, UNACKNOWLEDGED_MS
+        socket.connect_timeout = CONNECT_MS
+        if sys.platform != "win32":  # under Wine, a socket with this option delivers nothing
+            socket.tcp_maxrt = UNACKNOWLEDGED_MS
     if ping_timeout_ms:
         socket.heartbeat_ivl, socket.heartbeat_timeout = CABLE_PING_MS, ping_timeout_ms
     monitor = socket.get_monitor_socket(watch) if watch else None
