@@ -34,6 +34,9 @@ CLOCK_SECONDS = 25.0
 """Maximum wait for a message about the time. The copies may have to elect a coordinator first."""
 ELECTION_SECONDS = 45.0
 """Maximum wait for a new coordinator. Many servers notice a dead one only after 20 to 35 s."""
+NOTICE_SECONDS = 5.0
+"""A copy runs at least this long before it is killed. Otherwise the others may not have noticed its start, and the one
+that still believes that it coordinates would have nothing to announce."""
 SETTLE_SECONDS, SETTLE_ROUNDS = 1.5, 6
 """The election is over if no other name is announced for this time; the checker waits that long at most so often."""
 CLOCK_WRONG = 5.0
@@ -309,9 +312,10 @@ class GroupSteps:
             return
         group.introduce()
         group.keep_busy(SETTLE_SECONDS, lambda _seen: self._announced(), messages=self._every + 1)
+        all_up = recorder.exchange().acts("copy")[-1].time
+        recorder.pause(max(0.0, all_up + NOTICE_SECONDS - SETTLE_SECONDS - recorder.now))
         self._settle(0.0)
         seen, coordinator, everybody = recorder.exchange(), self._announced(), list(group.callers)
-        all_up = seen.acts("copy")[-1].time
         is_certain = coordinator in numbers and bool(_announcements(seen, all_up))
         ends = [everybody[0], everybody[-1]][: len(everybody) - 1]
         victims = [numbers[coordinator]] if coordinator in numbers else ends
