@@ -26,7 +26,7 @@ from coreto.core.client.inbox import LATEST
 from coreto.core.client.session import Ended
 from coreto.core.settings import DEFAULTS
 from coreto.net.request_frames import DELIMITER
-from coreto.net.security import ClusterKey
+from coreto.net.security import ClusterKey, is_open
 from coreto.net.sockets import Context, connected_socket, end_context, make_context
 from coreto.texts import _
 from coreto.wire.envelope import names_in, read_reply, write_request
@@ -94,6 +94,8 @@ class NetworkChat(Client):
         self._new_client = partial(Client, broker, context=shared, settings=LOOK_SETTINGS, **common)
         self._shared = shared
         self._reference = reference
+        self._had_reference = True
+        """False if the reference did not answer in the previous `look`."""
         self._look_client = self._new_client()
         self.aside = self._new_client(name=name)
         self.aside.codes = self.codes
@@ -201,10 +203,13 @@ class NetworkChat(Client):
         entrance = self._look_client.replied_at
         if entrance and self._has_broker():
             entrance = ""
+        # One lost packet can cost a second. So wait longer before the reference of a live machine counts as down.
+        is_likely_up = self._had_reference and not entrance and is_open(self._reference)
         try:
-            listed: list[dict[str, Any]] | None = self._ask_list(LOOK_MS)
+            listed: list[dict[str, Any]] | None = self._ask_list(REFERENCE_MS if is_likely_up else LOOK_MS)
         except ClientError:
             listed = None
+        self._had_reference = listed is not None
         return Look(
             status, listed, offset, self._hearing(status.get("voters"), listed), entrance, self._inbox.has_proxy
         )
