@@ -72,6 +72,7 @@ def test_json_output_contains_a_line_for_each_violation_and_a_summary(ran, capsy
         "shown": 0,
         "reads": 150,
         "resent": 7,
+        "snapshots": 0,
         "virtual_seconds": 25.0,
     }
     assert said.err == ""
