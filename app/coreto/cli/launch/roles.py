@@ -63,6 +63,7 @@ from coreto.net.own_address import LOOPBACK, host_of, is_loopback, own_host
 from coreto.net.security import ClusterKey
 from coreto.net.worker import Worker
 from coreto.roles.server import ServerAddresses, ServerRole
+from coreto.store.database import StoreError
 from coreto.store.files import make_folder
 from coreto.store.server import Birth
 from coreto.texts import N_, _, plural
@@ -191,7 +192,8 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
     contents = read_single(folder)
     decision = decide_server(contents, name, options.genesis)
     if isinstance(decision, Refuse):
-        raise CommandError(decision.reason)
+        is_damaged = isinstance(contents.single, StoreError)  # then a parent must not start this server again
+        raise StoreError(decision.reason) if is_damaged else CommandError(decision.reason)
     if options.join is not None:
         keep_key(folder, options.join)
     birth = contents.single.birth if isinstance(contents.single, UsableServer) else None
