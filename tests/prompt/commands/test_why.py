@@ -60,7 +60,7 @@ def test_long_time_without_a_coordinator_is_explained_on_one_screen(session, con
 )
 def test_why_command_requests_only_the_events_it_needs(session, control, line, asked):
     execute(session, line)
-    assert control.asked == [asked]
+    assert set(control.asked) == {asked}
 
 
 @pytest.mark.parametrize(

@@ -298,9 +298,10 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
 @command("/trace [NUMBER] [messages]", N_("show the last events"), "/trace 20 messages", also="rastro")
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
     journal, most = session.need_journal(), int(count or TRACE_DEFAULT)
-    if what and not heartbeats(journal.events(traffic=True, since=time.time() - HEARTBEAT_WAIT)):
-        threading.Event().wait(HEARTBEAT_WAIT)  # that request has begun their recording
     events = journal.events(most, traffic=bool(what))
+    if what and not heartbeats([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
+        threading.Event().wait(HEARTBEAT_WAIT)  # that request has begun their recording
+        events = journal.events(most, traffic=True)
     title = plural(len(events), N_("The last event:"), N_("The last {count} events:"))
     return _told(title, ((event, say(event)) for event in events))
 
