@@ -81,7 +81,7 @@ const pt = {
   begin: "passo a passo",
   rank: (rank) => `rank ${rank}`,
   promisesFor: "promessas para",
-  rings: (seconds) => `Cada servidor espera o seu timer laranja acabar. A volta inteira são\u00a0${seconds}\u00a0s.`,
+  rings: (seconds) => `O timer laranja mostra a espera, de até\u00a0${seconds}\u00a0s.`,
   rules: (majority, voters) => [
     "Os outros ainda não sabem. Só podem esperar pelos heartbeats.",
     "Um servidor suspeita se a conexão cai, ou se o timer dele acaba.",
