@@ -166,7 +166,8 @@ def test_classmate_gets_neither_the_private_text_nor_the_code(context):
         later = [
             entry.kind for one in events if isinstance(one, Applied) and one.first > applied for entry in one.entries
         ]
-        assert set(later) <= {"noop", "open"}, "the classmate has written"
+        # A claim only asks the teacher for the name.
+        assert set(later) <= {"noop", "open", "claim"}, "the classmate has written"
         owner.publish("ana", "geral", "acabou")
         while b"acabou" not in (line := stream.readline()):
             assert line
