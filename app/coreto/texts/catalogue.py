@@ -67,6 +67,7 @@ def plural(count: int, one: str, other: str, /, **fields: object) -> str:
     return _(one if count == 1 else other, count=count, **fields)
 
 
+@cache  # every role makes a catalogue of its own, and reading the file takes long
 def _load(lang: str) -> gettext.NullTranslations:
     compiled = Path(__file__).parent / "locale" / lang / "LC_MESSAGES" / "coreto.mo"
     try:
