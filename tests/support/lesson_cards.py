@@ -6,6 +6,7 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 
+from playwright.sync_api import Error as PlaywrightError
 from playwright.sync_api import expect
 
 from coreto import Client
@@ -59,11 +60,16 @@ def is_last(page):
 
 def is_before_an_earlier_one(page):
     """Students may also have written while the clocks were back, so it need not be the very first."""
-    page.wait_for_function("""() => {
-        const index = (element) => Number(element.dataset.index);
-        const later = [...document.querySelectorAll(".chat-said.pinned ~ [data-index]")];
-        return later.some((one) => index(one) < index(document.querySelector(".chat-said.pinned")));
-    }""")
+    try:
+        page.wait_for_function("""() => {
+            const index = (element) => Number(element.dataset.index);
+            const later = [...document.querySelectorAll(".chat-said.pinned ~ [data-index]")];
+            return later.some((one) => index(one) < index(document.querySelector(".chat-said.pinned")));
+        }""")
+    except PlaywrightError as error:
+        rows = "(all) => all.map((one) => `${one.dataset.index} ${one.textContent}`).join('\\n')"
+        error.add_note(page.locator(".chat-said").evaluate_all(rows))
+        raise
 
 
 def keeps_the_secret(page):

@@ -5,10 +5,12 @@ from types import SimpleNamespace
 import pytest
 from playwright.sync_api import expect
 
+from coreto import Client
+from coreto.page.chat.requests import PAGE_MESSAGES
 from coreto.teaching.learning_path import steps
 from tests.support.browser import accessibility_problems
 from tests.support.classroom import PROJECTOR, taught_cluster, windows
-from tests.support.lesson_cards import LESSONS, Run, give_lesson, look_at
+from tests.support.lesson_cards import LESSONS, Run, give_lesson, is_before_an_earlier_one, look_at
 from tests.support.lesson_room import lesson_room
 from tests.support.students import noisy_class
 
@@ -28,6 +30,25 @@ def test_every_card_with_a_lens_has_a_check_of_its_picture_and_every_claim_one_o
 def test_each_card_keeps_its_picture_while_twenty_students_chat_and_vote(name, browser, tmp_path):
     with lesson_room(tmp_path) as room, noisy_class(room.phones) as students, windows(browser) as window:
         give_lesson(name, room, window(room.cluster.address, PROJECTOR), students)
+
+
+def test_chat_by_clock_shows_an_overtaken_message_after_a_page_of_others_with_the_wrong_time(browser):
+    with taught_cluster() as (cluster, _address), Client(cluster.broker) as client, windows(browser) as window:
+        client.login("ana")
+        client.create_channel("geral")
+        client.publish("ana", "geral", "on time")
+        assert "error" not in cluster.run("/skew s1,s2,s3 -1h")
+        indexes = [client.publish("ana", "geral", "an hour early")["index"] for _number in range(PAGE_MESSAGES + 1)]
+        prof = window(cluster.address, PROJECTOR)
+        page = prof.page
+        page.click("[data-tab=chat]")
+        prof.enter("bia")
+        expect(page.locator(".chat-said")).to_have_count(PAGE_MESSAGES)
+        written = {"text": "an hour early", "code": "", "index": indexes[-1], "user": "ana"}
+        for card in ({"card": 3, "is_answered": True, "outcomes": [written]}, {"card": 4}):
+            page.evaluate("(card) => coreto.app.link.post('present', card)", {"lesson": "first-chat", **card})
+        is_before_an_earlier_one(page)
+        expect(page.locator(".chat-said .chat-text").last).to_have_text("on time")
 
 
 def test_page_has_the_path_of_the_terminal_and_a_lesson_ends_while_its_last_request_is_unanswered(browser):

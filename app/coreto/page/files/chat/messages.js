@@ -110,11 +110,22 @@ function anchorIn(list) {
   return first && { element: first, distance: first.offsetTop - top };
 }
 
+/**
+ * Whether a card sorts its message by the clock, and only older messages can show that it is out of order. In a busy
+ * class, all that precede it in the stretch may have been written while the clocks were back.
+ * @param {Talk} talk
+ */
+function lacksOvertaken(talk) {
+  const { messages } = talk.stretch;
+  const pinned = talk.options.byClock && messages.find(({ index }) => index === pinOf(talk)?.index);
+  return Boolean(pinned && !messages.some(({ index, time }) => index < pinned.index && time > pinned.time));
+}
+
 /** Read more near an edge, and mark the end as read. @param {Talk} talk @param {HTMLElement} list */
 function look(talk, list) {
   const { stretch } = talk;
   if (!list.clientHeight || document.hidden) return;
-  if (stretch.hasOlder && list.scrollTop < AHEAD_PIXELS) talk.loadMore("older");
+  if (stretch.hasOlder && (list.scrollTop < AHEAD_PIXELS || lacksOvertaken(talk))) talk.loadMore("older");
   else if (pinOf(talk)?.isLast) return;
   else if (stretch.hasNewer && list.scrollHeight - list.scrollTop - list.clientHeight < AHEAD_PIXELS) talk.loadMore("newer");
   if (stretch.follows && !pinOf(talk)?.isLast) talk.seeEnd();
