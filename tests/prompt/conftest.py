@@ -322,15 +322,12 @@ class FakeChat:
             for rank, name in enumerate(self.alive, 1)
         ]
 
-    def look(self):
+    def look(self, is_doubtful=lambda _look: True):
         if self.failure is not None:
             raise self.failure
-        return Look(
-            {**self._told(), "quorum": self.quorum, "no_quorum": self.no_quorum},
-            [{"name": name} for name in self.alive],
-            0.003,
-            self.hearing,
-        )
+        status = {**self._told(), "quorum": self.quorum, "no_quorum": self.no_quorum}
+        look = Look(status, [{"name": name} for name in self.alive], 0.003)
+        return Look(status, look.servers, look.offset, self.hearing) if is_doubtful(look) else look
 
     def names(self):
         return self.people, list(self.rooms)

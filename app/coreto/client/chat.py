@@ -196,8 +196,11 @@ class NetworkChat(Client):
         server, reads = set_clock_of(self._context, self._listed(), wanted, moment, self._key())
         return server.name, reads
 
-    def look(self) -> Look:
-        """Return the state of the cluster; raise `ClientError` if no server answers."""
+    def look(self, is_doubtful: Callable[[Look], bool] = lambda _look: True) -> Look:
+        """Return the state of the cluster; raise `ClientError` if no server answers.
+
+        Each voter is asked too, for `Look.hearing`, if `is_doubtful` is true of what one server has said.
+        """
         answer = best_status(self._look_client)
         status, offset = answer.data, answer.ahead(SHOWN) if answer.round_trip <= OFFSET_TRIP_MAX else None
         entrance = self._look_client.replied_at
@@ -210,9 +213,10 @@ class NetworkChat(Client):
         except ClientError:
             listed = None
         self._had_reference = listed is not None
-        return Look(
-            status, listed, offset, self._hearing(status.get("voters"), listed), entrance, self._inbox.has_proxy
-        )
+        look = Look(status, listed, offset, entrance=entrance, has_proxy=self._inbox.has_proxy)
+        if not is_doubtful(look):
+            return look
+        return msgspec.structs.replace(look, hearing=self._hearing(status.get("voters"), listed))
 
     def _has_broker(self) -> bool:
         """Whether the broker answers now. A client takes a moment to notice that it is back."""

@@ -24,7 +24,7 @@ from coreto.prompt.chat.own_messages import OwnMessages
 from coreto.prompt.chat.read_position_sync import Sharing
 from coreto.prompt.chat.unread_counts import Places
 from coreto.prompt.cluster.notices import Notices
-from coreto.prompt.cluster.state import ClusterView, cut_off_in, unreachable_view, view_of
+from coreto.prompt.cluster.state import ClusterView, cut_off_in, may_have_cut_off, unreachable_view, view_of
 from coreto.prompt.errors import ChatError, NobodyError
 from coreto.prompt.interfaces import Chat, HistoryRow, Known, Memory, Remembered
 from coreto.prompt.names.dialogue import NameDialogue
@@ -318,7 +318,7 @@ class ChatSession:
         """
         try:
             with self._looking:  # a plain terminal checks from two threads
-                look = self.chat.look()
+                look = self.chat.look(lambda first: may_have_cut_off(first, self._faults()))
         except GivenUpError:
             return  # the user is leaving
         except ClientError as error:

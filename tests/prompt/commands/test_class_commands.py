@@ -85,7 +85,7 @@ def test_everybody_is_notified_when_the_class_closes_or_opens(session, chat, mon
     session.refresh()
     for moderation, said in ((closed, "closed the class"), ({**closed, "closed": False}, "everybody can write")):
         told = msgspec.structs.replace(look, status={**look.status, "moderation": moderation})
-        monkeypatch.setattr(chat, "look", lambda told=told: told)
+        monkeypatch.setattr(chat, "look", lambda _is_doubtful, told=told: told)
         session.refresh()
         (notice,) = session.notices.take_news()
         assert said in notice
@@ -97,6 +97,6 @@ def test_teacher_gets_no_notice_when_they_close_the_class_themselves(teacher, ch
     teacher.refresh()
     execute(teacher, "/class close")
     told = msgspec.structs.replace(look, status={**look.status, "moderation": {"closed": True}})
-    monkeypatch.setattr(chat, "look", lambda: told)
+    monkeypatch.setattr(chat, "look", lambda _is_doubtful: told)
     teacher.refresh()
     assert teacher.notices.take_news() == []

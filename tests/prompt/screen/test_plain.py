@@ -81,10 +81,10 @@ def test_up_command_restarts_a_closed_cluster_with_the_same_data(chat, control, 
 def test_two_threads_never_check_the_cluster_at_the_same_time(session, chat, monkeypatch):
     looks, look = [], chat.look
 
-    def counted():
+    def counted(is_doubtful):
         looks.append(1)
         assert len(looks) == 1
-        found = look()
+        found = look(is_doubtful)
         looks.pop()
         return found
 

@@ -8,11 +8,13 @@ import pytest
 from coreto.client.cluster_state import Look
 from coreto.client.errors import UnreachableError
 from coreto.faults.active import FaultsInForce, RoleState
+from coreto.faults.links import Partition
+from coreto.faults.roles import SlowDisk
 from coreto.journal.events import AddressChanged, DiskRoom
 from coreto.output.control_characters import width
 from coreto.output.render import render
 from coreto.prompt.cluster.notices import Notices
-from coreto.prompt.cluster.state import ClusterView, view_of
+from coreto.prompt.cluster.state import ClusterView, may_have_cut_off, view_of
 from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.screen.status_line import status_line
 
@@ -96,7 +98,21 @@ def test_status_line_names_the_dead_server_during_a_partition(session, chat, con
     assert status_line(session, 60).endswith(f"no quorum: {words} · 2/3 alive (s3 killed)")
 
 
-def test_server_is_shown_as_cut_off_after_two_failed_checks(session, chat):
+def test_each_voter_is_asked_unless_all_run_on_this_computer_without_a_fault():
+    here = [{"name": name, "address": "tcp://127.0.0.1:5601"} for name in VOTERS]
+    look = Look({"voters": VOTERS, "quorum": True}, here, 0.0)
+    calm = FaultsInForce(tuple(map(RoleState, VOTERS)), ())
+    assert not may_have_cut_off(look, calm)
+    elsewhere = [*here[1:], {"name": "s1", "address": "tcp://192.0.2.7:5601"}]
+    for change in ({"servers": elsewhere}, {"servers": here[1:]}, {"servers": None}, {"status": {"voters": VOTERS}}):
+        assert may_have_cut_off(msgspec.structs.replace(look, **change), calm), change
+    for s1 in ((), (RoleState("s1", "paused"),), (RoleState("s1", faults=(SlowDisk("s1", 3.0),)),)):
+        assert may_have_cut_off(look, FaultsInForce((*s1, *calm.roles[1:]), ())), s1
+    assert may_have_cut_off(look, None)
+
+
+def test_server_is_shown_as_cut_off_after_two_failed_checks(session, chat, control):
+    control.telling = msgspec.structs.replace(control.telling, links=(Partition("s3", "s1"),))
     chat.hearing = {"s1": False, "s2": True, "s3": True}
     session.refresh()
     assert "3/3 alive" in status_line(session)

@@ -12,10 +12,12 @@ from typing import Literal
 import msgspec
 
 from coreto.client.cluster_state import Look
+from coreto.client.reference_list import read_list
 from coreto.client.refusals import conflict_of
 from coreto.faults.active import FaultsInForce, State
 from coreto.journal.events import Event, StreamTrouble
 from coreto.launcher.notices import notice
+from coreto.net.security import is_open
 from coreto.texts import N_, _
 
 Standing = Literal["alive", "killed", "down", "paused", "cut_off"]
@@ -135,6 +137,15 @@ def _stops_writes(event: Event) -> bool:
 
 def _is_closed(moderation: object) -> bool:
     return isinstance(moderation, Mapping) and moderation.get("closed") is True
+
+
+def may_have_cut_off(look: Look, faults: FaultsInForce | None) -> bool:
+    """Whether it is worth asking each voter whom it hears. It is not if all run on this computer, without any fault."""
+    if faults is None or faults.links or look.servers is None or look.status.get("quorum") is not True:
+        return True
+    local = {server.name for server in read_list(look.servers) if not is_open(server.address)}
+    untouched = {role.name for role in faults.roles if role.state == "running" and not role.faults}
+    return not (local & untouched).issuperset(_voter_names(look.status.get("voters")))
 
 
 def cut_off_in(look: Look) -> set[str]:
