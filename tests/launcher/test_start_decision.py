@@ -147,6 +147,11 @@ def test_up_decides_as_its_table_says(contents, plain, taking_over):
         assert expected in decision.reason if isinstance(expected, str) else decision == expected
 
 
+@pytest.mark.parametrize("lab", LABS)
+def test_file_that_may_be_intact_gets_no_advice_to_replace_it(lab):
+    assert decide_up(folder("damaged newer missing", lab=lab), UpFlags(3)) == Refuse("It is newer.")
+
+
 def test_stream_may_be_chosen_only_before_the_servers_have_run():
     flags = UpFlags(3, wants_stream=True)
     assert decide_up(folder("usable usable usable", log=False), flags) == Resume()
