@@ -32,8 +32,8 @@ LOG_SCHEMA = (
 )
 TAIL_ROWS = 64
 """Rows at the end of the log that every start verifies."""
-SCRUB_BYTES = 1 << 20
-"""Maximum bytes that one call of `scrub` reads after its first row."""
+SCRUB_BYTES = 256 * 1024
+"""Maximum bytes that one call of `scrub` reads after its first row. An idle server pays for this every second."""
 
 _COLUMNS = (
     "first, CAST(count AS INTEGER), CAST(counter AS INTEGER), CAST(replica AS BLOB), CAST(body AS BLOB), "
