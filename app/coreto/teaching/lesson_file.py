@@ -37,6 +37,7 @@ from __future__ import annotations
 
 import re
 import textwrap
+import unicodedata
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from itertools import takewhile
@@ -85,11 +86,21 @@ _NUMBERED = re.compile(r"\d{1,3}[.)]\s+(.*)")
 _BULLET = re.compile(r"[-*+•\u2010-\u2015]\s+(.*)")
 _QUESTIONS_HEADING = re.compile(r"\b(?:question|pergunta|quest[õoãa]|exerc)", re.IGNORECASE)
 _TERMS_HEADING = re.compile(r"(?:terms|termos)\b", re.IGNORECASE)
-_SUMMARY_HEADING = re.compile(r"(?:what you (?:have )?learn|summary|o que voc[eê] aprendeu|resumo)", re.IGNORECASE)
-_CHALLENGE_HEADING = re.compile(r"(?:challenge|desafio)\b", re.IGNORECASE)
-_CODE_HEADING = re.compile(r"(?:the code|o c[oó]digo)\b", re.IGNORECASE)
-_WHY = re.compile(r"\*\*(?:why|por qu[eê])(?:\s+(?:not|n[ãa]o)\s+([a-z]))?\s*[?:.]?\*\*[?:.]?\s*(.*)", re.IGNORECASE)
-_FUNCTION_LINK = re.compile(r"(.*?)\s*\[`(\w+)`\]\([./]*app/coreto/([\w/.-]+)\)")
+_HEADING_PREFIX = r"[*_]*(?:\d[^:]*:\s*|\d+[.)]\s*)?"
+"""Bold, a number, or the minutes of a plan, in front of the name of a section."""
+_SUMMARY_HEADING = re.compile(
+    rf"{_HEADING_PREFIX}(?:what (?:you|we) (?:have )?learn|summary|o que (?:voc[eê]s? )?aprende|resumo)\w*",
+    re.IGNORECASE,
+)
+_CHALLENGE_HEADING = re.compile(rf"{_HEADING_PREFIX}(?:challenge|desafio)(?![^\W_])", re.IGNORECASE)
+_CODE_HEADING = re.compile(rf"{_HEADING_PREFIX}(?:the |o )?(?:code|c[oó]digo)[\W_]*$", re.IGNORECASE)
+_WHY = re.compile(
+    r"(?:\*\*|__)\s*(?:why|por ?qu[eê])(?:\s+(?:not|n[ãa]o)\s+(?:a\s+(?=[a-z]\b))?"
+    r"([a-z](?:(?:, ?| (?:n?or|ou|nem) )[a-z])*))?[\s?:.]*(?:\*\*|__)[?:.]?\s*(.*)",
+    re.IGNORECASE,
+)
+"""The label of a reason: its letters, if any, and its text."""
+_FUNCTION_LINK = re.compile(r"(.*?)\s*\[`?(\w+)(?:\(\))?`?\]\([./]*app/coreto/([\w/.-]+)\)\.?")
 _CODE_LINK = re.compile(r"\s*\[[^]]+\]\([./]*app/coreto/([\w/.-]+)\)$")
 _FACT = re.compile(r"(?:([A-Za-z])\s*[:)]\s*)?(\S+)\s*(.*)")
 _NAMES = r"[^\s,]+(?:\s*,\s*[^\s,]+)*"
@@ -225,16 +236,17 @@ def read_plan(name: str, text: str, check: Check = lambda _kind, _line: "") -> P
     """Raise `UnreadableError`, with the line, at the first mistake."""
     text = textwrap.dedent(as_typed(text))
     version = _format_of(text)
+    text = unicodedata.normalize("NFC", text) if version > 2 else text
     lines, unclosed = _without_comments(text)
     blocks = list(_blocks(lines, version))
     sections = _sections(blocks, version)
     cards = [section for section in sections if section[0].kind == "###"]
     goal = [block for block in sections[0] if block.kind == "text" and not _LINKS.fullmatch(block.text)][:1]
-    terms = {block: term for section in sections for block in section if (term := _term(block, section[0]))}
+    terms = {block: term for section in sections for block in section if (term := _term(block, section[0], version))}
     sheet = {block: pair for section in sections for block in section if (pair := _question(block, section[0]))}
     further = [name for block in blocks if block.kind in ("text", "bullet") for name in _FURTHER.findall(block.text)]
-    summary = [block for block in _under(_SUMMARY_HEADING, sections, version) if block.kind in ("bullet", "numbered")]
-    code = {block: term for block in _under(_CODE_HEADING, sections, version) if (term := _function(block))}
+    summary = _summary(_under(_SUMMARY_HEADING, sections, version))
+    code = _functions(_under(_CODE_HEADING, sections, version))
     challenge = _challenge_as_card(_under(_CHALLENGE_HEADING, sections, version))
     on_cards = [block for section in (*cards, challenge) for block in _parts_of_card(section, version)]
     around_cards = [blocks[0], *goal, *terms, *sheet, *summary, *code]
@@ -288,9 +300,30 @@ def _under(heading: re.Pattern[str], sections: list[list[_Block]], version: int)
     return found[0][1:] if found and version > 2 else []
 
 
-def _function(block: _Block) -> Term | None:
-    found = _FUNCTION_LINK.fullmatch(block.text) if block.kind == "text" else None
-    return Term(found[2], found[1], found[3]) if found else None
+def _summary(blocks: list[_Block]) -> list[_Block]:
+    """Return the items of the list; without a list, the paragraphs."""
+    items = [block for block in blocks if block.kind in ("bullet", "numbered")]
+    return items or [block for block in blocks if block.kind == "text"]
+
+
+def _functions(blocks: list[_Block]) -> dict[_Block, Term]:
+    links = {block: _FUNCTION_LINK.fullmatch(block.text) for block in blocks if block.kind == "text"}
+    return {block: Term(link[2], link[1], link[3]) for block, link in links.items() if link}
+
+
+def _check_ending(section: list[_Block], version: int) -> None:
+    """Refuse a section that ends a lesson, if it would be read as something else."""
+    heading = section[0]
+    names = (_SUMMARY_HEADING, _CHALLENGE_HEADING, _CODE_HEADING)
+    found = next(filter(None, (name.match(heading.text) for name in names)), None)
+    if found is None:
+        return
+    is_only_the_name = not heading.text[found.end() :].strip(" *_:.")
+    if version > 2 and heading.kind != "##" and is_only_the_name:
+        raise UnreadableError(_("this section needs a heading with `## `"), heading.line)
+    if version < 3 and heading.kind == "##" and found.re is _CHALLENGE_HEADING and any(map(_is_result, section)):
+        reason = _("a challenge needs the first line {line}", line="`<!-- lesson format 3 -->`")
+        raise UnreadableError(reason, heading.line)
 
 
 def _challenge_as_card(blocks: list[_Block]) -> list[_Block]:
@@ -318,6 +351,8 @@ def _sections(blocks: list[_Block], version: int) -> list[list[_Block]]:
         if block.kind in ("#", "##", "###"):
             sections.append([])
         sections[-1].append(block)
+    for section in sections[1:]:
+        _check_ending(section, version)
     cards = [section for section in sections if section[0].kind == "###"]
     challenge = _under(_CHALLENGE_HEADING, sections, version)
     for block in (block for section in sections if section[0].kind != "###" for block in section):
@@ -345,9 +380,10 @@ def _question(block: _Block, heading: _Block) -> tuple[str, str] | None:
     return (question + mark, answer.strip()) if mark else (block.text, "")
 
 
-def _term(block: _Block, heading: _Block) -> Term | None:
+def _term(block: _Block, heading: _Block, version: int) -> Term | None:
     bold = _BOLD.fullmatch(block.text)
-    if not (bold and block.kind == "bullet" and _TERMS_HEADING.match(heading.text)):
+    name = re.sub(f"^{_HEADING_PREFIX}", "", heading.text) if version > 2 else heading.text
+    if not (bold and block.kind == "bullet" and _TERMS_HEADING.match(name)):
         return None
     link = _CODE_LINK.search(bold[2])
     return Term(bold[1].rstrip(":."), _CODE_LINK.sub("", bold[2]), link[1] if link else "")
@@ -498,10 +534,12 @@ def _explanation(section: list[_Block]) -> list[_Block]:
     return [block for block in before_result if block.kind in ("text", "bullet") and not _WHY.match(block.text)]
 
 
-def _whys(section: list[_Block]) -> dict[_Block, tuple[str, str]]:
-    """Return the letter and the text of each `**Why not A?**`; a `**Why?**` has no letter."""
+def _whys(section: list[_Block]) -> dict[_Block, tuple[list[str], str]]:
+    """Return the letters and the text of each `**Why not A or C?**`; a `**Why?**` has one empty letter."""
     found = {block: _WHY.fullmatch(block.text) for block in section if block.kind == "text"}
-    return {block: ((why[1] or "").upper(), why[2]) for block, why in found.items() if why}
+    return {
+        block: (re.findall(r"\b\w\b", (why[1] or "").upper()) or [""], why[2]) for block, why in found.items() if why
+    }
 
 
 def _steps(section: list[_Block]) -> list[_Block]:
@@ -511,7 +549,8 @@ def _steps(section: list[_Block]) -> list[_Block]:
 def _explained(card: Card, section: list[_Block]) -> Card:
     """Return the card with the texts for somebody who learns alone."""
     letters, whys = LETTERS[: len(card.choices)], dict[str, str]()
-    for block, (letter, text) in _whys(section).items():
+    reasons = [(block, letter, text) for block, (named, text) in _whys(section).items() for letter in named]
+    for block, letter, text in reasons:
         if letter not in letters:
             raise UnreadableError(_("the card has no choice {letter}", letter=letter), block.line)
         if letter and letters.index(letter) == card.answer:
@@ -606,7 +645,7 @@ def _with_any_name(text: str) -> str:
 def _fact(number: int, line: str, version: int) -> Fact:
     found = _FACT.fullmatch(line)
     assert found is not None  # the line is not empty
-    letter, kind, value = found[1], found[2].lower(), found[3]
+    letter, kind, value = found[1], found[2].lower(), re.sub(r"^[\u2010-\u2015\u2212]", "-", found[3])
     is_known = kind in _FACT_VALUES and (version > 2 or kind not in _FACTS_OF_FORMAT_3)
     if not is_known or not re.fullmatch(_FACT_VALUES[kind], _with_any_name(value)):
         reason = _(

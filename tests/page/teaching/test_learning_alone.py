@@ -50,11 +50,83 @@ def test_file_that_was_written_for_a_newer_format_names_the_line_that_it_lacks(f
         ("**Why not A?** Because.", "A is the right answer"),
         ("**Why not D?** Because.", "no choice D"),
         ("## Challenge\n\nDo it.\n\n**Log.** Done.", "needs a block `check`"),
+        ("### Challenge\n\nDo it.\n\n**Log.** Done.", "needs a heading with `## `"),
+        ("# What you learned\n\n- Much.", "needs a heading with `## `"),
     ],
 )
 def test_mistake_in_the_texts_for_somebody_alone_is_named(after, reason):
     with pytest.raises(UnreadableError, match=reason):
         read_plan("a.md", "<!-- lesson format 3 -->\n" + CARD.format("", after))
+
+
+ENDING = """<!-- lesson format 3 -->
+# Título
+
+### Qual?
+
+- A: Esta
+- B: Essa
+- C: Aquela
+
+**Resposta A · Log.** Esta.
+
+**Por quê?** Porque sim.
+
+**Por que não B?** É outra.
+
+**Por que não C?** É outra.
+
+## O que você aprendeu
+
+- Muito.
+
+## Desafio
+
+Atrase os relógios.
+
+```check
+ahead -5s
+```
+
+**Relógios.** Pronto.
+
+## O código
+
+Conta. [`has_quorum`](../../../app/coreto/core/consensus/tenure.py)
+
+## Termos
+
+- **quórum:** a maioria.
+"""
+
+
+@pytest.mark.parametrize(
+    ("written", "typed"),
+    [
+        ("ê", "e\u0302"),
+        ("Por quê?", "Porquê ?"),
+        ("não B?**", "não a B? **"),
+        ("B?** É outra.\n\n**Por que não C", "B nem C"),
+        ("\n## ", "\n## 3. "),
+        ("## Desafio", "## 40 a 50 minutos: desafio"),
+        ("## O código", "## **Código**"),
+        ("você aprendeu\n\n- ", "aprendemos\n\n"),
+        ("-5s", "\u22125s"),
+        ("[`has_quorum`]", "[has_quorum()]"),
+        (".py)", ".py)."),
+    ],
+)
+def test_texts_for_somebody_alone_are_read_as_people_type_them(written, typed):
+    assert written in ENDING
+    lesson = read_plan("a.md", ENDING.replace(written, typed)).lesson
+    assert (lesson.cards[0].why, lesson.cards[0].reasons) == ("Porque sim.", ("", "É outra.", "É outra."))
+    assert (lesson.summary, lesson.challenge.facts[0].value) == (("Muito.",), "-5s")
+    assert (lesson.code.name, lesson.terms[0].name) == ("has_quorum", "quórum")
+
+
+def test_challenge_in_a_file_without_its_format_names_the_line_that_it_lacks():
+    with pytest.raises(UnreadableError, match="a challenge needs the first line `<!-- lesson format 3 -->`"):
+        read_plan("a.md", ENDING.partition("\n")[2])
 
 
 @pytest.mark.parametrize("before", [None, b"", b"{", b'{"format":1,"card":-1}'])
