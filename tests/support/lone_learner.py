@@ -16,10 +16,10 @@ TABS_MAX = 150
 OF_A_CLASS = re.compile(r"\bclass\b|\bvoted\b|\bprotect|\bstudent|\bteacher|\bphones?\b|\bprof\b", re.IGNORECASE)
 WRONG_SOLUTIONS = {
     "first-chat": (["all have this"], "Too many voters have the message."),
-    "failover": (["/kill coordinator", "one down"], "Coordinators killed so far: 1."),
+    "failover": (["/kill coordinator", "first try"], "Coordinators killed so far: 1."),
     "clocks": (["/skew s1,s2,s3 -8s"], "You must not touch s"),
     "partition": (["/kill s1", "/kill s2", "hello?"], "You killed or paused s1 and s2."),
-    "two-coordinators": (["/kill coordinator", "who is it?"], "believes that it coordinates"),
+    "two-coordinators": (["/kill coordinator", "first try"], "believes that it coordinates"),
     "bully": (["/kill s1", "/kill s2", "/kill s3"], "You must not touch s"),
     "vector-clocks": (["event ana", "event ana", "event bia", "event bia"], "No event has the vector (2,2,2)."),
     "own-client": (["still heard"], "is still running."),

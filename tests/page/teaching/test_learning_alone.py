@@ -18,7 +18,9 @@ def test_our_lesson_explains_every_wrong_choice_and_ends_with_summary_challenge_
         assert [place for place, reason in enumerate(card.reasons) if not reason] == [card.answer]
     assert lesson.summary
     assert lesson.challenge.facts
-    assert function_in(source_of(lesson.code.code).decode(), lesson.code.name).count("\n") > 2
+    lines = function_in(source_of(lesson.code.code).decode(), lesson.code.name).splitlines()
+    assert 2 < len(lines) <= 17, "the code fits a screen of 1280 x 720"
+    assert max(map(len, lines)) <= 105, "the code fits a screen of 1280 x 720"
 
 
 def test_english_cards_write_other_messages_than_portuguese_ones():

@@ -368,12 +368,12 @@ TOLERANCES = (SYNCHRONISED_TOLERANCE, HAND_SET_TOLERANCE)
 
 
 def fault_tolerant_average(offsets: Sequence[float]) -> tuple[float, frozenset[int]] | None:
-    """Return the average offset (in seconds) of the clocks that agree, and the indexes of these clocks. Return None if
-    no majority agrees.
+    """Return the average offset (in seconds) of the clocks that agree, and the indexes of these
+    clocks. Return None if no majority agrees.
 
-    Clocks agree if no two of them differ by more than a tolerance (Gusella & Zatti 1989, §3). Unlike in the paper, they
-    must also be a majority. A narrow tolerance is tried first, for synchronised clocks; then a wide one, for clocks
-    that were set by hand.
+    Clocks agree if no two of them differ by more than a tolerance (Gusella & Zatti 1989, §3). Unlike
+    in the paper, they must also be a majority. A narrow tolerance is tried first, for synchronised
+    clocks; then a wide one, for clocks that were set by hand.
     """
     for tolerance in TOLERANCES:
         group = largest_group(offsets, tolerance)

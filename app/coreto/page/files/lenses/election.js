@@ -115,8 +115,9 @@ function Exchange({ ends, middle, told, look = "" }) {
   const { says, to } = exchangeOf(page.state, middle, other, told?.event);
   const [source, target] = to === "middle" ? [other, middle] : [middle, other];
   const direction = !to ? "" : source === ends[0] ? "forward" : "backward";
+  const link = says === "cut" ? `${ends[0].name} ↔ ${ends[1].name}` : `${source.name} → ${target.name}`;
   return html`<li class="exchange ${says ? direction : "idle"} ${ARROW_LOOKS[says] ?? "act"} ${look}" data-with=${other.name}>
-    ${says && html`<p><span class=${look ? "" : "unseen"}>${source.name} → ${target.name}: </span><b>${electionTexts().arrows[says]}</b></p>`}</li>`;
+    ${says && html`<p><span class=${look ? "" : "unseen"}>${link}: </span><b>${electionTexts().arrows[says]}</b></p>`}</li>`;
 }
 
 /** The servers keep their places. Up to three have arrows to the winner, or to the highest rank that runs. @param {{ story?: Story, told?: Told, full: number, hasArrows: boolean }} props */

@@ -12,6 +12,11 @@ import { majorityOf } from "./health.js";
 /** From the lowest rank to the highest. */
 export const RANKED = ["s1", "s2", "s3"];
 
+/** @param {string} source @param {Sent["kind"]} kind @param {string[]} targets @param {Reaches} reaches @returns {Sent} */
+function sent(source, kind, targets, reaches) {
+  return { source, kind, targets: targets.map((name) => ({ name, arrives: reaches(source, name) })) };
+}
+
 /**
  * Hold Bully's elections until each has a winner.
  * @param {string[]} names
@@ -22,21 +27,16 @@ export const RANKED = ["s1", "s2", "s3"];
 function elect(names, starters, reaches) {
   /** @type {Sent[][]} */
   const [asked, announced] = [[], []];
-  /** @param {string} source @param {Sent["kind"]} kind @param {string[]} targets @returns {Sent[]} */
-  const sent = (source, kind, targets) =>
-    targets.length
-      ? [{ source, kind, targets: targets.map((name) => ({ name, arrives: reaches(source, name) })) }]
-      : [];
   const running = new Set(starters);
   for (const name of running) {
     const place = names.indexOf(name);
-    const higher = names.slice(place + 1);
+    const [lower, higher] = [names.slice(0, place), names.slice(place + 1)];
     const answering = higher.filter((other) => reaches(name, other));
-    asked.push(...sent(name, "ELECTION", higher), ...answering.flatMap((other) => sent(other, "OK", [name])));
+    if (higher.length) asked.push(sent(name, "ELECTION", higher, reaches));
+    asked.push(...answering.map((other) => sent(other, "OK", [name], reaches)));
     answering.forEach((other) => running.add(other));
     if (answering.length) continue;
-    const lower = names.slice(0, place);
-    announced.push(sent(name, "COORDINATOR", lower)[0] ?? { source: name, kind: "COORDINATOR", targets: [] });
+    announced.push(sent(name, "COORDINATOR", lower, reaches));
   }
   return [...asked, ...announced];
 }

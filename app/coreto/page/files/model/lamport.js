@@ -75,7 +75,7 @@ export class Counter {
  * @param {string[]} lanes
  */
 export function giveVectors(events, lanes) {
-  /** The latest vector of each person, and the vector of each send. @type {Map<string | Counted, number[]>} */
+  /** Each person's latest vector, and that of each send. @type {Map<string | Counted, number[]>} */
   const known = new Map();
   for (const event of events) {
     const [own, came] = [known.get(event.who), event.sent && known.get(event.sent)];
