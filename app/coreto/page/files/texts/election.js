@@ -108,7 +108,7 @@ const pt = {
     runs: () => "“Vou concorrer”",
     yielded: ({ higher = [] }) => `“Você primeiro, ${higher[0]}”`,
     denied: () => "“Outros ainda o ouvem”",
-    unreached: () => "“Poucos respondem”",
+    unreached: () => "“Somos poucos”",
     candidate: ({ epoch }) => `“Prometam a época ${epoch}”`,
     promised: ({ candidate }) => `“Prometo, ${candidate}”`,
     promise_refused: ({ candidate }) => `“Não, ${candidate}”`,
