@@ -281,8 +281,9 @@ class Chat(PlaceKeeper, Protocol):
     def survey(self) -> Sequence[SurveyedServer]:
         """Return the status of every live server."""
 
-    def look(self) -> Look:
-        """Return a summary of the state of the cluster."""
+    def look(self, is_doubtful: Callable[[Look], bool] = ...) -> Look:
+        """Return a summary of the state of the cluster. Ask each voter too, if `is_doubtful` is true of the first
+        answer."""
 
     def names(self) -> tuple[Sequence[str], Sequence[str]]:
         """Return all users, and all channels."""
