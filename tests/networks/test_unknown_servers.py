@@ -41,6 +41,7 @@ def check_log(page, name, most):
     expect(page.locator(f"[data-server={name}] .lack")).to_have_text(re.compile(f"unknown {TIME}"))
     assert not page.locator(f"[data-server={name}] .entry").count()
     check_counts(page, "main h1, tfoot", most)
+    assert not re.search(r"on \d of 3", texts(page, "main h1")), "the count is only a lower limit"
 
 
 def check_election(page, name, most):

@@ -67,7 +67,8 @@ function sentenceOf({ entry, disks, voters, verdict }, picture) {
   const words = logTexts();
   const user = isMessage(entry) && !page.isScript ? entry.user : "";
   const name = isMarked(entry, picture) ? quoted(labelOf(entry).text) : words.entry(entry.index);
-  return words.verdicts[verdict]({ ...entry, name, user, disks: disks.length, voters, majority: majorityOf(voters) });
+  const count = { disks: disks.length, voters, isLeast: hasUnknownVoter(picture.state) };
+  return words.verdicts[verdict]({ ...entry, ...count, name, user, majority: majorityOf(voters) });
 }
 
 /** @param {{ role: Role, entry: Entry, picture: Picture }} props */

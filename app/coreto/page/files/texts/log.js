@@ -2,7 +2,7 @@
 
 import { listOf, section } from "./catalogue.js";
 
-/** @typedef {{ name: string, disks: number, voters: number, user: string, owner: string, epoch: number, majority: number }} Facts */
+/** @typedef {{ name: string, disks: number, voters: number, isLeast: boolean, user: string, owner: string, epoch: number, majority: number }} Facts */
 
 const NUMBERS = {
   en: ["no", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"],
@@ -10,22 +10,23 @@ const NUMBERS = {
 };
 /** @param {"en" | "pt"} lang @param {number} count */
 const spelled = (lang, count) => NUMBERS[lang][count] ?? String(count);
-/** "2 of 3 disks" @param {"en" | "pt"} lang @param {number} count @param {number} all */
-const share = (lang, count, all) => `${count} ${lang === "en" ? `of ${all} disk` : `de ${all} disco`}${all === 1 ? "" : "s"}`;
+const AT_LEAST = { en: "at least ", pt: "pelo menos " };
+/** "2 of 3 disks", or with `isLeast` "at least 2 of 3 disks". @param {"en" | "pt"} lang @param {number} count @param {number} all */
+const share = (lang, count, all, isLeast = false) => `${isLeast ? AT_LEAST[lang] : ""}${count} ${lang === "en" ? `of ${all} disk` : `de ${all} disco`}${all === 1 ? "" : "s"}`;
 
 const en = {
   simulating: "The simulation is starting …",
   empty: "No server has reported its log yet.",
   /** @type {Record<import("../model/log.js").Standing["verdict"], (facts: Facts) => string>} */
   verdicts: {
-    committed: ({ name, disks, voters, majority, user }) =>
-      `${name} is ${disks < majority ? "committed" : `on ${share("en", disks, voters)} and committed`}${user ? `, so ${user} has the\u00a0✓` : ""}.`,
-    few: ({ name, disks, voters, user }) => `${name} is on ${share("en", disks, voters)}, so ${user ? `${user} has no\u00a0✓ yet` : "it may still be lost"}.`,
-    unheard: ({ name, disks, voters, owner }) => `${name} is on ${share("en", disks, voters)}, but ${owner} does not know that yet.`,
-    old: ({ name, disks, voters }) => `${name} is on ${share("en", disks, voters)}, but waits for the noop of a newer epoch.`,
+    committed: ({ name, disks, voters, isLeast, majority, user }) =>
+      `${name} is ${disks < majority ? "committed" : `on ${share("en", disks, voters, isLeast)} and committed`}${user ? `, so ${user} has the\u00a0✓` : ""}.`,
+    few: ({ name, disks, voters, isLeast, user }) => `${name} is on ${share("en", disks, voters, isLeast)}, so ${user ? `${user} has no\u00a0✓ yet` : "it may still be lost"}.`,
+    unheard: ({ name, disks, voters, isLeast, owner }) => `${name} is on ${share("en", disks, voters, isLeast)}, but ${owner} does not know that yet.`,
+    old: ({ name, disks, voters, isLeast }) => `${name} is on ${share("en", disks, voters, isLeast)}, but waits for the noop of a newer epoch.`,
     stream: ({ name }) => `${name} waits until NATS has stored it.`,
-    replaced: ({ name, disks, voters }) =>
-      disks ? `${name} is on ${share("en", disks, voters)}, but lost: another entry is committed in its place.` : `${name} was never committed, and is rolled back: no disk has it.`,
+    replaced: ({ name, disks, voters, isLeast }) =>
+      disks ? `${name} is on ${share("en", disks, voters, isLeast)}, but lost: another entry is committed in its place.` : `${name} was never committed, and is rolled back: no ${isLeast ? "known " : ""}disk has it.`,
   },
   /** @type {Record<string, string>} */
   kinds: {
@@ -122,14 +123,14 @@ const pt = {
   simulating: "A simulação está começando …",
   empty: "Nenhum servidor informou o seu log ainda.",
   verdicts: {
-    committed: ({ name, disks, voters, majority, user }) =>
-      `${name} está confirmada${disks < majority ? "" : `, em ${share("pt", disks, voters)}`}${user ? `: ${user} tem o\u00a0✓` : ""}.`,
-    few: ({ name, disks, voters, user }) => `${name} está em ${share("pt", disks, voters)}: ${user ? `${user} ainda não tem o\u00a0✓` : "ainda pode se perder"}.`,
-    unheard: ({ name, disks, voters, owner }) => `${name} está em ${share("pt", disks, voters)}, mas ${owner} ainda não sabe disso.`,
-    old: ({ name, disks, voters }) => `${name} está em ${share("pt", disks, voters)}, mas espera o noop de uma época mais nova.`,
+    committed: ({ name, disks, voters, isLeast, majority, user }) =>
+      `${name} está confirmada${disks < majority ? "" : `, em ${share("pt", disks, voters, isLeast)}`}${user ? `: ${user} tem o\u00a0✓` : ""}.`,
+    few: ({ name, disks, voters, isLeast, user }) => `${name} está em ${share("pt", disks, voters, isLeast)}: ${user ? `${user} ainda não tem o\u00a0✓` : "ainda pode se perder"}.`,
+    unheard: ({ name, disks, voters, isLeast, owner }) => `${name} está em ${share("pt", disks, voters, isLeast)}, mas ${owner} ainda não sabe disso.`,
+    old: ({ name, disks, voters, isLeast }) => `${name} está em ${share("pt", disks, voters, isLeast)}, mas espera o noop de uma época mais nova.`,
     stream: ({ name }) => `${name} espera o NATS guardá-la.`,
-    replaced: ({ name, disks, voters }) =>
-      disks ? `${name} está em ${share("pt", disks, voters)}, mas se perdeu: outra foi confirmada no lugar dela.` : `${name} nunca foi confirmada, e foi desfeita: nenhum disco a tem.`,
+    replaced: ({ name, disks, voters, isLeast }) =>
+      disks ? `${name} está em ${share("pt", disks, voters, isLeast)}, mas se perdeu: outra foi confirmada no lugar dela.` : `${name} nunca foi confirmada, e foi desfeita: nenhum disco${isLeast ? " conhecido" : ""} a tem.`,
   },
   kinds: {
     noop: "abre a época",
