@@ -100,9 +100,20 @@ class Person:
         """Type."""
         self._keys.send_text(keys)
 
-    def sees(self, text: str) -> None:
-        """Wait until a text is on the screen, or was."""
-        wait_for(lambda: text in self.screen.text(), self.screen)
+    def sees(self, text: str) -> str:
+        """Wait until a text is on the screen, or was; return the screen at that moment.
+
+        A second look might miss a banner or the status line, which are erased and drawn again around each new line.
+        """
+        shown = ""
+
+        def has_text() -> bool:
+            nonlocal shown
+            shown = self.screen.text()
+            return text in shown
+
+        wait_for(has_text, self.screen)
+        return shown
 
     def has_typed(self, line: str) -> None:
         """Wait until the line being typed is this."""

@@ -64,7 +64,7 @@ def terminal(cluster, tmp_path):
 
 def answer(person, line, expected):
     person.types(f"{line}\r")
-    person.sees(expected)
+    return person.sees(expected)
 
 
 @pytest.fixture
@@ -81,8 +81,7 @@ def test_code_works_on_a_second_machine_and_leaves_no_trace_there(prof, terminal
     ana = terminal("ana", "10.0.0.1")
     ana.sees(QUESTION)
     answer(ana, "", "The name ana is protected. Note down its code")
-    ana.sees("Enter hides it")
-    code = code_in(ana.screen.text())
+    code = code_in(ana.sees("Enter hides it"))
     answer(ana, f"meu código é {code}", "so it was not sent")
     terminal("ana", "10.0.0.1").sees("Your name is protected")
 
@@ -111,8 +110,8 @@ def test_teacher_mutes_an_author_gives_a_code_and_frees_a_name(prof, terminal):
     answer(prof, "/class", "10.0.0.1 (wrote as bia)")
     answer(prof, "/class code bia", "Turn off the projector")
     assert not code_in(prof.screen.text())
-    answer(prof, "yes", "Enter hides it")
-    answer(bia, f"/login bia {code_in(prof.screen.text())}", "You are logged in as bia.")
+    code = code_in(answer(prof, "yes", "Enter hides it"))
+    answer(bia, f"/login bia {code}", "You are logged in as bia.")
     answer(prof, "/class free bia", "Anybody can take the name bia")
     bia.sees("The name 'bia' is no longer protected")
     assert not code_in(prof.screen.text() + bia.screen.text())
@@ -142,7 +141,7 @@ def asking(terminal, user, machine):
     person = terminal(user, machine)
     person.sees(f"Type the code of {user}")
     answer(person, "ask", "Show the teacher these digits")
-    return person, re.search(r"digits: (\d{4})", person.screen.text())[1]
+    return person, re.search(r"digits: (\d{4})", person.sees("digits: "))[1]
 
 
 def test_person_without_the_code_gets_name_and_messages_once_the_teacher_has_compared_digits(prof, terminal):
@@ -160,8 +159,7 @@ def test_person_without_the_code_gets_name_and_messages_once_the_teacher_has_com
 def test_sender_is_asked_before_writing_to_an_admitted_device_and_the_owner_takes_the_name_back(prof, terminal):
     ana = protected(terminal, "ana", "10.0.0.1")
     answer(prof, "/message ana nota 9", "prof → ana nota 9")
-    answer(ana, "/logout", "Note down your code")
-    code = code_in(ana.screen.text())
+    code = code_in(answer(ana, "/logout", "Note down your code"))
     classmate, _digits = asking(terminal, "ana", "10.0.0.2")
     answer(prof, "/class admit", "Admitted, without earlier private messages: ana.")
     classmate.sees("The teacher has admitted you")

@@ -330,7 +330,7 @@ def test_narrowing_the_terminal_leaves_only_one_status_line(person, monkeypatch)
     ana.has_typed("> some text")
     ana.narrows(50)
     ana.has_typed("> some text")
-    assert ana.screen.text().count("coordinator s3") == 1
+    assert ana.sees("coordinator s3").count("coordinator s3") == 1
 
 
 def test_status_line_shows_changes_in_the_cluster(person, chat, monkeypatch):
