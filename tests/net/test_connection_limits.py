@@ -1,13 +1,20 @@
 """A doorkeeper closes connections above the limits, without an effect on the others."""
 
 import socket
+import sys
 import threading
 
 import pytest
 import zmq
 
-from coreto.core.proxy.connection_limits import ConnectionLimits
-from coreto.net.connection_limiter import ConnectionLimiter, close_connection, has_open_address, usual_limits
+from coreto.core.proxy.connection_limits import UNFINISHED_EACH, ConnectionLimits
+from coreto.net.connection_limiter import (
+    MEASURE_SECONDS,
+    ConnectionLimiter,
+    close_connection,
+    has_open_address,
+    usual_limits,
+)
 from coreto.net.open_file_limit import files_max
 from coreto.net.sockets import bind, bound_socket, send
 from coreto.net.worker import Worker
@@ -143,6 +150,20 @@ def test_thousands_of_new_connections_do_not_block_other_sockets(context, addres
             client.send(b"does anybody carry?")
             assert other.poll(SECONDS * 1000)
             done.set()
+        keeper.close()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the received bytes")
+@pytest.mark.parametrize(("sent", "pause"), [(UNFINISHED_EACH, MEASURE_SECONDS), (UNFINISHED_EACH + 1, 0.01)])
+def test_flood_is_measured_again_at_once_and_only_for_a_while(context, monkeypatch, sent, pause):
+    monkeypatch.setattr("coreto.net.connection_limiter._bytes_received", lambda _descriptor: sent)
+    with bound_socket(context, zmq.ROUTER, (), "--bind") as router:
+        keeper = ConnectionLimiter(context, router, ConnectionLimits())
+        keeper.limits.add(1000, "a")
+        for now, expected in ((1.0, pause), (1.05, pause), (2.0, MEASURE_SECONDS)):
+            keeper.measure(now, is_empty=True)
+            assert not keeper.may_measure(now + expected / 2)
+            assert keeper.may_measure(now + expected + 0.001)
         keeper.close()
 
 

@@ -15,6 +15,8 @@ import msgspec
 CONNECT_SECONDS = 5.0
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"NULL".ljust(20, b"\0") + bytes(32)
 """The greeting of ZMTP 3.0 without security."""
+BYTES_PER_SECOND = 125_000_000
+"""A gigabit network. Without a limit, the memory that a flood takes would depend on who gets the processor."""
 PART_BYTES = 500
 """Short enough for every port."""
 MORE = b"\x03" + struct.pack(">Q", PART_BYTES) + bytes(PART_BYTES)
@@ -60,11 +62,11 @@ def ready(kind: bytes) -> bytes:
     return bytes([4, len(body)]) + body
 
 
-def endless(port: int, kind: bytes, seconds: float) -> int:
+def endless(port: int, kind: bytes, seconds: float, bytes_per_second: int = BYTES_PER_SECOND) -> int:
     """Send frames of an endless message until disconnected; return the MiB sent, -1 if it was never disconnected."""
-    sent, rest, until = 0, b"", time.monotonic() + seconds
+    sent, rest, began = 0, b"", time.monotonic()
     with contextlib.suppress(ConnectionError), greet(port, kind) as made:
-        while time.monotonic() < until:
+        while time.monotonic() < began + seconds:
             _readable, writable, _ = select.select([made], [made], [], CONNECT_SECONDS)
             if is_ended(made):
                 return sent // 1024**2
@@ -72,6 +74,7 @@ def endless(port: int, kind: bytes, seconds: float) -> int:
                 rest = rest or MORE * 100
                 written = made.send(rest)
                 sent, rest = sent + written, rest[written:]
+                time.sleep(max(0.0, began + sent / bytes_per_second - time.monotonic()))
         return -1
     return sent // 1024**2
 

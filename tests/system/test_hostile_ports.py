@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import msgpack
@@ -132,6 +133,17 @@ def test_cluster_survives_an_attack_on_a_port(victim, context, port, attack):
     offset, kind = PORTS[port]
     before, most, _after = measured(victim, lambda: ATTACKS[attack](victim.base_port + offset, kind, 0))
     assert most.memory - before.memory < GROWTH_MAX
+    assert_serves(victim, context)
+
+
+def test_slow_endless_message_is_cut_off_at_a_port_that_wakes_up_for_heartbeats(victim, context):
+    """A check that only ran with a heartbeat still unread could never be sure that the message is unfinished."""
+    port = victim.base_port + PORTS["server"][0]
+    with ExitStack() as stack:
+        for _ in range(20):
+            stack.enter_context(attacks.greet(port, b"DEALER"))
+        sent = attacks.endless(port, b"DEALER", DISCONNECTED_SECONDS, 3_000_000)
+    assert sent >= 0, "the message goes on and on"
     assert_serves(victim, context)
 
 

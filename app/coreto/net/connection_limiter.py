@@ -37,6 +37,8 @@ MEASURE_SECONDS = 0.1
 """Usual seconds between two measurements of the received bytes."""
 SLACK_SECONDS = 0.02
 """A measurement may be this much earlier or later, so that it needs no wake-up beside those for heartbeats."""
+FLOODED_SECONDS = 0.01
+"""Seconds between two measurements right after a flood was seen, because ZeroMQ stores all of it meanwhile."""
 MEASURE_COST = 0.0002
 """Minimum seconds between two measurements, for each open connection."""
 
@@ -67,7 +69,7 @@ class ConnectionLimiter:
         # Without a limit: a full queue would block the thread that serves all sockets of this process.
         self.monitor.rcvhwm = 0
         self.monitor.connect(address)
-        self._next_measure = 0.0
+        self._next_measure = self._slack = self._flooded_until = 0.0
         self.due = math.inf
         """The time at which `measure` must be called next, in monotonic seconds."""
         self._had_endless = False
@@ -91,7 +93,7 @@ class ConnectionLimiter:
 
     def may_measure(self, now: float) -> bool:
         """Whether a thread that is awake should call `measure` now."""
-        return now >= self.due - 2 * SLACK_SECONDS
+        return now >= self.due - 2 * self._slack
 
     def _plan(self) -> None:
         is_needed = self._had_endless or (len(self.limits) and sys.platform == "linux")
@@ -116,7 +118,10 @@ class ConnectionLimiter:
             close_connection(descriptor)
         self._had_endless = bool(endless)
         self.read = 0
-        self._next_measure = now + max(MEASURE_SECONDS, len(self.limits) * MEASURE_COST) + SLACK_SECONDS
+        if self.limits.is_flooded:
+            self._flooded_until = now + MEASURE_SECONDS
+        pause, self._slack = (FLOODED_SECONDS, 0.0) if now < self._flooded_until else (MEASURE_SECONDS, SLACK_SECONDS)
+        self._next_measure = now + max(pause, len(self.limits) * MEASURE_COST) + self._slack
         self._plan()
 
     def close(self) -> None:

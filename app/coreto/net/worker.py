@@ -276,8 +276,9 @@ class Worker:
                 if not self._hear(control):
                     break
             now = time.monotonic()
-            self._look_at_doors(ready, now)
+            self._look_at_doors(ready)
             self.turn(ready, now)
+            self._measure_doors(now)
             if self.faults.was_used:
                 for link in self._links:
                     link.release(now)
@@ -296,7 +297,7 @@ class Worker:
             self._stopping.wait(pause)
         return self._selector.wait(max(until - now - pause, 0.0))
 
-    def _look_at_doors(self, ready: set[Socket], now: float) -> None:
+    def _look_at_doors(self, ready: set[Socket]) -> None:
         self._broken.clear()
         for socket, door in self._doors.items():
             if door.monitor in ready:
@@ -305,6 +306,10 @@ class Worker:
                     self._broken.add(socket)
                 if door.is_short_of_files:
                     self.on_files_scarce()
+
+    def _measure_doors(self, now: float) -> None:
+        """Call this after the turn: while the message that woke us is unread, no other one counts as unfinished."""
+        for socket, door in self._doors.items():
             if door.may_measure(now):
                 door.measure(now, is_empty=not has_message(socket))
                 self._selector.sent(socket)

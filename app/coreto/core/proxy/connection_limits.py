@@ -57,6 +57,8 @@ class ConnectionLimits:
         self._unfinished = unfinished
         self.suspects: set[int] = set()
         """Connections that have sent many bytes without completing a message."""
+        self.is_flooded = False
+        """Whether the latest `measure` found a new suspect that has sent more than any message may hold."""
         self._connections: dict[int, Connection] = {}
         self._hosts: Counter[str] = Counter()
 
@@ -91,6 +93,7 @@ class ConnectionLimits:
         message from before the previous call is still unread.
         """
         unfinished = {}
+        self.is_flooded = False
         for descriptor, total in sent.items():
             connection = self._connections[descriptor]
             since = total - connection.sent_before
@@ -99,6 +102,7 @@ class ConnectionLimits:
             elif since > SUSPICIOUS_BYTES:
                 self.suspects.add(descriptor)
                 connection.sent_before = total
+                self.is_flooded |= since > self._unfinished
         # Unless all messages have been read, one of them may be from a suspect.
         return self._too_large(unfinished) if all_read else []
 
