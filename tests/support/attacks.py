@@ -15,8 +15,6 @@ import msgspec
 CONNECT_SECONDS = 5.0
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"NULL".ljust(20, b"\0") + bytes(32)
 """The greeting of ZMTP 3.0 without security."""
-BYTES_PER_SECOND = 125_000_000
-"""A gigabit network. Without a limit, the memory that a flood takes would depend on who gets the processor."""
 PART_BYTES = 500
 """Short enough for every port."""
 MORE = b"\x03" + struct.pack(">Q", PART_BYTES) + bytes(PART_BYTES)
@@ -62,7 +60,7 @@ def ready(kind: bytes) -> bytes:
     return bytes([4, len(body)]) + body
 
 
-def endless(port: int, kind: bytes, seconds: float, bytes_per_second: int = BYTES_PER_SECOND) -> int:
+def endless(port: int, kind: bytes, seconds: float, bytes_per_second: int | None = None) -> int:
     """Send frames of an endless message until disconnected; return the MiB sent, -1 if it was never disconnected."""
     sent, rest, began = 0, b"", time.monotonic()
     with contextlib.suppress(ConnectionError), greet(port, kind) as made:
@@ -74,6 +72,7 @@ def endless(port: int, kind: bytes, seconds: float, bytes_per_second: int = BYTE
                 rest = rest or MORE * 100
                 written = made.send(rest)
                 sent, rest = sent + written, rest[written:]
+            if bytes_per_second:
                 time.sleep(max(0.0, began + sent / bytes_per_second - time.monotonic()))
         return -1
     return sent // 1024**2
