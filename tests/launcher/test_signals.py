@@ -221,3 +221,15 @@ def test_signal_that_interrupts_no_read_stops_the_plain_prompt(opened, typed, re
         os.close(ours)
         os.close(its)
     assert ended.returncode == 0
+
+
+def test_signal_inside_the_wait_for_an_event_is_a_normal_stop(call, monkeypatch):
+    def interrupted_wait(_given):
+        lock = threading.Lock()
+        with lock:
+            lock.release()
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr("coreto.cli._run", interrupted_wait)
+    stopped = call("up")
+    assert (stopped.returncode, stopped.stderr) == (0, "")

@@ -31,11 +31,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         return _run(given)
     except KeyboardInterrupt:
-        return DONE if not given or given[0].startswith("-") or given[0] in ROLES else INTERRUPTED
+        return _interrupted(given)
     except BrokenPipeError:
         sys.stderr.close()
         return INTERRUPTED
     except Exception as error:
+        # A signal that interrupts `threading` between releasing a lock and taking it again makes it release twice.
+        if error.args == ("release unlocked lock",) and isinstance(error.__context__, KeyboardInterrupt):
+            return _interrupted(given)
         if isinstance(error, OSError) and error.errno == errno.ENOSPC:
             return _disk_full()
         if "--json" in given:
@@ -64,6 +67,11 @@ def _run(given: list[str]) -> int:
         from coreto.cli.printing import show_failure
 
         return show_failure(error, options)
+
+
+def _interrupted(given: Sequence[str]) -> int:
+    """A signal is the normal end of a role, but cuts any other command short."""
+    return DONE if not given or given[0].startswith("-") or given[0] in ROLES else INTERRUPTED
 
 
 def _replace_closed_streams() -> None:
