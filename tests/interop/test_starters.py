@@ -22,7 +22,7 @@ from tests.support.program import END_SECONDS, environment
 from tests.support.roles import Role, Village
 from tests.support.sockets import free_address
 from tests.support.subscriber import PROBE_CHANNEL, Subscriber
-from tests.support.waiting import STATE_SECONDS, wait_until
+from tests.support.waiting import wait_until
 from tests.tools.check.specimens import WORDS
 
 pytestmark = pytest.mark.long
@@ -30,8 +30,8 @@ pytestmark = pytest.mark.long
 FOLDER = Path(__file__).parents[2] / "docs/protocol/starters"
 NODE_MODULES = Path(__file__).parent / "node/node_modules"
 LINES_MAX = 150
-HEARD_SECONDS = 2 * STATE_SECONDS
-"""A client has to start, and may fetch a missed first message only after five seconds without a publication."""
+HEARD_SECONDS = 20.0
+"""A client may fetch a missed first message only after five seconds without a publication."""
 
 
 Commands = Callable[[str, str], list[str | Path]]
