@@ -5,13 +5,7 @@ from io import StringIO
 import pyte
 
 from coreto.cli.printing import CountingLine
-
-
-class Terminal(StringIO):
-    """A stream that is a terminal."""
-
-    def isatty(self):
-        return True
+from tests.cli.fake_terminal import Terminal
 
 
 def shown(terminal):

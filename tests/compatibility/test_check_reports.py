@@ -20,8 +20,8 @@ from coreto.tools.check.rules.rule import Verdict
 from coreto.tools.check.rules.system.catalogue import SYSTEM_RULES
 from coreto.tools.check.system.record import encode_record, read_record
 from coreto.tools.check.system.report import judge
+from tests.tools.check.broken_clients import BROKEN
 from tests.tools.check.recordings import judged
-from tests.tools.check.test_client_rules import BROKEN
 
 FILES = Path(__file__).parent / "files"
 RECORD = FILES / "system-4b4d2ac1.record"

@@ -6,32 +6,13 @@ before that, a journal with some faults, and a scenario. They are never made ane
 
 import json
 import lzma
-import shutil
-from pathlib import Path
 
 import pytest
 
-from tests.support.archives import AS_DATA
-from tests.support.program import run
+from tests.compatibility.released_files import FILES, GERAL, ran, unpacked
 
-FILES = Path(__file__).with_name("files")
-GERAL = [f"mensagem {number} ✓" for number in range(1, 14)]
 REDES = ["olá\nduas linhas", "com id"]
 USERS = ["João da Silva", "ana", "bia"]
-
-
-def unpacked(name, folder):
-    """Unpack one of the folders, and return its path."""
-    shutil.unpack_archive(FILES / f"{name}.tar.xz", folder / name, **AS_DATA)
-    return folder / name
-
-
-def ran(*arguments):
-    """Run a command that must succeed; return what it printed."""
-    finished = run(*arguments)
-    assert finished.returncode == 0, finished.stderr
-    assert "Traceback" not in finished.stderr
-    return finished.stdout
 
 
 def texts(client, **wanted):

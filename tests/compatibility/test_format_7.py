@@ -1,7 +1,7 @@
 """Today's program opens a data folder of format 7: channels with ids, and a stored segment of the index of words."""
 
 from coreto.client import Client
-from tests.compatibility.test_first_version import unpacked
+from tests.compatibility.released_files import unpacked
 
 
 def test_data_folder_of_format_7_keeps_members_topics_and_its_search_table(new_cluster, tmp_path):

@@ -10,7 +10,7 @@ import pytest
 
 from coreto.client import Client, RefusedError
 from coreto.prompt.names.saved_codes import SavedCodes
-from tests.compatibility.test_first_version import ran, unpacked
+from tests.compatibility.released_files import ran, unpacked
 
 CODE = "kfm7-pqa3-zzt9-wec4"
 

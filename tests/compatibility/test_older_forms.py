@@ -12,7 +12,7 @@ from coreto.client import Client
 from coreto.journal.file import read_journal
 from coreto.net.sockets import connected_socket
 from coreto.wire.publication import read_publication
-from tests.compatibility.test_first_version import ran
+from tests.compatibility.released_files import ran
 from tests.support.ports import free_base_port
 from tests.support.program import run, start
 from tests.support.waiting import wait_until

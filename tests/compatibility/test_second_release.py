@@ -12,7 +12,7 @@ import pytest
 from coreto.cli.parser import parse
 from coreto.client import Client, RefusedError
 from coreto.tools.check.programs.submission import read_submission
-from tests.compatibility.test_first_version import FILES, ran, unpacked
+from tests.compatibility.released_files import FILES, ran, unpacked
 
 
 @pytest.mark.parametrize("kind", ["data", "backup"])

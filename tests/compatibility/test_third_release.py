@@ -11,7 +11,7 @@ import pytest
 from coreto.client import Client, RefusedError
 from coreto.journal.file import read_journal
 from coreto.tools.check.editions import read_edition
-from tests.compatibility.test_first_version import FILES, ran, unpacked
+from tests.compatibility.released_files import FILES, ran, unpacked
 
 
 @pytest.mark.parametrize("name", ["data-4b4d2ac1", "backup-4b4d2ac1", "data-format-8"])

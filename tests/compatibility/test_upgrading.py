@@ -12,7 +12,7 @@ from coreto.launcher.offline.backup import read_manifest
 from coreto.launcher.offline.upgrade import upgrade
 from coreto.store.database import StoreError
 from coreto.store.server import FORMAT, ServerStore
-from tests.compatibility.test_first_version import unpacked
+from tests.compatibility.released_files import unpacked
 
 FOLDERS = {"data": 2, "data-048bf916": 6, "data-format-7-early": 7, "data-4b4d2ac1": 7}
 

@@ -98,3 +98,9 @@ def test_group_follows_from_the_fixtures_of_a_test(request, monkeypatch):
 
 def test_worker_that_replaces_a_crashed_one_gets_ports():
     assert len(share(EVERY_BASE, WORKERS_MAX + 1, WORKERS_MAX)) > 4 * SPAN
+
+
+def test_no_file_imports_a_test_file():
+    """That would run the file's set-up in every run that selects the importer. Move what both need beside them."""
+    imports = re.compile(rb"^\s*(from|import) tests[\w.]*(\.| import )test_", re.MULTILINE)
+    assert not [path.name for path in TESTS.rglob("*.py") if imports.search(path.read_bytes())]

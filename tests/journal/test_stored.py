@@ -2,25 +2,15 @@
 
 import gc
 import math
-from pathlib import Path
 
 import msgspec
 import pytest
 
 from coreto.cli import main
-from coreto.journal import file
 from coreto.journal.events import Received, Sent
 from coreto.journal.events_on_disk import StoredEvents, between, enough_for, in_time_order, state_events, time_span
 from coreto.journal.file import JournalError, open_journal, read_journal
-
-PICTURES = Path(__file__).parents[2] / "docs/pictures"
-JOURNAL = PICTURES / "plot-kill.jsonl"
-
-
-def as_if_large(monkeypatch):
-    monkeypatch.setattr(file, "IN_MEMORY_BYTES_MAX", 0)
-    monkeypatch.setattr(file, "IN_MEMORY_EVENTS_MAX", 0)
-    monkeypatch.setattr(file, "BLOCK_BYTES", 4000)
+from tests.journal.examples import JOURNAL, PICTURES, as_if_large
 
 
 def test_stored_events_answer_like_a_list(monkeypatch):

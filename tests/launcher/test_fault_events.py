@@ -8,7 +8,7 @@ from coreto.journal.event import Event
 from coreto.journal.events import FaultChanged
 from coreto.launcher.admin.injector import FaultInjector
 from coreto.launcher.admin.requests import RefusalError
-from tests.launcher.admin.test_injector import World
+from tests.launcher.admin.fake_roles import World
 
 CUT = Partition("s1", "s2")
 DELAY = Delay("s1", "s2", seconds=0.2, spread=0.05)

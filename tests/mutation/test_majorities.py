@@ -4,8 +4,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Noop
 from coreto.wire.peer import Append, Fetch, Mismatch
-from tests.core.consensus.test_candidacy import batch_of, holding
-from tests.core.consensus.test_tenure import ack, write
+from tests.core.consensus.replicating import ack, batch_of, holding, write
 from tests.support.machines import (
     Server,
     config_of,

@@ -5,7 +5,7 @@ import pytest
 from coreto.core.chat import moderation
 from coreto.texts import Catalogue
 from coreto.wire.log import ERASED
-from tests.core.chat.test_moderation import ANAS, OI, Class
+from tests.core.chat.classes import ANAS, OI, Class
 from tests.support.machines import request
 
 

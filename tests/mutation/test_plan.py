@@ -1,6 +1,6 @@
 """Cases of the compose file that really runs, which its other tests leave open."""
 
-from tests.tools.compose.test_plan import bind, planned, written
+from tests.tools.compose.planning import bind, planned, written
 
 
 def test_mount_is_pinned_also_after_a_read_only_mount_and_a_volume(tmp_path):

@@ -1,41 +1,17 @@
 """Protected names in a room: a terminal, a projector, and two phones in Chromium with addresses of their own."""
 
-import select
-import socket
-import socketserver
-import threading
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack
 from urllib.parse import urlsplit
 
 import pytest
 from playwright.sync_api import expect
 
+from tests.networks.http_proxy import proxy_on
 from tests.support.browser import serious_accessibility_problems
 from tests.support.classroom import PHONE, PROJECTOR, windows
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 GRADE = "minha nota foi 3"
-
-
-@contextmanager
-def proxy_on(machine, room):
-    """Yield an HTTP proxy whose connections to the teacher's page come from this machine."""
-
-    class Forwarder(socketserver.BaseRequestHandler):
-        def handle(self):
-            host = "127.0.0.1" if machine is room.first else room.first.address
-            with suppress(OSError), machine.hosts.inside(machine.name, socket.socket) as page:
-                page.connect((host, 5580))
-                other = {page: self.request, self.request: page}
-                while data := (ready := select.select(list(other), [], [])[0][0]).recv(65536):
-                    other[ready].sendall(data)
-
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Forwarder) as server:
-        threading.Thread(target=server.serve_forever).start()
-        try:
-            yield {"server": f"http://127.0.0.1:{server.server_address[1]}"}
-        finally:
-            server.shutdown()
 
 
 def test_nobody_passes_for_the_teacher_a_mute_hits_the_offender_and_the_class_returns(room, browser):

@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import expect
 
 from coreto.wire.name_codes import new_code
-from tests.networks.test_names import proxy_on
+from tests.networks.http_proxy import proxy_on
 from tests.support.browser import serious_accessibility_problems
 from tests.support.classroom import PHONE, PROJECTOR, windows
 

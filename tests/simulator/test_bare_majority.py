@@ -8,7 +8,7 @@ import pytest
 from coreto.simulator.cluster import Asked
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.wire.envelope import write_request
-from tests.simulator.test_churn import QUIET
+from tests.simulator.profiles import QUIET
 
 
 def run_until(cluster, holds, seconds=20.0):

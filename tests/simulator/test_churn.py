@@ -1,7 +1,5 @@
 """Changes of members and disk failures in random runs, and the checkers for them (replication.md §9, §13)."""
 
-import random
-
 import msgspec
 import pytest
 
@@ -10,17 +8,13 @@ from coreto.core.effects import Persist
 from coreto.simulator.checkers import Checkers, ViolationError
 from coreto.simulator.clients import PlainClient
 from coreto.simulator.disk import Disk
-from coreto.simulator.fault_profile import draw_profile
 from coreto.simulator.random_cluster import SeededCluster
 from coreto.simulator.run import run
 from coreto.simulator.virtual_time import World
 from coreto.wire.log import Config, make_batch
+from tests.simulator.profiles import QUIET
 from tests.support.machines import config_of, entry, epoch, replica
 
-QUIET = msgspec.structs.replace(
-    draw_profile(random.Random(0)), delay_high=0.001, loss=0.0, duplication=0.0, straggle=0.0, sync_high=0.002
-)
-"""No random faults."""
 SEEDS = (0, 2)
 """Seeds with changes of members: servers that are added, promoted and removed."""
 

@@ -30,14 +30,14 @@ from coreto.prompt.commands import BY_NAME
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.name_codes import hash_of, new_code
 from coreto.wire.services import READERS
-from tests.compatibility.test_first_version import ran
+from tests.compatibility.released_files import ran
 from tests.support.classroom import taught_cluster
 from tests.support.pages import headers_of
 from tests.support.raw import RawClient
 from tests.support.running import plan, running
 from tests.support.tools import needs
 from tests.support.waiting import wait_applied, wait_until
-from tests.system.test_views import JSON, TEXT, XPUB, Reader
+from tests.system.view_reader import JSON, TEXT, XPUB, Reader
 
 SECRET = "nota-secreta-7"
 AS_USER = {

@@ -21,7 +21,7 @@ from coreto.texts import activate
 from coreto.views.event_descriptions import SENTENCES as VARIANTS
 from coreto.views.event_descriptions import label_of, say
 from coreto.views.monitor import SENTENCES, describe_violation
-from tests.journal.test_events import EXAMPLES
+from tests.journal.examples import EXAMPLES
 
 BEGUN = [code for code, fault in BY_CODE.items() if fault.begun]
 ENDED = [code for code, fault in BY_CODE.items() if fault.ended]

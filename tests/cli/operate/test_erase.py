@@ -12,7 +12,7 @@ from coreto.client import Client
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.store.server import ServerStore
-from tests.compatibility.test_first_version import GERAL, unpacked
+from tests.compatibility.released_files import GERAL, unpacked
 from tests.support.cluster import Cluster
 from tests.support.program import run
 

@@ -8,7 +8,7 @@ from coreto.cli.parser import parse
 from coreto.cli.teaching.simulate import run_simulate
 from coreto.simulator.run import SeedReport
 from coreto.texts import activate
-from tests.cli.test_progress import Terminal
+from tests.cli.fake_terminal import Terminal
 from tests.support.program import run
 
 SOUND = SeedReport(

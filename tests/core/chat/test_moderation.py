@@ -3,36 +3,10 @@
 import pytest
 
 from coreto.core.chat import moderation
-from coreto.wire.envelope import read_reply
 from coreto.wire.log import BrokerKey
 from coreto.wire.services import TEACHER
-from tests.core.server.chatting import Town
+from tests.core.chat.classes import ANAS, BIAS, OI, Class
 from tests.support.machines import Server, request
-
-ANAS, BIAS = "192.168.0.23", "192.168.0.24"
-OI = {"channel": "geral", "message": "oi"}
-
-
-class Class(Town):
-    """A class whose students write from machines of their own."""
-
-    def write(self, user, machine="", **data):
-        """Publish as a student; return the rule that refuses it, empty if none does."""
-        return self.ask(request("publish", user=user, **{**OI, **data}), source=machine).get("rule", "")
-
-    def decide(self, action, source=TEACHER, **data):
-        """Send a decision; return the answer."""
-        return self.ask(request("moderate", action=action, **data), source=source)
-
-    def late_answers(self):
-        """Let the disk finish its writes; return the answers that waited for them."""
-        self.replies.clear()
-        self.slow_disk = False
-        self.sync()
-        return [read_reply(reply.body)[1] for reply in self.replies]
-
-    def texts(self):
-        return [row["message"] for row in self.tell("history", channel="geral")["messages"]]
 
 
 @pytest.fixture

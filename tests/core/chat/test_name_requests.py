@@ -5,8 +5,7 @@ import pytest
 from coreto.core.chat import name_requests, protected_names
 from coreto.wire.name_codes import new_code
 from coreto.wire.services import TEACHER
-from tests.core.chat.test_moderation import ANAS, BIAS
-from tests.core.chat.test_owners import MINE, OTHER, PRIVATE, Room
+from tests.core.chat.classes import ANAS, BIAS, MINE, OTHER, PRIVATE, Room
 from tests.support.machines import request
 
 THIRD = "xyz2-wvu3-tsr4-qpn5"

@@ -6,27 +6,8 @@ from coreto.core.chat import protected_names
 from coreto.wire.name_codes import code_in, has_stray_code, hash_of, new_code
 from coreto.wire.publication import read_publication
 from coreto.wire.services import TEACHER
-from tests.core.chat.test_moderation import ANAS, BIAS, Class
+from tests.core.chat.classes import ANAS, BIAS, MINE, OTHER, PRIVATE, Room
 from tests.support.machines import request
-
-MINE, OTHER = "kfm7-pqa3-zzt9-wec4", "abc2-def3-ghj4-kmn5"
-PRIVATE = "(private message)"
-
-
-class Room(Class):
-    def protect(self, user, code=MINE, source=ANAS):
-        return self.ask(request("protect", user=user, name_code=code), source=source).get("rule", "")
-
-    def mail(self, user, **data):
-        return [row["message"] for row in self.tell("history", user=user, **data)["messages"]]
-
-    def found(self, user, **data):
-        return [row["message"] for row in self.tell("search", user=user, text="nota", **data)["messages"]]
-
-    def restart(self):
-        self.wait(2 * self.settings.flush_after)
-        self.start()
-        self.wait(1)
 
 
 @pytest.fixture

@@ -10,8 +10,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockSet
 from coreto.texts import Catalogue
 from coreto.wire.services import READERS
-from tests.core.chat.test_moderation import ANAS, BIAS
-from tests.core.chat.test_owners import MINE, OTHER, Room
+from tests.core.chat.classes import ANAS, BIAS, MINE, OTHER, Room
 from tests.support.machines import ROUTE, request
 
 VISIBLE = {

@@ -8,14 +8,14 @@ import pytest
 
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
-from coreto.wire.log import Batch, Config, Epoch, Noop, Position, make_batch
+from coreto.wire.log import Batch, Config, Epoch, Noop, Position
 from coreto.wire.peer import Ack, Append, Entries, Fetch, HandoverNow, Prepare, Promise, Refuse
 from tests.core.consensus.mending import rows
+from tests.core.consensus.replicating import VOTERS, batch_of, holding
 from tests.support.machines import (
     Server,
     acknowledge,
     config_of,
-    entry,
     epoch,
     establish,
     from_peer,
@@ -24,22 +24,6 @@ from tests.support.machines import (
     promise,
     stand,
 )
-
-VOTERS = ("a", "b", "c")
-
-
-def batch_of(counter, first, bodies, before=0, name="a"):
-    return make_batch(first, epoch(counter, name), [entry(body) for body in bodies], before)
-
-
-def holding(batches, name="b", voters=VOTERS, commit=0):
-    """A server whose disk holds these batches."""
-    server = Server(name, voters)
-    server.disk.batches = list(batches)
-    server.disk.meta["commit"] = (commit,)
-    server.start()
-    return server
-
 
 OLD: Batch = batch_of(1, 1, [Noop(), login(1, "old"), login(2, "older")])
 NEW: Batch = batch_of(3, 1, [Noop(), login(1, "new")], name="c")

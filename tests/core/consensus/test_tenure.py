@@ -6,7 +6,8 @@ import pytest
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, BrokerKey, Epoch, Noop, make_batch
-from coreto.wire.peer import Ack, Append, Entries, Prepare, Promise, Refuse
+from coreto.wire.peer import Append, Entries, Prepare, Promise, Refuse
+from tests.core.consensus.replicating import ack, write
 from tests.support.machines import (
     Server,
     acknowledge,
@@ -31,14 +32,6 @@ def b():
     server.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
     server.said(Append)
     return server
-
-
-def write(server, number=2):
-    server.work(number, request("login", user="ana"), BrokerKey(99, number, 1))
-
-
-def ack(name, match, nonce=10**6, made=None):
-    return from_peer(name, Ack(epoch=made or epoch(1, "b"), match=match, nonce=nonce))
 
 
 # Having a majority.

@@ -7,7 +7,7 @@ import pytest
 from playwright.sync_api import expect
 
 from coreto.journal.events import Violated
-from tests.page.hosting.test_hostile import HTML, hostile
+from tests.page.hosting.hostile_journal import HTML, hostile
 from tests.support.browser import serious_accessibility_problems, unreadable_texts
 from tests.support.journals import real, sent
 from tests.support.lenses import PHONE, PROJECTOR, TALK, exported, go_to_end, log_on_screen, press, scripted, tab

@@ -9,7 +9,7 @@ from coreto.page.web.routes import Call
 from coreto.teaching.learning_path import steps
 from coreto.teaching.lesson_file import lessons
 from coreto.teaching.manual import documents, questions
-from tests.page.web.test_server import Site
+from tests.page.web.site import Site
 
 PAGES = documents()
 

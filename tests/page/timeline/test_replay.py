@@ -13,7 +13,7 @@ from coreto.journal.traffic_events import Applied, AppliedEntry, TimerSet
 from coreto.page.timeline import replay
 from coreto.page.timeline.frames import Frames
 from coreto.views.picture import series
-from tests.journal.test_stored import JOURNAL, as_if_large
+from tests.journal.examples import JOURNAL, as_if_large
 
 
 def exported(path, capsys, *flags):

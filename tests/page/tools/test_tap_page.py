@@ -11,7 +11,7 @@ from tests.support.browser import serious_accessibility_problems
 from tests.support.captures import System, Wire, pcap
 from tests.support.engine import PROJECT, left_behind
 from tests.support.tapping import SECONDS, Tapping
-from tests.tools.capture.test_mistakes import ALFA, ANA, BIA
+from tests.tools.capture.systems import ALFA, ANA, BIA
 
 pytestmark = pytest.mark.timeout(900)
 HOSTILE = "<img src=x onerror=alert(1)>"

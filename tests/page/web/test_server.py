@@ -4,84 +4,23 @@ import http.client
 import json
 import socket
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
-from email.message import Message
-from typing import NamedTuple
+from contextlib import ExitStack
 
 import pytest
 
-from coreto.page.hosting.process_pipes import listen
 from coreto.page.teaching import scenarios
 from coreto.page.timeline.feed import Feed
 from coreto.page.timeline.replay import RecordedFeed
 from coreto.page.web import connection_limit, server, streams
-from coreto.page.web.access_keys import KEY_HEADER, TAB_HEADER, Keys
+from coreto.page.web.access_keys import KEY_HEADER, TAB_HEADER
 from coreto.page.web.bundle import JOINED
 from coreto.page.web.invitation import GUESSES_MAX
-from coreto.page.web.server import REQUEST_BYTES_MAX, PageServer
+from coreto.page.web.server import REQUEST_BYTES_MAX
 from scripts.measuring.interface.page import PAGE, PAGE_KB, PHONE, PHONE_KB
-from tests.page.hosting.test_hostile import hostile
+from tests.page.hosting.hostile_journal import hostile
+from tests.page.web.site import PROXY, SECONDS, TAB, Site
 from tests.support.journals import real
 from tests.support.waiting import wait_until
-
-TAB = "0123456789abcdef"
-SECONDS = 20
-PROXY = "aula.example"
-
-
-class FakePeople:
-    """Answers every line with itself."""
-
-    def __init__(self):
-        self.lines = []
-
-    async def run(self, tab, right, line, lang, number, machine):
-        self.lines.append((right, line, machine))
-        return {"done": line}
-
-    def received(self, tab):
-        return []
-
-    def attend(self):
-        pass
-
-    def close(self):
-        pass
-
-
-class Answer(NamedTuple):
-    """What a browser is sent."""
-
-    status: int
-    headers: Message
-    body: bytes
-
-
-class Site:
-    """A page server, and a browser that may lie."""
-
-    def __init__(self, feed=None, parts=()):
-        self.keys = Keys()
-        self.people = FakePeople()
-        self.troubles: list[str] = []
-        feed = feed or RecordedFeed(real("kill-3.jsonl"))
-        self.server = PageServer(feed, self.keys, self.people, parts=parts, names=[PROXY], trouble=self.troubles.append)
-        self.host = f"127.0.0.1:{self.server.start(listen('127.0.0.1', 0))}"
-
-    def ask(self, path, *, right="teach", method="GET", body=None, machine="127.0.0.1", **changes):
-        """Send what our own page would send, with some headers changed, or left out (None); return the answer."""
-        headers = {"Host": self.host, "Origin": f"http://{self.host}", "Content-Type": "application/json"}
-        headers |= {KEY_HEADER: self.keys.key(right), TAB_HEADER: TAB}
-        headers |= {name.replace("_", "-"): value for name, value in changes.items()}
-        connection = http.client.HTTPConnection(self.host, timeout=SECONDS, source_address=(machine, 0))
-        connection.putrequest(method, path, skip_host=True, skip_accept_encoding=True)
-        body = b"" if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
-        for name, value in {**headers, "Content-Length": str(len(body))}.items():
-            if value is not None:
-                connection.putheader(name, value)
-        connection.endheaders(body)
-        with closing(connection), connection.getresponse() as response:
-            return Answer(response.status, response.headers, response.read())
 
 
 @pytest.fixture(scope="module")

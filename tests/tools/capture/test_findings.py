@@ -12,7 +12,6 @@ from tests.support.captures import (
     BROKER,
     CLIENTS,
     PROXY,
-    REFERENCE,
     RST,
     SERVERS,
     SYN,
@@ -21,9 +20,7 @@ from tests.support.captures import (
     pcap,
     tapped,
 )
-
-NAMES = {address: name for name, address in (SERVERS | CLIENTS).items()}
-NAMES |= {BROKER: "broker", PROXY: "proxy", REFERENCE: "reference"}
+from tests.tools.capture.systems import NAMES
 
 
 @pytest.fixture

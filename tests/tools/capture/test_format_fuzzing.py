@@ -14,9 +14,7 @@ from coreto.tools.capture.formats.base import UnreplaceableError
 from coreto.tools.capture.formats.payloads import read_payload, write_payload
 from tests.support.captures import protobuf
 from tests.support.repetitions import repetitions
-from tests.tools.capture.test_formats import MESSAGE, WHEN, Post
-from tests.tools.capture.test_fuzzing import mutated
-from tests.tools.capture.test_payloads import PROTO, decoder
+from tests.tools.capture.bodies import MESSAGE, PROTO, WHEN, Post, decoder, mutated
 
 BODIES = {
     "msgpack": msgpack.packb(MESSAGE | {"at": WHEN}, datetime=True),

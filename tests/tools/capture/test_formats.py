@@ -19,7 +19,7 @@ from coreto.tools.capture.formats.payloads import read_payload, write_payload
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.formats.schema import Schema
 from tests.support.captures import Wire, messages_of, protobuf, tapped
-from tests.tools.capture.test_payloads import PROTO, decoder
+from tests.tools.capture.bodies import MESSAGE, PROTO, WHEN, Post, decoder
 
 WIDE = b"\x83\xa1n\xd3" + struct.pack(">q", 5) + b"\xa1l\x92\x01%b\xa1z\xc3"
 """A map as Go writes it, with a small number in eight bytes."""
@@ -106,11 +106,6 @@ def test_member_of_a_oneof_is_the_kind_only_with_a_schema(proto, fields, member,
     assert (payload.member, payload.kind) == (member, kind)
 
 
-class Post:
-    def __init__(self):
-        self.text = "oi"
-
-
 class Trap:
     def __init__(self, path):
         self.path = path
@@ -119,8 +114,6 @@ class Trap:
         return open, (str(self.path), "w")
 
 
-WHEN = datetime(2026, 9, 21, 14, 13, 20, 500_000, UTC)
-MESSAGE = {"op": "say", "data": {"texts": ["olá", "tchau"], "clock": 7, "ok": True, "raw": b"\0\1"}}
 ENCODERS = {
     "msgpack": (msgpack.packb, msgpack.unpackb),
     "cbor": (cbor2.dumps, cbor2.loads),

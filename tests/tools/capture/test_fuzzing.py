@@ -15,20 +15,11 @@ from coreto.views.event_descriptions import say
 from coreto.views.picture.draw import draw_svg, plot_svg
 from tests.support.captures import SERVERS, System, pcap, pcapng, protobuf, tapped
 from tests.support.repetitions import repetitions
-from tests.tools.capture.test_payloads import PROTO
-from tests.tools.capture.test_survey import HERE, moved
+from tests.tools.capture.bodies import PROTO, mutated
+from tests.tools.capture.systems import HERE, moved
 
 ROUNDS = pytest.mark.parametrize("rounds", [repetitions(15)])
-ODD = (b"\0", b"\xff", b"\x7f\xff\xff\xff", b"\xff" * 8, b"\x80", b"\0\0\0\0", b"\n", b"{", b"}", b";", b"\x91")
 read_events = msgspec.json.Decoder(list[AnyEvent]).decode
-
-
-def mutated(data, chance, most=6):
-    data = bytearray(data)
-    for _change in range(chance.randint(1, most)):
-        at, new = chance.randint(0, len(data)), chance.choice([*ODD, chance.randbytes(1), chance.randbytes(1)])
-        data[at : at + (len(new) if chance.random() < 0.9 else chance.randint(0, 9))] = new
-    return bytes(data)
 
 
 def check(capture, *, drawn):

@@ -3,32 +3,19 @@
 import msgpack
 import pytest
 
-from tests.support.captures import ACK, BROKER, FIN, PROXY, System, Wire, message, messages_of, pcap, tapped
-from tests.tools.capture.test_findings import NAMES
-from tests.tools.capture.test_mistakes import ALFA, ANA, BETA, BIA, bot_with_topics, without
-
-
-def end_programs(wire, seconds_between=0.0):
-    """Close each connection from the end that last used it, and let the capture go on."""
-    for last in {frozenset((one.source, one.target)): one for one in wire.packets if not one.is_udp}.values():
-        wire.wait(seconds_between)
-        closing = last._replace(time=wire.now, sequence=last.sequence + len(last.data), flags=FIN | ACK, data=b"")
-        wire.packets.append(closing)
-    idle(wire, 30)
-
-
-def idle(wire, seconds):
-    wire.wait(seconds)
-    wire.dns("10.0.0.99", "example.org", "10.0.0.98")
-    return wire
-
-
-def findings(wire):
-    """Return the findings, which must not depend on whether the capture or the programs stop first."""
-    found = tapped(idle(wire, 0), names=NAMES).summary().findings
-    end_programs(wire)
-    assert tapped(wire, names=NAMES).summary().findings == found
-    return found
+from tests.support.captures import BROKER, PROXY, System, Wire, message, messages_of, pcap, tapped
+from tests.tools.capture.systems import (
+    ALFA,
+    ANA,
+    BETA,
+    BIA,
+    bot_with_topics,
+    end_programs,
+    findings,
+    idle,
+    plain_proxy,
+    without,
+)
 
 
 def brief(wire):
@@ -316,17 +303,6 @@ def test_loss_in_a_proxy_is_dated_when_it_began():
     (found,) = findings(idle(wire, 2))
     (first_lost,) = [one for one in messages_of(wire) if one.body == b"item 12"]
     assert (found.count, found.time, found.message) == (2, first_lost.time, first_lost.id)
-
-
-def plain_proxy(wire, topics, publisher=ALFA, proxy=PROXY, reader=ANA):
-    """Like `through_proxy`, with a SUB and a PUB. The proxy subscribes to `topics`, and its subscriber to `rain`."""
-    inlet, back = wire.connect(publisher, "PUB", proxy, "SUB", 7000)
-    for topic in topics:
-        back.send(b"\1" + topic)
-    wire.wait(1)
-    near, outlet = wire.connect(reader, "SUB", proxy, "PUB", 7001)
-    near.send(b"\1rain")
-    return inlet, outlet
 
 
 @pytest.mark.parametrize(

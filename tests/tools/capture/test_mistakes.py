@@ -10,25 +10,20 @@ from tests.support.captures import (
     ACK,
     BEGAN,
     BROKER,
-    CLIENTS,
     PROXY,
     REFERENCE,
     RST,
-    SERVERS,
     SYN,
     System,
     Wire,
-    command,
     greeting,
     handshake,
     pcap,
     protobuf,
     tapped,
 )
-from tests.tools.capture.test_findings import NAMES
+from tests.tools.capture.systems import ALFA, ANA, BETA, BIA, NAMES, bot_with_topics, without
 
-ALFA, BETA = SERVERS.values()
-ANA, BIA = CLIENTS.values()
 NEW = "10.0.0.30"
 
 
@@ -188,27 +183,6 @@ def test_one_name_is_found_without_the_names_of_the_fields(names, expected):
     assert codes(wire) == expected
 
 
-def bot_with_topics(topics, *, has_publisher=True, published="", accepted=True):
-    """A bot publishes twenty times in the channel `sala`."""
-    wire = Wire()
-    near, far = wire.connect(ANA, "REQ", ALFA, "REP")
-    reader, outlet = wire.connect(ANA, "SUB", PROXY, "XPUB", 5558)
-    inlet = wire.connect(ALFA, "PUB", PROXY, "XSUB", 5557)[0] if has_publisher else None
-    near.send(b"", msgpack.packb({"op": "hello", "name": "ana"}))
-    far.send(b"", msgpack.packb({"rooms": ["sala", "sala2"]}))
-    for topic in topics:
-        reader.write(command(b"SUBSCRIBE", topic.encode()))
-        if inlet:
-            inlet.peer.send(b"\1" + topic.encode())
-    for number in range(20):
-        wire.wait(0.5)
-        near.send(b"", msgpack.packb({"op": "say", "name": "ana", "room": "sala", "text": f"frase {number}"}))
-        for end in (inlet, outlet) if published else ():
-            end.send(published.encode(), b"frase %d" % number)
-        far.send(b"", msgpack.packb({"ok": accepted}))
-    return wire
-
-
 @pytest.mark.parametrize(
     ("topics", "options", "words"),
     [
@@ -240,14 +214,6 @@ def test_subscriber_that_gets_nothing(topics, options, words):
 )
 def test_quiet_topic_is_no_mistake(topics, published):
     assert codes(bot_with_topics(topics, published=published)) == []
-
-
-def without(system, client, rounds):
-    (other,) = CLIENTS.keys() - {client}
-    for number in range(rounds):
-        system.wire.wait(0.5)
-        system.request(other, list(SERVERS)[number % 2], "list")
-    return system.wire
 
 
 def test_bot_that_stops_sending_until_it_goes_on():

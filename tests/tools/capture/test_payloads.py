@@ -11,36 +11,7 @@ from coreto.tools.capture.formats.payloads import path_to, read_payload, split_t
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.formats.schema import Schema, SchemaError
 from tests.support.captures import protobuf, varint
-
-PROTO = """
-// A comment with a { brace.
-syntax = "proto3";
-package lab.chat;
-import "google/protobuf/timestamp.proto";
-option java_package = "a;b";
-/* message Hidden { string no = 1; } */
-message Envelope {
-  option (custom) = { nested: { a: 1 } };
-  reserved 40 to 45, 50;
-  enum Type { option allow_alias = true; NONE = 0; LOGIN = 1; ENTER = 1; BAD = -1; }
-  message Login { string user = 1 [deprecated = true, (x).y = "]"]; }
-  Type type = 1;
-  oneof body { Login login = 2; .lab.chat.Point point = 3; }
-  repeated sint32 steps = 4;
-  map<string, int64> ranks = 5;
-  optional uint64 clock = 0x14;
-  google.protobuf.Timestamp at = 7;
-  bytes blob = 8;
-}
-message Point { float x = 1; repeated fixed64 far = 2; bool on = 3; int32 below = 4; }
-service Chat { rpc Say (Envelope) returns (Envelope) { option deprecated = true; } }
-"""
-
-
-def decoder(text=""):
-    schema = Schema()
-    schema.add(text)
-    return Protobuf(schema)
+from tests.tools.capture.bodies import PROTO, decoder
 
 
 @pytest.mark.parametrize(

@@ -10,12 +10,11 @@ import pytest
 from coreto.tools.capture.corrections import Corrections
 from coreto.tools.capture.files import read_capture
 from tests.support.captures import BEGAN, CLIENTS, ROLES, SERVERS, System, Wire, command, pcap
-from tests.tools.capture.test_losses import plain_proxy
+from tests.tools.capture.systems import HERE, moved, plain_proxy
 
 EXPECTED = dict.fromkeys(SERVERS, "server") | dict.fromkeys(CLIENTS, "client")
 EXPECTED |= {role: role for role in ("broker", "proxy", "reference")}
 WAYS = [("127.0.0.1", "127.0.0.1"), ("127.0.0.1", "127.0.1.1"), ("192.168.1.9", "192.168.1.9"), ("::1", "::1")]
-HERE = "127.0.0.1"
 
 
 @pytest.fixture
@@ -25,13 +24,6 @@ def read(tmp_path):
         return read_capture(tmp_path / "run.pcap", **options).summary()
 
     return summary
-
-
-def moved(packets, connects, listens, only=ROLES):
-    def place(end):
-        return (listens if end[1] < 30_000 else connects, end[1]) if end[0] in only else end
-
-    return [one._replace(source=place(one.source), target=place(one.target)) for one in packets]
 
 
 def roles(summary):

@@ -3,8 +3,7 @@
 import pytest
 
 from tests.support.captures import Wire, handshake, messages_of, tapped
-from tests.tools.capture.test_losses import findings, idle
-from tests.tools.capture.test_mistakes import ALFA, ANA, BIA
+from tests.tools.capture.systems import ALFA, ANA, BIA, findings, idle
 
 
 def test_client_that_retries_on_a_new_socket_has_given_up():

@@ -5,8 +5,7 @@ import tomllib
 import pytest
 
 from coreto.tools.check.editions import read_edition
-from tests.tools.check.students import SLOW, Student, checks_of, require_enclosure, story
-from tests.tools.check.test_right_programs import BOT, CLIENT
+from tests.tools.check.students import BOT, CLIENT, SLOW, Student, checks_of, require_enclosure, story
 
 pytestmark = SLOW
 

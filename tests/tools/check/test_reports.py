@@ -20,8 +20,8 @@ from coreto.tools.check.reports.formats import (
 )
 from coreto.tools.check.reports.pages import report_page
 from coreto.tools.check.reports.text_report import report_lines
+from tests.tools.check.broken_clients import BROKEN
 from tests.tools.check.recordings import good, judged
-from tests.tools.check.test_client_rules import BROKEN
 
 
 @pytest.fixture(scope="module")

@@ -3,12 +3,10 @@
 import pytest
 
 from tests.tools.check.specimens import failures
-from tests.tools.check.students import SLOW, Student, checks_of, require_enclosure, story
+from tests.tools.check.students import BOT, CLIENT, SLOW, Student, checks_of, require_enclosure, story
 
 pytestmark = SLOW
 
-CLIENT = "C1 C2 C3 C4 C5 C6 C7 C8 C9 C10 C12 C17"
-BOT = "C1 C2 C3 C4 C5 C6 C7 C8 C16 C17"
 CRASHES = {"S1": "fragile", "S12": "fragile", "S13": "fragile", "S4": "differs"}
 """This server exits on nonsense, replicates through the proxy, and lets a channel be created twice."""
 RIGHT = (

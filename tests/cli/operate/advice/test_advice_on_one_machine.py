@@ -10,7 +10,7 @@ from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.supervision.runner import StartError
 from coreto.store.database import SERVER_REMEDY
 from coreto.texts import Sentence
-from tests.compatibility.test_first_version import unpacked
+from tests.compatibility.released_files import unpacked
 from tests.support.advice import SECONDS, advised, damage, follow, wait_for_messages, write_messages
 from tests.support.ports import free_base_port
 from tests.support.roles import Layout

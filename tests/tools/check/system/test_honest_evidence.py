@@ -10,7 +10,7 @@ from coreto.tools.capture.corrections import Corrections
 from coreto.tools.check.reports.text_report import report_lines
 from coreto.tools.check.system.report import judge
 from tests.tools.check.system.measure.seeds import named, planted, recording_of, report_of
-from tests.tools.check.system.test_principles import in_2025, verdicts_of
+from tests.tools.check.system.verdicts import in_2025, verdicts_of
 
 STAMPS = ("timestamp", "clock")
 

@@ -14,16 +14,7 @@ from coreto.tools.check.system.intervals import Interval, timer_seconds
 from tests.tools.check.system.measure import codec
 from tests.tools.check.system.measure.seeds import case_of, named, planted, recording_of, report_of
 from tests.tools.check.system.measure.world import BEGAN
-
-
-def verdicts_of(case):
-    verdicts = report_of(recording_of(case)).verdicts
-    print(*(f"{one.rule} {one.result}: {one.cause}" for one in verdicts if one.result != "ok"), sep="\n")
-    return {one.rule: one for one in verdicts}
-
-
-def in_2025(case):
-    return case._replace(edition="2025", servers=3)
+from tests.tools.check.system.verdicts import in_2025, verdicts_of
 
 
 class NeverTellsTheTime:

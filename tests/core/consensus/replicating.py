@@ -1,0 +1,28 @@
+"""Logs, writes and acknowledgements for a server that a test drives."""
+
+from coreto.wire.log import BrokerKey, make_batch
+from coreto.wire.peer import Ack
+from tests.support.machines import Server, entry, epoch, from_peer, request
+
+VOTERS = ("a", "b", "c")
+
+
+def batch_of(counter, first, bodies, before=0, name="a"):
+    return make_batch(first, epoch(counter, name), [entry(body) for body in bodies], before)
+
+
+def holding(batches, name="b", voters=VOTERS, commit=0):
+    """A server whose disk holds these batches."""
+    server = Server(name, voters)
+    server.disk.batches = list(batches)
+    server.disk.meta["commit"] = (commit,)
+    server.start()
+    return server
+
+
+def write(server, number=2):
+    server.work(number, request("login", user="ana"), BrokerKey(99, number, 1))
+
+
+def ack(name, match, nonce=10**6, made=None):
+    return from_peer(name, Ack(epoch=made or epoch(1, "b"), match=match, nonce=nonce))
