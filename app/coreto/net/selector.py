@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 import zmq
 
+from coreto.net.backlog import Backlog, needs_backlog
 from coreto.net.sockets import Frames, Socket, has_message, receive_all
 
 
@@ -35,6 +36,8 @@ class Selector:
         self._ready: set[Socket] = set()
         self._meet: dict[Socket, Callable[[zmq.Frame], None]] = {}
         """Functions that receive the first frame of each message, by socket."""
+        self._backlogs: dict[Socket, Backlog] = {}
+        """Messages that arrived during a pause. None of these is empty."""
 
     def add(self, socket: Socket, *, reports_sends: bool) -> None:
         """Start watching a socket. `reports_sends`: whether the caller calls `sent` after each send."""
@@ -54,6 +57,7 @@ class Selector:
     def remove(self, socket: Socket) -> None:
         """Stop watching a socket; call this before it is closed."""
         self._meet.pop(socket, None)
+        self._backlogs.pop(socket, None)
         descriptor = self._descriptors.pop(socket, None)
         if descriptor is not None and self._system is not None:
             self._system.unregister(descriptor)
@@ -64,6 +68,7 @@ class Selector:
         """Wait up to `seconds` for a message on any socket; return the sockets with messages."""
         select, until = self._made().select, time.monotonic() + seconds
         self._ready = ready = set(filter(has_message, self._again | self._unreported))
+        ready.update(self._backlogs)
         while True:
             found = select(0 if ready else seconds)
             for key, _events in found:
@@ -75,11 +80,31 @@ class Selector:
         self._again = set(ready)
         return set(ready)
 
+    def wait_only_for(self, control: Socket) -> None:
+        """Wait for a message on one socket. Those of the others are kept for later calls of `receive`."""
+        poller, others = zmq.Poller(), set(filter(needs_backlog, self._descriptors))
+        for socket in (control, *others):
+            poller.register(socket, zmq.POLLIN)
+        while control not in (ready := dict(poller.poll())):
+            for socket in ready:
+                backlog = self._backlogs.get(socket) or Backlog(socket, self._meet.get(socket))
+                backlog.read_one()
+                if backlog:
+                    self._backlogs[socket] = backlog
+        self._again |= others
+
+    def has_unread(self, socket: Socket) -> bool:
+        return socket in self._backlogs or has_message(socket)
+
     def receive(self, socket: Socket, limit: int, suspects: set[int] | None = None) -> list[Frames]:
         """Return up to `limit` messages from a socket, or an empty list if the latest `wait` did not return this
         socket."""
         if socket not in self._ready:
             return []
+        if backlog := self._backlogs.get(socket):
+            if len(backlog) <= limit:
+                del self._backlogs[socket]
+            return backlog.take(limit, suspects)
         messages = receive_all(socket, limit, expected=True, meet=self._meet.get(socket), suspects=suspects)
         if len(messages) < limit:
             self._again.discard(socket)

@@ -22,7 +22,7 @@ from coreto.net.connection_limiter import ConnectionLimiter, usual_limits
 from coreto.net.crash_log import log_crash
 from coreto.net.links import Link
 from coreto.net.selector import Selector
-from coreto.net.sockets import READ, Context, Frames, Socket, has_message, send
+from coreto.net.sockets import READ, Context, Frames, Socket, send
 from coreto.net.spin_guard import SpinGuard
 from coreto.net.threads import STOP_SECONDS, Check, ThreadError, ThreadGroup, escalate, keep_waiting, wait_checking
 from coreto.texts import ExplainedError, _
@@ -346,7 +346,7 @@ class Worker:
         """Call this after the turn: while the message that woke us is unread, no other one counts as unfinished."""
         for socket, limiter in self._limiters.items():
             if limiter.may_measure(now):
-                limiter.measure(now, is_empty=not has_message(socket))
+                limiter.measure(now, is_empty=not self._selector.has_unread(socket))
                 self._selector.sent(socket)
 
     def _read_commands(self, control: Socket) -> bool:
@@ -362,7 +362,10 @@ class Worker:
     def _stay_paused(self, control: Socket) -> bool:
         """Wait until a pause is over; return False if the command to stop arrives."""
         missed = []
-        while (message := control.recv()) != RESUME:
+        while True:
+            self._selector.wait_only_for(control)
+            if (message := control.recv()) == RESUME:
+                break
             if message == STOP or self._stopping.is_set():
                 return False
             missed.append(message)

@@ -1,0 +1,68 @@
+"""Keeps the messages that reach a paused role.
+
+They cannot wait in ZeroMQ's own queue. If that is full on a socket with heartbeats and the connection breaks, libzmq
+4.3.5 aborts the whole process (its issues 3937 and 4364).
+"""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Callable
+
+import zmq
+
+from coreto.net.sockets import READ, Frames, Socket, connection_of
+
+MESSAGES_MAX = 10_000
+"""Maximum messages of one connection; further ones are dropped."""
+BYTES_MAX = 64 * 1024 * 1024
+"""Maximum memory for the messages of one socket."""
+FRAME_OVERHEAD = 128
+"""Bytes of memory that a frame needs besides its content."""
+
+
+def needs_backlog(socket: Socket) -> bool:
+    """An XPUB needs none: it receives only subscriptions, of which none may be dropped."""
+    return bool(socket.heartbeat_ivl) and socket.type != zmq.XPUB
+
+
+class Backlog:
+    """The unread messages of one socket, oldest first."""
+
+    def __init__(self, socket: Socket, meet: Callable[[zmq.Frame], None] | None) -> None:
+        """For `meet`, see `receive_all`."""
+        self._socket, self._meet = socket, meet
+        self._messages: deque[tuple[Frames, int, zmq.Frame | None]] = deque()
+        self._counts: Counter[int] = Counter()
+        self._bytes = 0
+
+    def __len__(self) -> int:
+        return len(self._messages)
+
+    def read_one(self) -> None:
+        """Read a message that has arrived, and keep it if there is room."""
+        parts = self._socket.recv_multipart(zmq.DONTWAIT, copy=False)
+        frames, connection = [part.bytes for part in parts], connection_of(parts[-1])
+        if self._counts[connection] < MESSAGES_MAX and self._bytes + _size(frames) <= BYTES_MAX:
+            self._messages.append((frames, connection, parts[0] if self._meet else None))
+            self._counts[connection] += 1
+            self._bytes += _size(frames)
+
+    def take(self, limit: int, suspects: set[int] | None) -> list[Frames]:
+        """Return up to `limit` messages, as `receive_all` would have."""
+        taken: list[Frames] = []
+        while self._messages and len(taken) < limit:
+            frames, connection, first = self._messages.popleft()
+            self._counts[connection] -= 1
+            self._bytes -= _size(frames)
+            if self._meet and first is not None:
+                self._meet(first)
+            if suspects:
+                suspects.discard(connection)
+            taken.append(frames)
+        READ.messages += len(taken)
+        return taken
+
+
+def _size(frames: Frames) -> int:
+    return sum(len(frame) + FRAME_OVERHEAD for frame in frames)

@@ -1,0 +1,75 @@
+"""A paused role keeps a limited number of messages, and ZeroMQ's queue does not fill."""
+
+import subprocess
+import time
+
+import pytest
+import zmq
+
+from coreto.net import backlog, sockets
+from coreto.net.worker import Worker
+from tests.support.program import END_SECONDS, PYTHON
+from tests.support.waiting import wait_until
+
+HEARTBEAT_MS = 20
+
+
+class Paused(Worker):
+    def open(self):
+        self.heard = []
+        self.socket = self.listen(sockets.bound_socket(self._context, zmq.ROUTER, (), "", from_clients=True))
+        self.socket.heartbeat_ivl = HEARTBEAT_MS
+        self.hosts = self.machines(self.socket)
+        self.address = f"tcp://127.0.0.1:{self.socket.bind_to_random_port('tcp://127.0.0.1')}"
+        self.pause()
+
+    def turn(self, ready, now):
+        self.heard += [(self.hosts.of(name), int(body)) for name, body in self.receive(self.socket, 64)]
+
+
+def flood_and_leave():
+    worker, numbers = Paused("paused", sockets.make_context()), range(sockets.QUEUE_MESSAGES + 100)
+    worker.start()
+    with zmq.Context() as context, context.socket(zmq.DEALER) as client:
+        client.connect(worker.address)
+        for number in numbers:
+            client.send(b"%d" % number)
+        time.sleep(10 * HEARTBEAT_MS / 1000)
+    time.sleep(10 * HEARTBEAT_MS / 1000)  # heartbeats go to the closed connection
+    assert worker.heard == []
+    worker.resume()
+    wait_until(lambda: worker.heard, "it reads again")
+    worker.stop()
+    assert worker.join()
+
+
+def test_process_survives_a_client_that_floods_a_paused_role_and_leaves():
+    command = [PYTHON, "-m", "tests.net.test_backlog"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=END_SECONDS, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize(
+    ("limit", "value", "kept"),
+    [("MESSAGES_MAX", 100, [*range(100), 500]), ("BYTES_MAX", 100 * (2 * backlog.FRAME_OVERHEAD + 8), [*range(100)])],
+)
+def test_oldest_messages_arrive_after_the_pause_with_their_sender(context, launch, monkeypatch, limit, value, kept):
+    read, read_one = [], backlog.Backlog.read_one
+    monkeypatch.setattr(backlog.Backlog, "read_one", lambda self: read.append(read_one(self)))
+    monkeypatch.setattr(backlog, limit, value)
+    worker = launch(Paused("paused", context))
+    with context.socket(zmq.DEALER) as flooder, context.socket(zmq.DEALER) as other:
+        for client, numbers in ((flooder, range(500)), (other, [500])):
+            client.connect(worker.address)
+            for number in numbers:
+                client.send(b"%03d" % number)
+            wait_until(lambda last=numbers[-1]: len(read) > last, "the socket is read")
+        worker.resume()
+        wait_until(lambda: len(worker.heard) >= len(kept), "the backlog is delivered")
+        flooder.send(b"999")
+        wait_until(lambda: len(worker.heard) > len(kept), "a new message follows")
+    assert worker.heard == [("127.0.0.1", number) for number in (*kept, 999)]
+
+
+if __name__ == "__main__":
+    flood_and_leave()
