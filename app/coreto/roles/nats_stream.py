@@ -110,7 +110,8 @@ class StreamLink:
 
     def close(self) -> None:
         """Close the connection and stop its thread."""
-        self._loop.call_soon_threadsafe(self._over.set)
+        with suppress(RuntimeError):  # the thread has failed, and closed its loop
+            self._loop.call_soon_threadsafe(self._over.set)
         self._thread.close(STOP_SECONDS)
         self._worker.drop(self._socket)
 
@@ -129,13 +130,16 @@ class StreamLink:
 
     async def _live(self, inside: Socket) -> None:
         ours = {asyncio.create_task(self._work(inside)), asyncio.create_task(self._watch(inside))}
-        await self._over.wait()
+        over = asyncio.create_task(self._over.wait())
+        ended, _running = await asyncio.wait({over, *ours}, return_when=asyncio.FIRST_COMPLETED)
         inside.close()  # the context cannot end while it is open, and the library may need seconds to stop
         # The library sometimes swallows a cancellation, and may leave tasks of its own.
         while left := {task for task in ours if not task.done()} or asyncio.all_tasks() - {asyncio.current_task()}:
             for task in left:
                 task.cancel()
             await asyncio.wait(left, timeout=ANSWER_SECONDS + AGAIN_SECONDS)
+        for task in ended:
+            task.result()  # raises the error that has ended it
 
     async def _work(self, inside: Socket) -> None:
         """Read messages from the stream, and append the server's entries to it. Reconnect if the library gives up on a

@@ -1,0 +1,40 @@
+"""The thread that talks to NATS."""
+
+import pytest
+
+from coreto.core.consensus.stream import Bookmark
+from coreto.net.worker import Worker
+from coreto.roles.nats_stream import StreamLink
+from tests.support.waiting import wait_until
+
+
+class Reader(Worker):
+    def open(self):
+        self.stream = StreamLink(self, self._context, ["nats://127.0.0.1:1"], "cluster", Bookmark())
+
+    def turn(self, ready, now):
+        list(self.stream.messages())
+
+    def close(self):
+        self.stream._thread.join()
+        self.stream.close()
+        self.has_closed = True
+
+
+@pytest.mark.parametrize("task", ["_work", "_watch"])
+def test_unexpected_error_in_a_task_ends_the_server(context, monkeypatch, task):
+    async def fail(*_arguments):
+        raise ZeroDivisionError
+
+    monkeypatch.setattr(StreamLink, "_connect", lambda self: self._loop.create_future())
+    monkeypatch.setattr(StreamLink, task, fail)
+    reader, ended = Reader("s1", context), []
+    reader.on_end = ended.append
+    reader.begin()
+    try:
+        wait_until(lambda: ended, "the server ends")
+    finally:
+        reader.stop()
+        reader.join()
+    assert isinstance(reader.failure, ZeroDivisionError)
+    assert reader.has_closed
