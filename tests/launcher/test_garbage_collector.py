@@ -26,13 +26,14 @@ def usual():
 @pytest.mark.usefixtures("usual")
 def test_garbage_collector_skips_objects_that_exist_at_the_start():
     tune_garbage_collector()
-    assert gc.get_threshold() == THRESHOLDS
+    assert gc.get_threshold()[:2] == THRESHOLDS[:2]
     assert gc.get_freeze_count() > 0
     assert gc.isenabled()
 
 
 @pytest.mark.usefixtures("usual")
-def test_memory_of_the_previous_run_is_freed_after_a_restart():
+def test_memory_of_the_previous_run_is_freed_after_a_restart(monkeypatch):
+    monkeypatch.setattr(gc, "get_threshold", lambda read=gc.get_threshold: (*read()[:2], 0))  # as in Python 3.14.0
     with running(plan("inproc")) as cluster:
         servers = [
             weakref.ref(role) for role in cluster._supervisor.runner.roles.values() if isinstance(role, ServerRole)

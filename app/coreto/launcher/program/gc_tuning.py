@@ -19,7 +19,8 @@ def tune_garbage_collector() -> None:
 
 def collect_ended_roles() -> None:
     """Free the memory of roles that have stopped. This takes about 40 ms."""
-    is_settled = gc.get_threshold() == THRESHOLDS  # what another program has frozen is its own business
+    # What another program has frozen is its own business. The incremental collector forgets the third threshold.
+    is_settled = gc.get_threshold()[:2] == THRESHOLDS[:2]
     if is_settled:
         gc.unfreeze()
     gc.collect()
