@@ -43,6 +43,7 @@ def _status_of(given: list[str], streams: contextlib.ExitStack) -> int:
     except KeyboardInterrupt:
         return _interrupted(given)
     except BrokenPipeError:
+        _drop_output()
         sys.stderr.close()
         return INTERRUPTED
     except Exception as error:
@@ -59,7 +60,9 @@ def _run(given: list[str], streams: contextlib.ExitStack) -> int:
     options = argparse.Namespace()
     try:
         if sys.platform == "win32":
-            _use_utf8()
+            from coreto.cli.windows_pipes import prepare_pipes
+
+            prepare_pipes(is_own_process=signals.is_installed())
         flag = language_flag(given) or os.environ.get("CORETO_LANG") or file_language(os.environ)
         activate(choose_language(flag, os.environ))
         options = parse(given)
@@ -69,7 +72,10 @@ def _run(given: list[str], streams: contextlib.ExitStack) -> int:
             from coreto.cli.operate.find_cluster import find_cluster
 
             stop_request.unless_stopped("find-cluster", lambda: find_cluster(options, given))
-        return int(options.run(options))
+        status = int(options.run(options))
+        if not sys.stdout.closed:
+            sys.stdout.flush()  # an error at exit would be a traceback
+        return status
     except ExplainedError as error:
         from coreto.cli.printing import show_failure
 
@@ -111,16 +117,13 @@ def _disk_full() -> int:
         _("The disk is full, and not everything could be written: free some space, or write to another disk."),
         file=sys.stderr,
     )
-    with contextlib.suppress(OSError):
-        sys.stdout.close()  # else Python would try to write the rest of the output at exit, and fail again
+    _drop_output()
     return FAILED
 
 
-def _use_utf8() -> None:
-    """Use UTF-8 for pipes and files. On Windows, the default encoding lacks most characters."""
-    for stream in (sys.stdin, sys.stdout, sys.stderr):
-        if isinstance(stream, io.TextIOWrapper) and not stream.isatty():
-            stream.reconfigure(encoding="utf-8")
+def _drop_output() -> None:
+    with contextlib.suppress(OSError):
+        sys.stdout.close()  # else Python would try to write the rest of the output at exit, and fail again
 
 
 def _crashed(sentence: str, given: Sequence[str]) -> int:

@@ -1,0 +1,27 @@
+"""`coreto … | head` is no crash."""
+
+import os
+import subprocess
+
+import pytest
+
+from coreto.cli.statuses import INTERRUPTED
+from tests.support.program import COMMAND, END_SECONDS, environment
+
+
+@pytest.mark.parametrize("words", ["guide lab", "scenario list --json"])
+@pytest.mark.parametrize("unbuffered", ["", "1"])
+def test_command_ends_in_silence_if_nobody_reads_its_output(words, unbuffered):
+    reading, writing = os.pipe()
+    os.close(reading)
+    with os.fdopen(writing, "wb") as pipe:
+        done = subprocess.run(
+            [*COMMAND, *words.split()],
+            input=b"",
+            stdout=pipe,
+            stderr=subprocess.PIPE,
+            env=environment() | {"PYTHONUNBUFFERED": unbuffered},
+            timeout=END_SECONDS,
+            check=False,
+        )
+    assert (done.returncode, done.stderr) == (INTERRUPTED, b"")
