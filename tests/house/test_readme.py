@@ -13,6 +13,7 @@ SAME_COMMANDS = (
     "ten-minutes",
     "course",
     "page",
+    "puzzles",
     "report",
     "running",
     "lab",

@@ -367,7 +367,7 @@ DATA_COMMANDS = (
     Command("recover", N_("make a new cluster from one server, when no majority is left"),
         "operate.backup_and_recovery:run_data", (
         _NEW_CLUSTER,
-        value("--from", "NAME", types.name, N_("server whose data to use (default: the one with the longest log)"),
+        value("--from", "NAME", types.name, N_("server whose data to use (default: the one with the newest log)"),
               dest="survivor"),
         _YES, *_FILES,
     )),

@@ -2,7 +2,15 @@
 
 from coreto.client.client import Client
 from coreto.client.conversations import PlacesState, PlaceState
-from coreto.client.errors import ClientError, ClosedError, ProtocolError, RefusedError, TimedOutError, UnreachableError
+from coreto.client.errors import (
+    ClientError,
+    ClosedError,
+    GivenUpError,
+    ProtocolError,
+    RefusedError,
+    TimedOutError,
+    UnreachableError,
+)
 from coreto.client.subscription import Subscription
 from coreto.wire.publication import Publication
 
@@ -10,6 +18,7 @@ __all__ = [
     "Client",
     "ClientError",
     "ClosedError",
+    "GivenUpError",
     "PlaceState",
     "PlacesState",
     "ProtocolError",

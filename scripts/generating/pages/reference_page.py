@@ -72,8 +72,10 @@ WORDS = {
     ),
     "port columns": ("port | who | pattern", "porta | quem | padrão"),
     "limits": (
-        "## Limits\n\nInput that exceeds a limit is rejected with an error that names the limit.",
-        "## Limites\n\nUma entrada que passa de um limite é recusada, e o erro diz qual é o limite.",
+        "## Limits\n\nA request that exceeds a limit is rejected with an error that names the limit. "
+        "A frame that is too large closes its connection.",
+        "## Limites\n\nUma requisição que passa de um limite é recusada, e o erro diz qual é o limite. "
+        "Um frame grande demais fecha a conexão.",
     ),
     "limit columns": ("what | at most", "o quê | no máximo"),
     "files": (
