@@ -51,6 +51,8 @@ if sys.platform == "win32":  # no SIGHUP, no pseudo terminals, no limit on open 
 
 NEWEST_NATS = Path(__file__).parents[1] / ".cache/nats-newest/usr/sbin"
 STOP_SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP", "SIGBREAK") if hasattr(signal, name)]
+COLLECT_AFTER = 20_000
+"""New objects between two runs of the garbage collector. The default of 700 slows simulations down."""
 LONGEST_FILES, LONG_SECONDS = 15, 30
 """The summary names at most this many files, of those that took this long."""
 
@@ -88,6 +90,7 @@ def pytest_collection() -> Generator[None, object, object]:
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(COLLECT_AFTER)
         gc.enable()
 
 

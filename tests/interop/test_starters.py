@@ -29,6 +29,8 @@ pytestmark = pytest.mark.long
 
 FOLDER = Path(__file__).parents[2] / "docs/protocol/starters"
 NODE_MODULES = Path(__file__).parent / "node/node_modules"
+SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+"""Options with which Java starts faster."""
 LINES_MAX = 150
 HEARD_SECONDS = 20.0
 """A client may fetch a missed first message only after five seconds without a publication."""
@@ -99,7 +101,7 @@ def made(kind: str, part: str, folder: Path) -> list[str | Path]:
         command = ["javac", "-encoding", "UTF-8", "-cp", path, "-d", program, *sorted(source.glob("*.java"))]
     done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"run scripts/install-interop\n{done.stderr}"
-    return ["java", "-cp", f"{path}:{program}", part.title()] if kind == "java" else [program]
+    return ["java", *SHORT_LIVED, "-cp", f"{path}:{program}", part.title()] if kind == "java" else [program]
 
 
 @pytest.fixture(scope="module")

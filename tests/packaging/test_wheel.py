@@ -1,6 +1,5 @@
 """The wheel in an empty environment, the sdist, and the folder build/, which setuptools must not change."""
 
-import json
 import os
 import subprocess
 import sys
@@ -59,14 +58,9 @@ def test_installed_wheel_starts_a_cluster(inside, tmp_path, words):
     assert (tmp_path / "coreto").is_dir(), "the data is in the user's folder"
 
 
-def test_installed_program_passes_its_selftest(inside, tmp_path):
-    finished = call(tmp_path, inside / "coreto", "selftest", "--json")
-    assert finished.returncode == 0, finished.stdout + finished.stderr
-    assert json.loads(finished.stdout)["passed"] is True
-
-
-def test_installed_wheel_contains_the_portuguese_translation(inside, tmp_path):
+def test_installed_program_passes_its_selftest_in_portuguese(inside, tmp_path):
     finished = call(tmp_path, inside / "coreto", "selftest", "--lang", "pt")
+    assert finished.returncode == 0, finished.stdout + finished.stderr
     assert "funciona nesta máquina" in finished.stdout
 
 

@@ -22,7 +22,7 @@ def recorded():
     return run_seed(7, 3, sink=events.append), events
 
 
-def test_recording_changes_nothing_in_a_run(recorded):
+def test_same_seed_gives_the_same_run_with_and_without_a_journal(recorded):
     assert recorded[0] == run_seed(7, 3)
 
 

@@ -26,7 +26,3 @@ def test_random_runs_violate_no_invariant(servers):
         "members changed", "broken connection", "proxy crash", "table damage",
     }  # fmt: skip
     assert sum(report.direct for report in found) > sum(counts) / 20
-
-
-def test_the_same_seed_gives_the_same_run():
-    assert run(7, 3) == run(7, 3)

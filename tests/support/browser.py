@@ -3,7 +3,7 @@
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.support.tools import missing, require
+from tests.support.tools import find, missing, require
 
 AXE = Path(__file__).parents[2] / "node_modules/axe-core/axe.min.js"
 CLIPPING = Path(__file__).with_name("clipping.js")
@@ -18,7 +18,8 @@ WAIT_MS = 60_000
 def chromium():
     from playwright.sync_api import expect, sync_playwright
 
-    program = require("chromium")
+    # The whole browser also renders an address bar for each window, even without a screen.
+    program = find("chromium-headless-shell") or require("chromium")
     expect.set_options(timeout=WAIT_MS)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=program, args=OFFLINE)
