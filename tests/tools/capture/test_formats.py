@@ -156,7 +156,7 @@ def test_time_type_is_read_and_written_as_unix_seconds(body, proto):
         (cbor2.dumps({"p": cbor2.CBORTag(35, "(a+)+")}), {"p": "(a+)+"}),
         (bson.encode({"_id": bson.ObjectId("ab" * 12), "n": bson.Int64(3)}), {"_id": "ab" * 12, "n": 3}),
         (pickle.dumps(("say", {1}, WHEN.replace(tzinfo=None))), ["say", [1], "2026-09-21T14:13:20.500000"]),
-        (pickle.dumps(Post(), 2), {"class": f"{__name__}.Post", "text": "oi"}),
+        (pickle.dumps(Post(), 2), {"class": f"{Post.__module__}.Post", "text": "oi"}),
     ],
     ids=range(6),
 )
