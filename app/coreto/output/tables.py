@@ -126,10 +126,10 @@ def cell(value: object, column: Column | None = None) -> str:
             return visible(str(value))
 
 
-def clock_time(seconds: float) -> str:
+def clock_time(seconds: float, timespec: str = "seconds") -> str:
     """Format Unix time as the local time of day, or as dashes if it is out of range."""
     try:
-        return datetime.fromtimestamp(seconds).strftime("%H:%M:%S")
+        return datetime.fromtimestamp(seconds).time().isoformat(timespec)
     except (ValueError, OverflowError, OSError):
         return "--:--:--"
 

@@ -27,7 +27,7 @@ from pathlib import Path, PurePath
 import msgspec
 
 from coreto.store.database import BUSY_SECONDS, DamagedFileError, DiskError, StoreError, unusable
-from coreto.store.files import OWNER_ONLY_FILE, make_folder, sync_directory
+from coreto.store.files import OWNER_ONLY_FILE, is_missing_or_empty, make_folder, sync_directory
 from coreto.store.server import FILE_NAME, Birth, inspected, opened
 from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import _
@@ -55,7 +55,7 @@ def survey(folder: Path) -> Survey | None:
     Raise `StoreError` if the file cannot be used.
     """
     path = folder / FILE_NAME
-    if not path.exists() or path.stat().st_size == 0:
+    if is_missing_or_empty(path):
         return None
     with inspected(folder) as store:
         birth = store.birth()

@@ -116,3 +116,8 @@ def sync_directory(path: Path) -> None:
                 raise
         finally:
             os.close(handle)
+
+
+def is_missing_or_empty(path: Path) -> bool:
+    """A folder in a file's place is neither, although Windows gives it the size 0."""
+    return not path.exists() or (path.is_file() and path.stat().st_size == 0)

@@ -25,6 +25,7 @@ from coreto.store.database import (
     transaction,
     unusable,
 )
+from coreto.store.files import is_missing_or_empty
 from coreto.store.log import LOG_END, LOG_SCHEMA, StoredLog
 from coreto.store.meta import META_SCHEMA, StoredMeta, add_checksums
 from coreto.store.migrations import Migration, newest_format
@@ -377,7 +378,7 @@ def read_birth(folder: Path) -> Birth | None:
     """Read the identity of the server in `folder`; return None if there is none. Raise `StoreError` if its file cannot
     be used."""
     path = folder / FILE_NAME
-    if not path.exists() or path.stat().st_size == 0:
+    if is_missing_or_empty(path):
         return None
     with inspected(folder) as store:
         return store.birth()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from datetime import datetime
 from functools import partial
 
 import msgspec
@@ -25,6 +24,7 @@ from coreto.journal.sink import Sink, nowhere
 from coreto.journal.traffic_events import Traffic
 from coreto.launcher.program.standard_streams import without_waiting
 from coreto.output.control_characters import write_lines
+from coreto.output.tables import clock_time
 from coreto.views.event_descriptions import say as sentence_for
 
 TOLD = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
@@ -42,8 +42,7 @@ def event_log(options: UpOptions, say: Callable[[str], None]) -> Sink:
 
 def _say(say: Callable[[str], None], event: Event) -> None:
     if isinstance(event, TOLD) or (isinstance(event, RoleChanged) and event.state == "coordinator"):
-        moment = datetime.fromtimestamp(event.time).strftime("%H:%M:%S")
-        say(f"{moment} {sentence_for(event)}.")
+        say(f"{clock_time(event.time)} {sentence_for(event)}.")
 
 
 def _print_as_json(event: Event) -> None:

@@ -13,6 +13,7 @@ from coreto.launcher.data.key_file import KEY_FILE, TEACHER_KEY_FILE
 from coreto.launcher.data.lab_state import LAB_FILE, read_lab_state
 from coreto.launcher.data.start_decision import FolderContents, UsableServer
 from coreto.store.database import DiskError, StoreError
+from coreto.store.files import is_missing_or_empty
 from coreto.store.server import FILE_NAME, inspected
 from coreto.texts import _
 
@@ -47,7 +48,7 @@ def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | 
     file = path / FILE_NAME
     if path.is_symlink() and not path.exists():
         return StoreError(_("{path} is a link to a disk that is not there: connect that disk.", path=path))
-    if not file.exists() or file.stat().st_size == 0:
+    if is_missing_or_empty(file):
         return None
     try:
         with inspected(path) as store:

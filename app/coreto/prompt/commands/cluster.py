@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Iterable
-from datetime import datetime
 from pathlib import Path
 
 import msgspec
@@ -20,6 +19,7 @@ from coreto.launcher.admin.control_client import JournalClient
 from coreto.launcher.admin.requests import EVENTS_TOLD_MAX
 from coreto.output.dates import MomentError, read_moment
 from coreto.output.results import Column, Done, Drawing, Facts, Rows
+from coreto.output.tables import clock_time
 from coreto.prompt.cluster.diagram_events import events_around, events_of_entry, last_events
 from coreto.prompt.cluster.health import check_health, health_of, health_table
 from coreto.prompt.cluster.tables import (
@@ -311,7 +311,7 @@ def _told(title: str, steps: Iterable[tuple[Event, str]]) -> Rows:
 
 
 def _moment(seconds: float) -> str:
-    return datetime.fromtimestamp(seconds).astimezone().strftime("%H:%M:%S.%f")[:-3]
+    return clock_time(seconds, "milliseconds")
 
 
 @command(

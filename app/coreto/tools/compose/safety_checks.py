@@ -162,7 +162,7 @@ def forbidden(name: str, setting: str) -> str:
 def _outside(name: str, setting: str, path: Path, folder: Path) -> str:
     """A relative path has become one beside the copy, which the user does not know."""
     is_near = path.is_absolute() and path.is_relative_to(folder.parent)
-    shown = os.path.relpath(path, folder) if is_near else path.as_posix()
+    shown = Path(os.path.relpath(path, folder) if is_near else path).as_posix()
     return _(
         "{name}: `{setting}` leads outside the project's folder, to {path}.", name=name, setting=setting, path=shown
     )
