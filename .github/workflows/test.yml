@@ -61,11 +61,11 @@ jobs:
         run: |
           scripts/install --dev
           sed -n '/^install_requires/,/^$/s/ >= /==/p' setup.cfg | xargs .venv/bin/python -m pip install
-      # The group of browser tests has its own job above.
+      # The other groups need what only the jobs above have.
       - if: runner.os != 'Windows'
-        run: scripts/test -m "not browser"
+        run: scripts/test -m "compute or processes"
       - if: runner.os == 'Windows'
-        run: scripts\test.cmd -m "not browser"
+        run: scripts\test.cmd -m "compute or processes"
         shell: cmd
 
   smoke:
