@@ -164,6 +164,13 @@ def test_server_that_lacks_a_removed_message_halts_and_the_others_go_on(nats, da
 
 
 @with_nats
+def test_normal_stop_writes_what_only_the_stream_has(nats, data):
+    with chat(data, nats.url, servers=1) as one:
+        one.write("last words")
+    assert _has_stored(one, "s1", b"last words")
+
+
+@with_nats
 def test_messages_are_recovered_after_another_program_has_written_to_the_stream(nats, data, call):
     with chat(data, nats.url, servers=1) as one:
         one.write("kept")

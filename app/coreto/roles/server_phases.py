@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -30,6 +31,7 @@ from coreto.core.effects import (
     SendBroker,
     SendPeer,
 )
+from coreto.core.interfaces import DamageError
 from coreto.core.lamport import Lamport
 from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
@@ -41,7 +43,7 @@ from coreto.recording.traffic import ServerTraffic
 from coreto.roles.server_client_port import ServerClients
 from coreto.roles.server_sockets import Asked, ServerSockets
 from coreto.roles.storage_faults import StorageFaults
-from coreto.store.database import StoreError
+from coreto.store.database import DiskError, StoreError
 from coreto.store.server import Birth, ServerStore
 from coreto.texts import Catalogue, Sentence, _
 from coreto.wire.codec import MALFORMED
@@ -334,11 +336,17 @@ class Serving:
         self._traffic = self._traffic or ServerTraffic(self.node, self._recorder)
 
     def leave(self, now: float) -> None:
-        """Send the messages that announce a normal shutdown."""
+        """Send the messages that announce a normal shutdown. Store what only a NATS stream has, because users are told
+        to stop a cluster whose stream loses messages."""
         self.node.leave()
+        if self._stream is not None:
+            self.node.write_rest(now)
         for effect in self.node.take(now):
             if isinstance(effect, SendPeer) and isinstance(effect.message, Leave):
                 self._lines.peers.send_last(effect.to, write_peer(effect.message))
+            elif isinstance(effect, Persist) and self._stream is not None:
+                with suppress(DiskError, DamageError):  # then the next start reads it from the stream
+                    self._store.persist(effect)
 
     def _receive_usual(self, heard: list[AnyPeerMessage | Asked], now: float) -> None:
         for item in heard:

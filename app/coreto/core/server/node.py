@@ -344,6 +344,12 @@ class Node:
         if not self._halted:
             self.membership.leave()
 
+    def write_rest(self, now: float) -> None:
+        """Write what may usually wait. Call this last, before a normal shutdown."""
+        if not self._halted:
+            self._writer.hurry()
+            self._write(now)
+
     def tick(self, now: float) -> None:
         """Run the timers. Call this once in each iteration, after handling the input."""
         if self._pause.skips(now):
