@@ -30,7 +30,8 @@ print(json.dumps([list(own_interfaces().values()), room_host(), room_host('10.0.
 
 
 @pytest.mark.skipif(
-    not Path("/dev/net/tun").exists() or os.geteuid() != 0, reason="only root on Linux can make interfaces"
+    os.name != "posix" or not Path("/dev/net/tun").exists() or os.geteuid() != 0,
+    reason="only root on Linux can make interfaces",
 )
 def test_linux_tells_unplugged_cards_and_tunnels_of_any_name():
     said = subprocess.check_output(["unshare", "-n", "sh", "-ec", LINKS, sys.executable], timeout=60)

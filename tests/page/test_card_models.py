@@ -48,7 +48,7 @@ def after(*events, facts=(), ahead=None, ago=0, voters="abcde", learners="z", wa
         frames.append({"clocks": clocks, "number": time, "time": time, "ways": ways, "told": told, "reports": reports})
     frames[-1 - ago]["ahead"] = ahead
     asked = json.dumps({"frames": frames, "facts": list(facts), "typed": typed})
-    return json.loads(subprocess.check_output([require("node"), SCRIPT], input=asked, text=True, timeout=120))
+    return json.loads(subprocess.check_output([require("node"), SCRIPT], input=asked, encoding="utf-8", timeout=120))
 
 
 def test_page_gives_the_usual_cluster_the_roles_that_a_file_is_checked_with():

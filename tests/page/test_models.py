@@ -21,7 +21,7 @@ pytestmark = pytest.mark.timeout(300)
 def model(name, cases=None):
     command = [require("node"), SCRIPT, name]
     done = subprocess.run(
-        command, input=json.dumps(cases), text=True, capture_output=True, timeout=SECONDS, check=False
+        command, input=json.dumps(cases), encoding="utf-8", capture_output=True, timeout=SECONDS, check=False
     )
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
