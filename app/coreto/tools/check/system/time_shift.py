@@ -10,7 +10,6 @@ import math
 import re
 import struct
 from collections.abc import Iterator
-from os.path import commonprefix
 from typing import NamedTuple
 
 from coreto.tools.capture.formats.protobuf import write_varint
@@ -49,10 +48,16 @@ def overwrites(reply: Message, now: float) -> list[Overwrite]:
         if shifted is None:
             return []
         for sent, old, new in zip(_spellings(leaf.value), _spellings(present), _spellings(shifted), strict=False):
-            lasting = commonprefix([old, new])  # noqa: RUF071 (these are no paths)
+            lasting = _common_prefix(old, new)
             if lasting and lasting != new:
                 found.update(_at_each_place(reply, sent, lasting, new.removeprefix(lasting)))
     return sorted(found)
+
+
+def _common_prefix(first: bytes, second: bytes) -> bytes:
+    while not second.startswith(first):
+        first = first[:-1]
+    return first
 
 
 def _at_each_place(reply: Message, sent: bytes, lasting: bytes, new: bytes) -> Iterator[Overwrite]:
