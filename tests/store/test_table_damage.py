@@ -29,7 +29,7 @@ def server_folder(archive, tmp_path):
 
 
 def verify(view):
-    TableScrub(Tables(view, 0, 0))
+    TableScrub(Tables(view, 0, 0), "s1")
 
 
 def rebuild(store, last):

@@ -130,7 +130,7 @@ class Node:
         self._outbox = Outbox(identity, self.lamport, clock)
         self.log = MachineLog(log, stored.genesis, settings)
         derived = Tables(tables, stored.checkpoint, stored.digest)
-        self._scrub = TableScrub(derived)
+        self._scrub = TableScrub(derived, identity.name)
         self.chat = Chat(derived)
         context = Context(identity, settings, catalogue, self.log, self.lamport, clock, self._outbox)
         self.election = Election(context, environment.random)

@@ -13,12 +13,16 @@ STEPS_AT_START = 20
 """Enough for a chat of about 10,000 messages. The small tables come first, so they are verified in a longer one too."""
 STEP_SECONDS, REST_SECONDS = 1.0, 10.0
 """Seconds between two steps, and between two passes over all tables."""
+STAGGER_SECONDS = 0.3
+"""Seconds between the steps of s1 and those of s2, and so on. Threads that read SQLite at the same time hand the
+interpreter's lock back and forth at each row, which costs more than the reading."""
 
 
 class TableScrub:
     """Verifies the tables when it is created, and then step by step. Raises `WrongTablesError` if one is damaged."""
 
-    def __init__(self, tables: Tables) -> None:
+    def __init__(self, tables: Tables, server: str) -> None:
+        self._head_start = sum(server.encode()) * STAGGER_SECONDS % STEP_SECONDS
         self._tables = tables
         self._cursors: list[TableCursor] = []
         """The tables that this pass has not finished."""
@@ -30,7 +34,8 @@ class TableScrub:
 
     def tick(self, now: float) -> None:
         """Take a step if one is due. This needs no deadline, because heartbeats wake a server often enough."""
-        self._stepped_at = min(self._stepped_at, now)
+        if now < self._stepped_at:
+            self._stepped_at = now - self._head_start
         if now >= self._stepped_at + (STEP_SECONDS if self._cursors else REST_SECONDS):
             self._stepped_at = now
             self._step()
