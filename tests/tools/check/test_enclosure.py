@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from coreto.launcher.program.unpacked import system_environment
-from coreto.tools.check.programs import sandbox
+from coreto.tools.check.programs import launching, sandbox
 from coreto.tools.check.programs.copies import copy_folder
 from coreto.tools.check.programs.network import answer_name
 from coreto.tools.check.programs.report import Job, Recipe
@@ -28,6 +28,13 @@ def test_build_and_program_write_only_to_their_own_files(tmp_path):
     report = run_enclosed(Job("client", Recipe(run, str(group), build=build)))
     assert report.exchange.printed().splitlines()[-1] == "made client /app", report.trouble
     assert (thesis.read_text(), list(group.iterdir())) == ("the teacher's", [])
+
+
+def test_python_behind_a_virtual_environment_stays_visible(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "base_prefix", "/data/conda")
+    (tmp_path / sandbox.APP).mkdir()
+    launch = launching._launch((sys.executable,), {}, tmp_path, None, None, "")
+    assert "/data/conda" in launch.mentioned
 
 
 def test_build_that_fails_gives_its_error_and_no_verdict(tmp_path):

@@ -110,5 +110,6 @@ def _launch(
         usual = program_environment("/tmp", f"/{LIBRARIES}" if libraries else "")
     environment = {**usual, **variables, "PWD": f"/{APP}" if cell else str(root / APP)}
     links = [os.path.realpath(path) for path in (root / APP).iterdir() if path.is_symlink()]
-    mentioned = (*command, *system_environment().values(), *variables.values(), source, sys.prefix, *links)
+    python = (sys.prefix, sys.base_prefix)  # a virtual environment has no standard library of its own
+    mentioned = (*command, *system_environment().values(), *variables.values(), source, *python, *links)
     return Launch(runnable(command, root / APP, environment), root, environment, cell, mentioned)
