@@ -1,7 +1,7 @@
 """Homes on a network, and full ones."""
 
 import errno
-from pathlib import Path, PurePosixPath, PureWindowsPath
+from pathlib import Path
 
 import pytest
 
@@ -24,15 +24,15 @@ def test_disk_without_locks_is_named_by_the_start_and_by_the_doctor(tmp_path, mo
 
 
 @pytest.mark.parametrize(
-    ("path", "uri"),
+    ("usual", "uri"),
     [
-        (PureWindowsPath(r"\\lab\ana\a b.db"), "file:////lab/ana/a%20b.db"),
-        (PureWindowsPath(r"C:\ana\a.db"), "file:///C:/ana/a.db"),
-        (PurePosixPath("/ana/a?.db"), "file:///ana/a%3F.db"),
+        ("file://lab/ana/a%20b.db", "file:////lab/ana/a%20b.db"),
+        ("file:///C:/ana/a.db", "file:///C:/ana/a.db"),
+        ("file:///ana/a%3F.db", "file:///ana/a%3F.db"),
     ],
 )
-def test_uri_for_sqlite_has_no_host(path, uri):
-    assert sqlite_uri(path) == uri
+def test_uri_for_sqlite_has_no_host(usual, uri):
+    assert sqlite_uri(usual) == uri
 
 
 def test_typed_lines_that_cannot_be_saved_get_one_warning(tmp_path):

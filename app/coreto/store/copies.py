@@ -22,7 +22,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable
 from contextlib import closing
-from pathlib import Path, PurePath
+from pathlib import Path
 
 import msgspec
 
@@ -75,7 +75,7 @@ def copy_file(source: Path, target: Path, progress: Progress) -> None:
     try:
         make_folder(target.parent)
         target.touch(OWNER_ONLY_FILE)
-        address = f"{sqlite_uri(source.absolute())}?{how}"
+        address = f"{sqlite_uri(source.absolute().as_uri())}?{how}"
         connected = sqlite3.connect(address, uri=True, timeout=BUSY_SECONDS)
         with closing(connected) as old, closing(sqlite3.connect(target)) as new:
             old.execute("PRAGMA locking_mode = EXCLUSIVE")  # as in `open_database`
@@ -98,9 +98,8 @@ def copy_file(source: Path, target: Path, progress: Progress) -> None:
         ) from None
 
 
-def sqlite_uri(path: PurePath) -> str:
-    """Return the URI of an absolute path. SQLite refuses a host in it, so a network share goes into the path."""
-    uri = path.as_uri()
+def sqlite_uri(uri: str) -> str:
+    """Adapt the URI of a file. SQLite refuses a host in it, so a network share goes into the path."""
     return uri if uri.startswith("file:///") else uri.replace("file://", "file:////", 1)
 
 
