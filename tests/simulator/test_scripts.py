@@ -14,7 +14,7 @@ from coreto.simulator.puzzles.reading import puzzles
 from coreto.simulator.removed_rules import RULES, without
 from coreto.simulator.script import SCRIPTS, run_script
 from coreto.simulator.script_commands import ExpectationError
-from tests.simulator.profiles import FOUND_BY
+from tests.simulator.mutants import FOUND_BY
 
 FILES = sorted(Path(str(SCRIPTS)).glob("*.txt"))
 MUTATION = re.compile(r"^# mutation: (.+)$", re.MULTILINE)
