@@ -92,6 +92,19 @@ def test_events_recorded_before_the_connection_arrive_in_order(join, listen):
     assert [event.epoch for event in heard.events] == list(range(ROUNDS))
 
 
+def test_server_says_that_it_can_be_controlled_only_after_the_supervisor_was_told(join, listen, monkeypatch):
+    order = []
+    monkeypatch.setattr(Heard, "changed", lambda _self, _name: time.sleep(0.2) or order.append("known"))
+    server, _orders = join()
+    server.on_contact = lambda: order.append("said")
+    _journal, heard = listen()
+    wait_until(lambda: len(order) == 2, "the server has joined")
+    for epoch in (1, 2):
+        server.record(announced(epoch))
+        wait_until(lambda epoch=epoch: len(heard.events) == epoch, "a later report arrived")
+    assert order == ["known", "said"]
+
+
 def test_reports_without_news_sleep_until_there_is_some(join, listen, monkeypatch):
     monkeypatch.setattr("coreto.net.worker.IDLE_SECONDS", 3600)
     _journal, heard = listen()

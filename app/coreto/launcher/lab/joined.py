@@ -203,7 +203,6 @@ class JoinedServers(Worker):
         if contact is None:
             return
         contact.connection, contact.heard = connection, now
-        send(self._inner, (connection, encode_command(Confirmed(report.number, time.time()))))
         if report.number > self._numbers.get(report.life, -1):
             self._numbers[report.life] = report.number
             if len(self._numbers) > LIVES_MAX:
@@ -213,6 +212,7 @@ class JoinedServers(Worker):
             if contact.server.is_alive() != report.is_running:
                 contact.server.set_running(is_running=report.is_running)
                 self._listener.changed(report.name)
+        send(self._inner, (connection, encode_command(Confirmed(report.number, time.time()))))
         if report.ends:
             self._forget(report.name)
 

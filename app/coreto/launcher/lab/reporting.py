@@ -106,8 +106,9 @@ class Reporting(Worker):
         self._is_confirmed = False
         self._sent_at, self._heard_at = float("-inf"), time.monotonic()
         self._clock = OtherClock()
+        self._is_known = False
         self.on_contact: Callable[[], None] = lambda: None
-        """Called in this worker's thread when `coreto up` answers for the first time."""
+        """Called in this worker's thread when `coreto up` first confirms that it knows of the running server."""
         self.on_alone: Callable[[], None] = lambda: None
         """Called in this worker's thread when `coreto up` has stopped answering."""
         self.is_alone = False
@@ -152,7 +153,7 @@ class Reporting(Worker):
         if message == _NEWS:
             return
         self._address = with_host(self._address, message.decode())
-        self._clock = OtherClock()
+        self._clock, self._is_known = OtherClock(), False
         self.drop(self._socket)
         self.open()
 
@@ -188,7 +189,8 @@ class Reporting(Worker):
     def _on_confirmed(self, confirmed: Confirmed, now: float) -> None:
         if confirmed.number != self._report.number or self._is_confirmed:
             return
-        if self._clock.is_unread:
+        if self._report.is_running and not self._is_known:
+            self._is_known = True
             self.on_contact()
         self._clock.read(self._sent_at, confirmed.time, now)
         self._is_confirmed, self._heard_at, self.is_alone = True, now, False
@@ -222,10 +224,6 @@ class OtherClock:
         self._readings: deque[tuple[float, float]] = deque(maxlen=READINGS)
         """Round trip, and how far the other clock is ahead of ours; in seconds."""
         self._last = 0.0
-
-    @property
-    def is_unread(self) -> bool:
-        return not self._readings
 
     def read(self, sent: float, theirs: float, received: float) -> None:
         """Estimate how far the other computer's clock is ahead of ours.
