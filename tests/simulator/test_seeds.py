@@ -1,5 +1,7 @@
 """Random runs of the simulator, with every kind of fault."""
 
+from functools import cache
+
 import pytest
 
 from coreto.simulator.run import run
@@ -12,12 +14,19 @@ SEEDS = {3: range(repetitions(8)), 5: range(1000, 1000 + max(8, repetitions(2)))
 OPERATIONS_MIN = 200
 """The median run must have at least this many client operations."""
 
+run_once = cache(run)
+
+
+@pytest.mark.parametrize(("servers", "seed"), [(servers, seed) for servers in SEEDS for seed in SEEDS[servers]])
+def test_random_run_violates_no_invariant(servers, seed):
+    """One test for each seed, so that the time limit holds for one run, however busy the machine is."""
+    assert not run_once(seed, servers).violation
+
 
 @pytest.mark.timeout(repetitions(300))
 @pytest.mark.parametrize("servers", SEEDS)
-def test_random_runs_violate_no_invariant(servers):
-    found = [run(seed, servers) for seed in SEEDS[servers]]
-    assert [report for report in found if report.violation] == []
+def test_random_runs_have_enough_operations_and_every_kind_of_fault(servers):
+    found = [run_once(seed, servers) for seed in SEEDS[servers]]
     counts = sorted(report.operations for report in found)
     assert counts[len(counts) // 2] >= OPERATIONS_MIN
     kinds = {kind for report in found for kind, count in report.faults.items() if count}
