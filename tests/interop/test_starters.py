@@ -2,10 +2,13 @@
 
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
 from functools import cache, partial
 from pathlib import Path
 
@@ -32,6 +35,7 @@ NODE_MODULES = Path(__file__).parent / "node/node_modules"
 SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 """Options with which Java starts faster."""
 LINES_MAX = 150
+INTERRUPTED_REQUESTS = 2000
 HEARD_SECONDS = 20.0
 """A client may fetch a missed first message only after five seconds without a publication."""
 
@@ -278,3 +282,28 @@ def test_two_starter_servers_replicate_writes_and_keep_them_after_a_restart(comm
         finally:
             for role in running:
                 role.close()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="finds the threads of a process in /proc")
+def test_go_server_answers_while_signals_interrupt_its_threads(commands, tmp_path, context):
+    """Go's runtime sends SIGURG to preempt a goroutine. A call to ZeroMQ in that thread then fails with EINTR."""
+    address, over = free_address(), threading.Event()
+
+    def interrupt():
+        while not over.is_set():
+            with suppress(OSError):
+                for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
+                    os.kill(int(thread.name), signal.SIGURG)
+
+    with Village(tmp_path, ()) as village, bound_socket(context, zmq.DEALER, [address], "--backend") as broker:
+        command = [*commands("go", "server"), "a", address, village.xsub, village.reference]
+        with closing(Role(tmp_path, "a", command=command, cwd=tmp_path)) as server, ThreadPoolExecutor() as pool:
+            wait_until(partial(broker.poll, 0, zmq.POLLOUT), "it has connected")
+            pool.submit(interrupt)
+            try:
+                for _request in range(INTERRUPTED_REQUESTS):
+                    broker.send_multipart([b"", msgpack.packb({"service": "users", "data": {}})])
+                    assert broker.poll(HEARD_SECONDS * 1000), server.errors()
+                    assert msgpack.unpackb(broker.recv_multipart()[1])["data"]["users"] == []
+            finally:
+                over.set()

@@ -7,6 +7,14 @@ package main
 #include <stdlib.h>
 #include <zmq.h>
 static int set(void *socket, int option, int value) { return zmq_setsockopt(socket, option, &value, sizeof value); }
+
+// Go's runtime sends signals to its own threads, so a call may be interrupted and must be repeated.
+// This is in C because errno belongs to a thread, and a goroutine may move to another one between two calls.
+#define REPEAT(call) int result; do result = call; while (result < 0 && zmq_errno() == EINTR); return result
+static int connect_to(void *socket, char *address) { REPEAT(zmq_connect(socket, address)); }
+static int bind_to(void *socket, char *address) { REPEAT(zmq_bind(socket, address)); }
+static int send_frame(void *socket, void *data, size_t size, int flags) { REPEAT(zmq_send(socket, data, size, flags)); }
+static int receive_frame(void *socket, zmq_msg_t *frame) { REPEAT(zmq_msg_recv(frame, socket, 0)); }
 */
 import "C"
 
@@ -103,7 +111,7 @@ func open(kind C.int, timeoutMs int) Socket {
 func (s Socket) connect(address string) Socket {
 	place := C.CString(address)
 	defer C.free(unsafe.Pointer(place))
-	if C.zmq_connect(s.pointer, place) != 0 {
+	if C.connect_to(s.pointer, place) != 0 {
 		log.Fatal("this is no address: ", address)
 	}
 	return s
@@ -129,7 +137,7 @@ func bound() (Socket, string) {
 	place, chosen := C.CString("tcp://127.0.0.1:*"), C.malloc(size)
 	defer C.free(unsafe.Pointer(place))
 	defer C.free(chosen)
-	C.zmq_bind(socket.pointer, place)
+	C.bind_to(socket.pointer, place)
 	C.zmq_getsockopt(socket.pointer, C.ZMQ_LAST_ENDPOINT, chosen, &size)
 	return socket, C.GoString((*C.char)(chosen))
 }
@@ -143,7 +151,7 @@ func (s Socket) send(frames ...[]byte) {
 			flags = C.ZMQ_SNDMORE
 		}
 		raw := C.CBytes(frame)
-		C.zmq_send(s.pointer, raw, C.size_t(len(frame)), flags)
+		C.send_frame(s.pointer, raw, C.size_t(len(frame)), flags)
 		C.free(raw)
 	}
 }
@@ -153,10 +161,8 @@ func (s Socket) receive() (frames [][]byte) {
 	for more := true; more; {
 		var frame C.zmq_msg_t
 		C.zmq_msg_init(&frame)
-		for C.zmq_msg_recv(&frame, s.pointer, 0) < 0 {
-			if C.zmq_errno() != C.EINTR {
-				return nil
-			}
+		if C.receive_frame(s.pointer, &frame) < 0 {
+			return nil
 		}
 		frames = append(frames, C.GoBytes(C.zmq_msg_data(&frame), C.int(C.zmq_msg_size(&frame))))
 		more = C.zmq_msg_more(&frame) != 0
