@@ -11,7 +11,7 @@ from tests.support.waiting import wait_until
 @pytest.fixture(scope="module")
 def village(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Village]:
     """Nine processes of one cluster, with a bot; each must stop normally."""
-    with Village(tmp_path_factory.mktemp("village")) as made:
+    with Village(tmp_path_factory.mktemp("village"), has_views=True) as made:
         wait_until(made.coordinator, "a coordinator", 60.0)
         made.start("bot", "bot", "--broker", made.frontend, "--rate", "2")
         yield made

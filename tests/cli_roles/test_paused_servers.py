@@ -24,7 +24,6 @@ class TappedVillage(Village):
 
     def __init__(self, folder):
         super().__init__(folder)
-        self.views = {}
         self.taps = {name: Tap(self.backend) for name in self.servers}
         # Fixed ports, because a restarted server would take its usual port, which another run may use.
         self.binds = {name: free_address() for name in self.servers}

@@ -30,6 +30,12 @@ def bad(effect: str, source: str, target: str) -> AnyLinkFault:
     return faults[effect]
 
 
+def with_effects(*effects):
+    """Each effect with threads, and the last with processes. `test_fault_effects` has every effect in processes."""
+    cases = [*(("threads", effect) for effect in effects), ("processes", effects[-1])]
+    return pytest.mark.parametrize(("kind", "effect"), cases)
+
+
 def test_isolated_coordinator_is_replaced(broken: Broken):
     broken.write()
     old = broken.coordinator()
@@ -61,7 +67,7 @@ def test_writes_succeed_while_the_coordinator_is_cut_off_from_the_broker(broken:
     broken.wait_settled()
 
 
-@pytest.mark.parametrize("effect", ["delay", "duplicate", "reorder", "drop"])
+@with_effects("delay", "duplicate", "reorder", "drop")
 def test_acknowledged_writes_survive_unreliable_links(broken: Broken, effect):
     broken.do(Inject(tuple(bad(effect, a, b) for a, b in itertools.permutations(["broker", *broken.servers], 2))))
     for _ in range(10):
@@ -80,7 +86,7 @@ def test_fault_for_one_kind_of_message_does_not_affect_other_kinds(broken: Broke
     assert broken.coordinator() == old
 
 
-@pytest.mark.parametrize("effect", ["delay", "duplicate", "drop"])
+@with_effects("delay", "duplicate", "drop")
 def test_faults_can_affect_messages_of_clients(broken: Broken, effect):
     broken.do(Inject((bad(effect, "clients", "broker"), bad(effect, "broker", "clients"))))
     for _ in range(5):

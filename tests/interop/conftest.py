@@ -29,7 +29,7 @@ def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
             yield running
             assert running.end() == 0
         return
-    with Village(folder) as village:
+    with Village(folder, has_views=True) as village:
         wait_until(village.coordinator, "a coordinator", FORMED_SECONDS)
         servers = [Server(row["name"], row["rank"], row["addr"]) for row in village.listed()]
         village.start("bot", "bot", "--broker", village.frontend, "--rate", "1")

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.interop.jvm import JAVA_OPTIONS, JAVAC_OPTIONS
 from tests.support.cluster import Cluster
 
 ROOT = Path(__file__).parents[2]
@@ -67,8 +68,8 @@ def build_java():
     assert all(jar.exists() for jar in JARS), f"a library for Java is missing: {HINT}"
     path = os.pathsep.join(map(str, JARS))
     options = ["-encoding", "UTF-8", "-Xlint:all", "-Werror", "-cp", path, "-d", folder]
-    compile_with("javac", *options, SOURCES / "java/Client.java")
-    return [program("java"), "-cp", f"{path}{os.pathsep}{folder}", "Client"]
+    compile_with("javac", *JAVAC_OPTIONS, *options, SOURCES / "java/Client.java")
+    return [program("java"), *JAVA_OPTIONS, "-cp", f"{path}{os.pathsep}{folder}", "Client"]
 
 
 def build_lite():

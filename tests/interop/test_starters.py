@@ -19,6 +19,7 @@ import zmq
 from coreto.net.sockets import bound_socket
 from coreto.tools.check.programs.report import Job, Recipe
 from coreto.tools.check.programs.runner import run_enclosed
+from tests.interop.jvm import JAVA_OPTIONS, JAVAC_OPTIONS
 from tests.support.cluster import Cluster
 from tests.support.plain import PlainClient
 from tests.support.program import END_SECONDS, environment
@@ -32,8 +33,6 @@ pytestmark = pytest.mark.long
 
 FOLDER = Path(__file__).parents[2] / "docs/protocol/starters"
 NODE_MODULES = Path(__file__).parent / "node/node_modules"
-SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
-"""Options with which Java starts faster."""
 LINES_MAX = 150
 INTERRUPTED_REQUESTS = 2000
 HEARD_SECONDS = 20.0
@@ -102,10 +101,11 @@ def made(kind: str, part: str, folder: Path) -> list[str | Path]:
         command = ["go", "build", "-o", program, source / f"{part}.go", source / "course.go"]
     else:
         path = "/usr/share/java/jeromq.jar:/usr/share/java/*"  # jzmq, if installed, has classes of the same names
-        command = ["javac", "-encoding", "UTF-8", "-cp", path, "-d", program, *sorted(source.glob("*.java"))]
+        files = sorted(source.glob("*.java"))
+        command = ["javac", *JAVAC_OPTIONS, "-encoding", "UTF-8", "-cp", path, "-d", program, *files]
     done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"run scripts/install-interop\n{done.stderr}"
-    return ["java", *SHORT_LIVED, "-cp", f"{path}:{program}", part.title()] if kind == "java" else [program]
+    return ["java", *JAVA_OPTIONS, "-cp", f"{path}:{program}", part.title()] if kind == "java" else [program]
 
 
 @pytest.fixture(scope="module")
@@ -130,6 +130,14 @@ def scripts(folder: Path, part: str) -> dict[str, list[str | Path]]:
     script = folder / f"{part}.mjs"
     shutil.copyfile(FOLDER / f"{part}.mjs", script)
     return {"node": [node, script], "python": [sys.executable, FOLDER / f"{part}.py"]}
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """Only the cluster in one process. The other files here show that a client sees no difference."""
+    with Cluster(tmp_path_factory.mktemp("cluster")) as running:
+        yield running
+        assert running.end() == 0
 
 
 @pytest.fixture

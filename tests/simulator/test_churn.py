@@ -102,7 +102,11 @@ def test_servers_that_lose_their_disks_one_by_one_can_vote_again(looks_up_peers)
         server.crash()
         stage.cluster.replace_disk(server)
         server.start()
-        stage.run(10.0)
+        for _second in range(10):
+            stage.run(1.0)
+            if server.node is not None and server.node.replica.is_voter:
+                break
+        stage.run(1.0)  # its former self leaves the voters
         assert server.node is not None
         assert server.node.replica.is_voter
     stage.cluster.add_server().start()

@@ -100,11 +100,11 @@ class Layout:
 class Village(Layout):
     """Reference, broker, proxy, servers, views and a bot, each in its own process and on its own ports."""
 
-    def __init__(self, folder: Path, servers: Sequence[str] = ("a", "b", "c")) -> None:
+    def __init__(self, folder: Path, servers: Sequence[str] = ("a", "b", "c"), *, has_views: bool = False) -> None:
         super().__init__(folder)
         self.folder = folder
         self.servers = tuple(servers)
-        self.views = {"text": self.address(13), "json": self.address(14)}
+        self.views = {"text": self.address(13), "json": self.address(14)} if has_views else {}
         self.roles: dict[str, Role] = {}
 
     def __enter__(self) -> Self:

@@ -5,7 +5,6 @@ import pytest
 from coreto.core.broker.dispatch import (
     READS_HELD_MAX,
     READS_OPEN_MAX,
-    SPREAD_MAX,
     WRITES_OPEN_MAX,
 )
 from coreto.core.broker.rate_limit import BURST, PUSH_BACK
@@ -78,10 +77,12 @@ def test_number_of_open_reads_is_limited(broker):
     assert broker.told() == [("late", "overloaded")]
 
 
-def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker):
-    """n - floor < 262,144: the servers keep the outcomes of all these writes."""
+def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker, monkeypatch):
+    """n - floor < SPREAD_MAX: the servers keep the outcomes of all these writes."""
+    spread_max = 2 * WRITES_OPEN_MAX
+    monkeypatch.setattr("coreto.core.broker.dispatch.SPREAD_MAX", spread_max)
     broker.request(WRITE, "slow")
-    for n in range(2, SPREAD_MAX + 1):
+    for n in range(2, spread_max + 1):
         broker.request(WRITE)
         broker.answer("a", n, "ok", 9)
     assert "overloaded" not in {code for _, code in broker.told()}
