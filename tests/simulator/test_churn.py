@@ -102,7 +102,7 @@ def test_servers_that_lose_their_disks_one_by_one_can_vote_again(looks_up_peers)
         server.crash()
         stage.cluster.replace_disk(server)
         server.start()
-        for _second in range(10):
+        for _second in range(9):
             stage.run(1.0)
             if server.node is not None and server.node.replica.is_voter:
                 break

@@ -12,9 +12,8 @@ from coreto.core.chat.tables import GROWING, REMEMBERED, REMEMBERED_MAX, RESIDEN
 from coreto.core.effects import Persist, TableWrite
 from coreto.simulator.disk import Disk
 from tests.support.machines import config_of
-from tests.support.repetitions import repetitions
 
-SETTINGS = settings(max_examples=repetitions(60), stateful_step_count=40)
+SETTINGS = settings(max_examples=150, stateful_step_count=40)
 rows = st.tuples(st.sampled_from(["x", "y"]), st.integers(1, 6))
 bounds = st.just(()) | rows
 
