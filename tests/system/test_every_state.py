@@ -20,7 +20,7 @@ from coreto.prompt.interpreter.execute import execute
 from coreto.prompt.interpreter.execution_lanes import Lanes
 from coreto.prompt.interpreter.parse import lane_of
 from coreto.prompt.session import ChatSession
-from tests.prompt.fake_screen import Person, Screen
+from tests.prompt.fake_screen import Person, Screen, wait_for
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
 
@@ -76,6 +76,8 @@ def press_ctrl_c(session, is_down):
         try:
             person.types("oi\r/election\r" if is_down else "")
             person.sees("waiting for the servers" if is_down else "ana>")
+            if is_down:  # a command is shown above the status line once it has begun
+                wait_for(lambda: re.search("(?s)/election.*waiting for the", person.screen.text()), person.screen)
             person.types(CTRL_C)
             person.sees("You stopped waiting" if is_down else "Press Ctrl-D")
         finally:

@@ -14,6 +14,7 @@ from typing import Any, Self
 
 import msgspec
 
+from coreto.client.cancellation import is_cancelled
 from coreto.client.connections import ConnectionConfig, Connections
 from coreto.client.conversations import PlacesState
 from coreto.client.directory import Directory
@@ -343,7 +344,7 @@ class Client:
         if not self._ending:
             self._given_up = False
         number = self._session.submit(service, data, started, self._time_limit(started))
-        while True:
+        while not is_cancelled():
             now = time.monotonic()
             for ended in driver.turn(now):
                 if ended.number == number:
@@ -354,12 +355,13 @@ class Client:
                 driver.close()
                 raise UnreachableError(self._unreachable_sentence(), "silence")
             if self._given_up:
-                driver.close()
-                raise GivenUpError(
-                    _("You stopped waiting for the reply. The servers may still carry out your request."), "unknown"
-                )
+                break
             self._guard.check_open()
             driver.wait(connect_by)
+        driver.close()
+        raise GivenUpError(
+            _("You stopped waiting for the reply. The servers may still carry out your request."), "unknown"
+        )
 
     def _connect_limit(self, connections: Connections) -> float:
         seconds = max(self._connect_seconds, SILENT_SECONDS if connections.is_broker_far_and_silent else 0.0)

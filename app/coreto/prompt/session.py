@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from coreto.client.cancellation import is_cancelled, run_cancellable
 from coreto.client.cluster_state import ClusterStatus
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.faults.active import FaultsInForce
@@ -261,9 +262,10 @@ class ChatSession:
         self.store()
         self.sharing.act()
         arguments = self.chat, self.place, self.known.joined, self.ignored
-        last = ThreadGroup()
-        last.start("prompt-leaving", lambda: self.sharing.synchronize(*arguments))
+        last, cancelled = ThreadGroup(), threading.Event()
+        last.start("prompt-leaving", lambda: run_cancellable(lambda: self.sharing.synchronize(*arguments), cancelled))
         if not last.join(LEAVING_SECONDS):
+            cancelled.set()
             self.chat.give_up()
             last.close(None)
         self.sharing.end()
@@ -320,6 +322,8 @@ class ChatSession:
             with self._looking:  # a plain terminal checks from two threads
                 look = self.chat.poll_cluster(lambda first: may_have_cut_off(first, self._faults()))
         except GivenUpError:
+            if is_cancelled():
+                raise  # or the command would show an old state as the current one
             return  # the user is leaving
         except ClientError as error:
             is_lost = self.cluster.cluster != "" and error.code in (

@@ -18,6 +18,7 @@ from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, TypeVar, get_args
 
+from coreto.client.cancellation import run_cancellable
 from coreto.launcher.program import stop_request
 from coreto.prompt.interpreter.parse import Lane, lane_of
 
@@ -30,8 +31,12 @@ Outcome = TypeVar("Outcome")
 class Typed:
     """An unfinished line in a lane. Other lanes wait for it to finish, at most until the monotonic time `until`."""
 
-    def __init__(self, future: Future[Any], until: float) -> None:
-        self.future = future
+    future: Future[Any]
+
+    def __init__(self, until: float) -> None:
+        self.has_begun = False
+        """False while the line is queued, or waits for another lane."""
+        self.cancelled = threading.Event()
         self.since = time.monotonic()
         self.until = until
 
@@ -59,8 +64,10 @@ class Lanes:
         lane = lane_of(line)
         with self._lock:
             earlier = [typed[-1] for other, typed in self._typed.items() if other != lane and typed]
-            future = self._threads[lane].submit(self._follow, earlier, run, to_the_end=lane == "leave")
-            self._typed[lane].append(Typed(future, self._until(lane)))
+            own = Typed(self._until(lane))
+            future = self._threads[lane].submit(self._follow, own, earlier, run, to_the_end=lane == "leave")
+            own.future = future
+            self._typed[lane].append(own)
         future.add_done_callback(lambda _future: self._forget(lane))
         return future
 
@@ -82,10 +89,14 @@ class Lanes:
         with self._lock:
             return sum(len(typed) for typed in self._typed.values() if typed and typed[0].since < late)
 
-    def cancel(self, lane: Lane) -> int:
-        """Drop the queued lines of a lane; return their number."""
+    def cancel(self, *lanes: Lane) -> int:
+        """Cancel the unfinished lines of these lanes; return the number of those that had not begun."""
         with self._lock:
-            return sum(typed.future.cancel() for typed in tuple(self._typed[lane]))
+            lines = [typed for lane in lanes for typed in self._typed[lane] if not typed.cancelled.is_set()]
+            for typed in lines:
+                typed.cancelled.set()
+                typed.future.cancel()
+            return sum(not typed.has_begun for typed in lines)
 
     def close(self) -> None:
         """Drop the queued lines, and wait until the running ones have finished."""
@@ -102,12 +113,14 @@ class Lanes:
         typed = self._typed[lane]
         return typed[0].until if typed else time.monotonic() + self._patience
 
-    def _follow(self, earlier: Sequence[Typed], run: Callable[[], Outcome], *, to_the_end: bool) -> Outcome:
+    def _follow(self, own: Typed, earlier: Sequence[Typed], run: Callable[[], Outcome], *, to_the_end: bool) -> Outcome:
         for typed in earlier:
             typed.wait(to_the_end=to_the_end)
-        if self._is_closed:
-            raise CancelledError
-        return run()
+        with self._lock:
+            if self._is_closed or own.cancelled.is_set():
+                raise CancelledError
+            own.has_begun = True
+        return run_cancellable(run, own.cancelled)
 
     def _forget(self, lane: Lane) -> None:
         with self._lock:

@@ -202,8 +202,8 @@ class TerminalPrompt:
         if not self._lanes.is_busy("chat") and not self._lanes.is_busy("cluster"):
             self._say("note", _("Press Ctrl-D or type /quit to leave."))
             return
-        forgotten = self._lanes.cancel("chat") + self._lanes.cancel("cluster")
-        self._session.chat.give_up()
+        forgotten = self._lanes.cancel("chat", "cluster")
+        self._session.chat.give_up()  # they may wait for a client that another lane is using
         if forgotten:
             self._say("warning", _("Commands not carried out: {count}.", count=forgotten))
 

@@ -1,0 +1,75 @@
+"""Ctrl-C ends a command at whatever point it is: before its turn, and before, during or between its requests."""
+
+import math
+import threading
+from concurrent.futures import CancelledError
+from contextlib import closing, suppress
+
+import pytest
+import zmq
+
+from coreto.client.client import Client
+from coreto.client.errors import ClientError, GivenUpError
+from coreto.prompt.interpreter.execution_lanes import Lanes
+from tests.support.waiting import STATE_SECONDS, wait_until
+
+
+@pytest.fixture
+def lanes():
+    with closing(Lanes(math.inf)) as made:
+        yield made
+
+
+@pytest.fixture
+def silent_broker(context):
+    with context.socket(zmq.ROUTER) as socket:
+        socket.linger, socket.rcvtimeo = 0, int(STATE_SECONDS * 1000)
+        socket.bind("inproc://silent-broker")
+        yield socket
+
+
+@pytest.fixture
+def client(context, silent_broker):
+    with Client(silent_broker.last_endpoint.decode(), context=context) as made:
+        yield made
+
+
+def test_command_that_waits_for_another_lane_is_not_carried_out(lanes):
+    begun, gate, done = threading.Event(), threading.Event(), []
+    lanes.submit("oi", lambda: begun.set() or gate.wait(STATE_SECONDS))
+    waiting = lanes.submit("/election", lambda: done.append("election"))
+    wait_until(lambda: begun.is_set() and waiting.running(), "both lanes have taken their lines")
+    counts = [lanes.cancel("cluster"), lanes.cancel("cluster")]
+    gate.set()
+    with pytest.raises(CancelledError):
+        waiting.result(STATE_SECONDS)
+    assert (counts, done) == ([1, 0], [])
+
+
+def test_command_that_has_begun_sends_no_request_but_the_next_command_does(lanes, client, silent_broker):
+    begun, gate = threading.Event(), threading.Event()
+
+    def publish():
+        begun.set()
+        gate.wait(STATE_SECONDS)
+        client.publish("ana", "geral", "cancelled")
+
+    first = lanes.submit("cancelled", publish)
+    assert begun.wait(STATE_SECONDS)
+    assert lanes.cancel("chat") == 0
+    lanes.submit("wanted", lambda: client.publish("ana", "geral", "wanted"))
+    gate.set()
+    assert b"wanted" in silent_broker.recv_multipart()[-1]
+    assert isinstance(first.exception(STATE_SECONDS), GivenUpError)
+
+
+def test_command_that_ignores_a_failed_request_does_not_wait_for_the_next(lanes, client, silent_broker):
+    def ask_twice():
+        with suppress(ClientError):
+            client.users()
+        client.channels()
+
+    command = lanes.submit("/login ana", ask_twice)
+    silent_broker.recv_multipart()
+    lanes.cancel("chat")
+    assert isinstance(command.exception(STATE_SECONDS), GivenUpError)
