@@ -10,7 +10,9 @@ import zmq
 
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, GivenUpError
+from coreto.net.sockets import bound_socket
 from coreto.prompt.interpreter.execution_lanes import Lanes
+from tests.support.sockets import free_address
 from tests.support.waiting import STATE_SECONDS, wait_until
 
 
@@ -22,9 +24,8 @@ def lanes():
 
 @pytest.fixture
 def silent_broker(context):
-    with context.socket(zmq.ROUTER) as socket:
-        socket.linger, socket.rcvtimeo = 0, int(STATE_SECONDS * 1000)
-        socket.bind("inproc://silent-broker")
+    with bound_socket(context, zmq.ROUTER, [free_address()], "--bind") as socket:
+        socket.rcvtimeo = int(STATE_SECONDS * 1000)
         yield socket
 
 
