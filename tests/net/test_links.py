@@ -7,7 +7,8 @@ import zmq
 
 from coreto.faults.links import Delay, Drop, Duplicate, FaultTable, Partition, Reorder
 from coreto.net.links import Link
-from coreto.net.sockets import bound_socket, connected_socket
+from coreto.net.sockets import bound_socket, connected_socket, send
+from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
 
 ARRIVE_MS = 2000
@@ -149,3 +150,29 @@ def test_link_reports_each_send_and_each_reconnect(pair):
     link.send(b"x")
     link.reconnect()
     assert told == [pair[0], pair[0]]
+
+
+@pytest.mark.parametrize("how", ["reconnect", "move"])
+@pytest.mark.parametrize(("kind", "peer"), [(zmq.SUB, zmq.XPUB), (zmq.ROUTER, zmq.DEALER)], ids=["SUB", "ROUTER"])
+def test_link_that_changes_its_connection_after_a_poll_receives_only_whole_messages(context, faults, kind, peer, how):
+    """If this fails, libzmq may abort the test process."""
+    address = ADDRESS if how == "reconnect" else free_address()
+    with bound_socket(context, peer, [address], "--bind") as far, connected_socket(context, kind, address) as near:
+        link, arrived = Link(near, faults, "s1", "proxy", address), []
+        if kind == zmq.SUB:
+            near.subscribe(b"")
+
+        def is_polled():
+            for _copy in range(3):
+                send(far, [b"topic", b"before"])
+            return near.poll(0)
+
+        def is_connected_again():
+            send(far, [b"topic", b"after"])
+            arrived.extend(tuple(frames[kind == zmq.ROUTER :]) for frames in link.receive(100))
+            return (b"topic", b"after") in arrived
+
+        wait_until(is_polled, "a message waits")
+        link.reconnect() if how == "reconnect" else link.move("localhost")
+        wait_until(is_connected_again, "the new connection delivers")
+    assert set(arrived) <= {(b"topic", b"before"), (b"topic", b"after")}

@@ -19,6 +19,10 @@ from coreto.net.own_address import with_host
 from coreto.net.sockets import QUEUE_MESSAGES, Frames, Socket, receive_all, send
 from coreto.wire.message_head import service_of
 
+_READING_AHEAD = (zmq.SUB, zmq.XSUB, zmq.ROUTER)
+"""A poll of these sockets takes the first frame of a message. If a disconnect then discards the other frames, libzmq
+aborts the process at the next receive. So that message must be read first."""
+
 
 class Link:
     """Sends and receives the messages between the roles `own` and `peer`."""
@@ -82,8 +86,7 @@ class Link:
     def move(self, host: str) -> None:
         """Connect to the same port on another computer."""
         if (address := with_host(self._address, host)) != self._address:
-            with contextlib.suppress(zmq.ZMQError):  # the old connection may be gone already
-                self.socket.disconnect(self._address)
+            self._disconnect()
             self._address = address
             self.socket.connect(address)
             self._sent(self.socket)
@@ -92,14 +95,20 @@ class Link:
         """Connect to a restarted peer."""
         if self._address.startswith("inproc:"):
             # ZeroMQ does not reconnect by itself inside one process.
-            with contextlib.suppress(zmq.ZMQError):  # the old connection may be gone already
-                self.socket.disconnect(self._address)
+            self._disconnect()
             # Messages may still wait in the old connection. Its routing id proves who sent them, but a new connection
             # with the same id would take that id over.
             if routing_id := self._new_id():
                 self.socket.routing_id = routing_id
             self.socket.connect(self._address)
             self._sent(self.socket)
+
+    def _disconnect(self) -> None:
+        """End the connection; its unread messages may be lost."""
+        if self.socket.type in _READING_AHEAD:
+            receive_all(self.socket, 1)
+        with contextlib.suppress(zmq.ZMQError):  # the old connection may be gone already
+            self.socket.disconnect(self._address)
 
 
 SEED = "coreto"
