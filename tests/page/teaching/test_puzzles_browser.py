@@ -63,3 +63,13 @@ def test_game_survives_undo_a_reload_and_another_language_and_the_solution_plays
         expect(page.locator(".harmed .posted")).to_have_text(["pizza", "pizza"])
         page.wait_for_function("() => !document.querySelector('.puzzle').getAnimations({ subtree: true }).length")
         assert accessibility_problems(page) == []
+
+
+def test_key_is_drawn_at_once_while_news_of_the_cluster_waits_for_a_frame(browser, shown):
+    with tab(browser, shown.address) as page:
+        open_puzzle(page, "pizza-twice")
+        make_moves(page, ["crash s1"])
+        page.evaluate("() => { globalThis.requestAnimationFrame = () => { globalThis.awaitsFrame = true; }; }")
+        wait_until(lambda: page.evaluate("globalThis.awaitsFrame"), "the cluster has sent news")
+        press(page, "r")
+        assert page.get_attribute(".puzzle-play", "data-moves") == "0"

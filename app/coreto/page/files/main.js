@@ -23,28 +23,30 @@ import { language } from "./texts/catalogue.js";
 
 const PLAY_MS = 100; // between two pictures while the past plays
 
-let isDue = false;
+/** When the next picture is drawn; "" if nothing has changed. @type {"" | "after event" | "next frame"} */
+let due = "";
 
 function drawNow() {
-  isDue = false;
+  due = "";
   page.state = app.player.state;
   document.documentElement.lang = language();
   render(html`<${Layout} />`, document.body);
 }
 
-/** Draw once, after everything that the current event changes. */
+/** Draw once, after everything that the current event changes, and before the next key or click meets the old picture. */
 app.draw = () => {
   page.state = app.player.state;
-  if (!isDue) queueMicrotask(drawNow);
-  isDue = true;
+  if (due !== "after event") queueMicrotask(drawNow);
+  due = "after event";
 };
 
 /** @param {any} line */
 function onLine(line) {
   takeLine(line);
   // A browser that is catching up gets many lines at once: it draws at the pace of the screen.
-  if (!isDue) requestAnimationFrame(drawNow);
-  isDue = true;
+  if (due) return;
+  due = "next frame";
+  requestAnimationFrame(() => due && drawNow());
 }
 
 function play() {
