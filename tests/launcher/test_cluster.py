@@ -1,6 +1,7 @@
 """A whole cluster in this process: start, supervise, stop."""
 
 import re
+import time
 
 import msgspec
 import pytest
@@ -50,7 +51,15 @@ def test_information_about_a_cluster_includes_its_addresses(tmp_path):
         assert find_running(cluster.folder.control) == info
 
 
-def test_server_with_the_highest_rank_becomes_coordinator():
+@pytest.mark.parametrize("lateness", [0, 1], ids=["in time", "a second late"])
+def test_server_with_the_highest_rank_becomes_coordinator(monkeypatch, lateness):
+    open_now = ServerRole.open
+
+    def open_late(server):
+        time.sleep(lateness if server.name == "s3" else 0)
+        open_now(server)
+
+    monkeypatch.setattr(ServerRole, "open", open_late)
     with running(plan("inproc")) as cluster, asker(cluster) as client:
         assert client.election()["coordinator"] == "s3"
 

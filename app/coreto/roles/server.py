@@ -87,6 +87,8 @@ class ServerRole(Role):
         self._followed: Follow | None = None
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
         """See `ServerSockets.on_teacher`. Set this before the start."""
+        self.expects_higher = False
+        """See `Election.expect_higher`. Set this before the start."""
 
     # The thread.
 
@@ -227,6 +229,9 @@ class ServerRole(Role):
             self._discard_tables(store, wrong)
             return self._begin_life(store, lines)
         node.roles = self._addresses.roles
+        if self.expects_higher:
+            self.expects_higher = False  # a later life, as after a repair, begins alone
+            node.election.expect_higher(time.monotonic())
         node.start(time.monotonic())
         serving = Serving(node, lines, store, self.disk, self._recorder, self._halt, self._open_stream(node))
         if self._followed is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from coreto.faults.roles import Kill, Pause
+from coreto.faults.roles import Kill, Pause, Restart
 from coreto.journal.sink import Ring, nowhere
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.supervision.runner import Ending, StartError
@@ -88,18 +88,34 @@ def test_same_description_restarts_nothing():
     assert supervisor.runner.begun == []
 
 
-def test_opening_restarts_the_server_of_the_highest_rank_first():
+def expecting(supervisor):
+    return [name for name in SERVERS if supervisor.runner.roles[name].config.expects_higher]
+
+
+def test_servers_expect_a_higher_rank_only_if_it_starts_with_them():
     supervisor = started(CLOSED)
+    assert expecting(supervisor) == ["s1", "s2"]
+    supervisor.injector.handle(Kill("s2"))
+    supervisor.injector.handle(Restart("s2"))
+    assert expecting(supervisor) == ["s1"]
     supervisor.apply(OPEN)
-    assert supervisor.runner.begun == [*SHARED, "s3", "s2", "s1"]
+    assert expecting(supervisor) == ["s1", "s2"]
 
 
-def test_opening_restarts_independent_roles_together():
+@pytest.mark.parametrize("fault", [Kill, Pause])
+def test_at_the_opening_nobody_expects_a_server_that_cannot_answer(fault):
+    supervisor = started(CLOSED)
+    supervisor.injector.handle(fault("s3"))
+    supervisor.apply(OPEN)
+    assert expecting(supervisor) == ["s1"]
+
+
+def test_opening_restarts_all_roles_together():
     supervisor, begun_at_wait = started(CLOSED), {}
     supervisor.runner.wait_ready = lambda name: begun_at_wait.update({name: len(supervisor.runner.begun)})
     supervisor.apply(OPEN)
-    first = [*SHARED, "s3"]
-    assert begun_at_wait == dict.fromkeys(first, len(first)) | dict.fromkeys(["s2", "s1"], len(first) + 2)
+    roles = [*SHARED, *SERVERS]
+    assert begun_at_wait == dict.fromkeys(roles, len(roles))
 
 
 def test_opening_leaves_a_killed_role_down_and_a_paused_role_paused():

@@ -33,6 +33,8 @@ from coreto.wire.peer import Call, CallAnswer
 
 YIELDS_MAX = 2
 """Number of times that a server yields to one of higher rank before it becomes a candidate anyway (E3)."""
+STARTUP_SECONDS = 5.0
+"""Maximum wait for a server of higher rank that was started together with this one (E8)."""
 ROUNDS_KEPT = 32
 """Number of rounds whose start is remembered, to know how late an answer is."""
 
@@ -88,6 +90,7 @@ class Election:
         """Whether a majority has accepted our HELLO."""
         self._next_look = float("inf")
         """When the current attempt to introduce ourselves counts as failed."""
+        self._expects_higher_until = float("-inf")
 
     # State.
 
@@ -123,6 +126,10 @@ class Election:
         """Start waiting for a majority to accept our HELLO."""
         self._next_look = now + self._settings.suspect_high
 
+    def expect_higher(self, now: float) -> None:
+        """Give a server of higher rank, which is starting too, the time to take part in the first election (E8)."""
+        self._expects_higher_until = now + STARTUP_SECONDS
+
     def start(self, now: float, rank: int) -> None:
         """Allow this server to call elections. It calls the first one as soon as it has a rank (E1)."""
         if not self.introduced:
@@ -140,6 +147,7 @@ class Election:
         elif self._suspicion is not None and not self._may_call():  # a learner has no call to tell slow from cut off
             self._end_suspicion(self._suspicion, now)
         self.heard_coordinator = coordinator
+        self._expects_higher_until = float("-inf")
         if self._heard_at == float("-inf") or not self.hears(now):
             self._patience = self._draw_patience(now)
         self._heard_at = now
@@ -270,6 +278,9 @@ class Election:
             self._end_round(now)
 
     def _end_round(self, now: float) -> None:
+        if self._awaits_higher(now):
+            self._round_started = now
+            return
         self._calling = False
         me = self._identity.replica
         self._is_unreached = not self._reached_majority()
@@ -288,6 +299,13 @@ class Election:
             self._yields = 0
             self.wants_candidacy = True
             self._next_call = now + self._draw_patience(now)
+
+    def _awaits_higher(self, now: float) -> bool:
+        """Whether the expected server may be among the voters that have not told their rank in this round."""
+        if now >= self._expects_higher_until or self._higher():
+            return False
+        ranked = {sender for sender, answer in self._answers.items() if answer.rank}
+        return not {self._identity.replica, *ranked}.issuperset(self._log.voters)
 
     def _reached_majority(self) -> bool:
         return majority({*self._answers, self._identity.replica}, self._log.config)

@@ -94,6 +94,7 @@ class ServerConfig(_AnsweringConfig, frozen=True, kw_only=True, tag="server"):
     genesis: int = 0
     has_launcher: bool = False
     """Whether a `coreto up` runs this server, or gets its reports."""
+    expects_higher: bool = False
 
     @property
     def binds(self) -> tuple[str, ...]:

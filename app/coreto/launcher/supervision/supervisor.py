@@ -15,9 +15,11 @@ from __future__ import annotations
 import contextlib
 import time
 from collections import ChainMap
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple, cast
+
+from msgspec.structs import replace
 
 from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import Request
@@ -91,8 +93,8 @@ class Supervisor:
         """Start all roles at once, and wait until they are ready. Raise the error of a role that fails."""
         self.runner.check_room(len(description.identities))
         self.description, self._configs = description, role_configs(description)
-        for config in self._configs.values():
-            self.runner.begin(config)
+        for name in self._configs:
+            self.runner.begin(self._config_of(name, self._configs))
         for name, config in self._configs.items():
             try:
                 self.runner.wait_ready(name)
@@ -127,12 +129,7 @@ class Supervisor:
             for command in commands or ():
                 self.runner.roles[name].send_command(encode_command(command))
             self._send_first_machine(name)
-        ranks = {birth.name: birth.rank for birth in description.identities}
-        due = [name for name in wanted if changes.get(name) is None and not self._stays_down(name)]
-        servers = sorted((name for name in due if name in ranks), key=lambda name: -ranks[name])
-        # The other servers come after the one of the highest rank, so that it wins the election again.
-        self._start_together([*(name for name in due if name not in ranks), *servers[:1]])
-        self._start_together(servers[1:])
+        self._start_together([name for name in wanted if changes.get(name) is None and not self._stays_down(name)])
 
     def stop(self) -> bool:
         """Stop every role; return whether all have stopped."""
@@ -223,7 +220,7 @@ class Supervisor:
         others are ready."""
         paused = {name for name in names if self.injector.state(name) == "paused"}
         for name in names:
-            self._begin(name)
+            self._begin(name, set(names) - paused)
         errors = []
         for name in names:
             try:
@@ -239,11 +236,17 @@ class Supervisor:
         self._begin(name)
         self._finish_start(name)
 
-    def _begin(self, name: str) -> None:
+    def _begin(self, name: str, together: Collection[str] = ()) -> None:
         self.down_for_good.discard(name)
         apart = self.joined.get(name) or self._nats.get(name)
-        apart.start() if apart else self.runner.begin(self._configs[name])
+        apart.start() if apart else self.runner.begin(self._config_of(name, together))
         self.injector.restore_faults(name)
+
+    def _config_of(self, name: str, together: Collection[str]) -> RoleConfig:
+        """Of the servers that start together, all wait for the one of the highest rank (replication.md E8)."""
+        ranks = {birth.name: birth.rank for birth in self.description.identities if birth.name in together}
+        config = self._configs[name]
+        return replace(config, expects_higher=True) if name in ranks and ranks[name] < max(ranks.values()) else config
 
     def _finish_start(self, name: str) -> None:
         apart = self.joined.get(name) or self._nats.get(name)
