@@ -1,15 +1,20 @@
-"""The import paths of earlier releases, for modules that have moved since.
+"""The modules, classes and functions of earlier releases that have moved, or have another name today.
 
-Importing a former path gives the same module object as today's path, so classes and state exist once.
+Importing a former path or name gives the same object as today's, so classes and state exist once. The former names stand
+only here, so that the rest of the code has one name for each thing.
 """
 
 from __future__ import annotations
 
 import importlib
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from importlib.machinery import ModuleSpec
 from types import ModuleType
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from importlib.abc import Loader
 
 MOVED = {
     "capture": "tools.capture",
@@ -247,7 +252,6 @@ MOVED = {
     "prompt.exports": "prompt.chat.export_formats",
     "prompt.files": "prompt.written_files",
     "prompt.hangup": "launcher.program.standard_streams",
-    "prompt.screen.closed_terminal": "launcher.program.standard_streams",
     "prompt.health": "prompt.cluster.health",
     "prompt.invitation": "prompt.cluster.invitation",
     "prompt.keys": "prompt.screen.key_bindings",
@@ -268,6 +272,7 @@ MOVED = {
     "prompt.project": "prompt.tap.project_commands",
     "prompt.project_prompt": "prompt.tap.project_prompt",
     "prompt.protecting": "prompt.names.protection",
+    "prompt.screen.closed_terminal": "launcher.program.standard_streams",
     "prompt.screen_reader": "prompt.screen.screen_reader",
     "prompt.sharing": "prompt.chat.read_position_sync",
     "prompt.status_line": "prompt.screen.status_line",
@@ -305,37 +310,37 @@ MOVED = {
 """Today's path for a former one, both below `coreto`. A package's entry covers its modules without an entry."""
 
 RENAMED = {
-    "check.programs.client_course": {"ClientCourse": "ClientSteps"},
-    "check.programs.reference_course": {"ReferenceCourse": "ReferenceSteps"},
-    "check.programs.server_course": {"ServerCourse": "ServerSteps"},
-    "check.programs.server_group": {"GroupCourse": "GroupSteps"},
-    "check.system.course": {"Course": "SystemSteps"},
-    "lab.bench.course": {"Course": "Benchmark"},
-    "launcher.arrangement": {"Arrangement": "LabState"},
-    "launcher.child": {"Steering": "ParentPipes", "tell_parent": "report_start_error"},
-    "launcher.collector": {"tune_collector": "tune_garbage_collector"},
-    "launcher.surroundings": {"Surroundings": "HostMonitor"},
-    "machines.client.entrances": {"Entrances": "EndpointChoice"},
-    "machines.server.contact": {"Contact": "Heartbeats"},
-    "machines.server.doubts": {"Doubts": "UncertainWrites"},
-    "machines.server.inquiries": {"Inquiries": "AdminRequests"},
-    "machines.server.snapshots": {"Snapshots": "StateReports"},
-    "net.doorkeeper": {"Doorkeeper": "ConnectionLimiter"},
-    "net.machines": {"Machines": "ClientHosts"},
-    "page.lessons": {"Lessons": "ProtocolScripts"},
-    "page.past": {"Past": "MessageArchive"},
-    "page.people": {"People": "TabPrompts"},
-    "page.shown": {"Shown": "ViewRoutes"},
-    "page.snapshots": {"Snapshots": "ServerStates"},
-    "page.stories": {"Stories": "ElectionExplanations"},
-    "prompt.lesson": {"Lesson": "ScenarioPlayer"},
-    "prompt.people": {"People": "ActiveUsers"},
-    "prompt.printed": {"Printed": "CapturedOutput"},
-    "roles.server_lines": {"ServerLines": "ServerSockets"},
-    "roles.strangers": {"Strangers": "ExternalPeers"},
-    "simulator.lessons": {"Lesson": "ScriptPlayer"},
+    "benchmark.runs": {"Course": "Benchmark"},
+    "core.client.endpoint_choice": {"Entrances": "EndpointChoice"},
+    "core.server.admin_requests": {"Inquiries": "AdminRequests"},
+    "core.server.heartbeats": {"Contact": "Heartbeats"},
+    "core.server.state_reports": {"Snapshots": "StateReports"},
+    "core.server.uncertain_writes": {"Doubts": "UncertainWrites"},
+    "launcher.data.lab_state": {"Arrangement": "LabState"},
+    "launcher.monitoring.host_monitor": {"Surroundings": "HostMonitor"},
+    "launcher.program.gc_tuning": {"tune_collector": "tune_garbage_collector"},
+    "launcher.supervision.child": {"Steering": "ParentPipes", "tell_parent": "report_start_error"},
+    "net.client_hosts": {"Machines": "ClientHosts"},
+    "net.connection_limiter": {"Doorkeeper": "ConnectionLimiter"},
+    "page.teaching.protocol_scripts": {"Lessons": "ProtocolScripts"},
+    "page.timeline.election_explanations": {"Stories": "ElectionExplanations"},
+    "page.timeline.message_archive": {"Past": "MessageArchive"},
+    "page.timeline.server_states": {"Snapshots": "ServerStates"},
+    "page.web.prompt_route": {"People": "TabPrompts"},
+    "page.web.view_routes": {"Shown": "ViewRoutes"},
+    "prompt.chat.active_users": {"People": "ActiveUsers"},
+    "prompt.cluster.scenario_player": {"Lesson": "ScenarioPlayer"},
+    "prompt.screen.captured_output": {"Printed": "CapturedOutput"},
+    "roles.external_peers": {"Strangers": "ExternalPeers"},
+    "roles.server_sockets": {"ServerLines": "ServerSockets"},
+    "simulator.script_player": {"Lesson": "ScriptPlayer"},
+    "tools.check.programs.client_steps": {"ClientCourse": "ClientSteps"},
+    "tools.check.programs.reference_steps": {"ReferenceCourse": "ReferenceSteps"},
+    "tools.check.programs.server_group_steps": {"GroupCourse": "GroupSteps"},
+    "tools.check.programs.server_steps": {"ServerCourse": "ServerSteps"},
+    "tools.check.system.steps": {"Course": "SystemSteps"},
 }
-"""For a former path: the former names of its classes, and today's."""
+"""For today's path of a module: the names that it has lost, and today's. One in another module is `path:name`."""
 
 
 def current_path(former: str) -> str:
@@ -343,12 +348,19 @@ def current_path(former: str) -> str:
     parts = former.split(".")
     for length in range(len(parts), 0, -1):
         if moved := MOVED.get(".".join(parts[:length])):
-            return ".".join([moved, *parts[length:]])
+            return current_path(".".join([moved, *parts[length:]]))  # it may have moved again
     return former
 
 
+def current_name(path: str, former_name: str) -> tuple[str, str]:
+    """Return today's module and name of a class or function that was in the module that is `path` today."""
+    target = RENAMED.get(path, {}).get(former_name, former_name)
+    other_path, _colon, name = target.rpartition(":")
+    return other_path or path, name
+
+
 class FormerPaths:
-    """A finder and loader for `sys.meta_path`.
+    """A finder for `sys.meta_path`, and the loader of former paths.
 
     It must come before Python's own finder, which would load `coreto.machines.lamport` a second time from `core`.
     """
@@ -356,21 +368,68 @@ class FormerPaths:
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        package, _dot, former = name.partition(".")
-        if package != "coreto" or (current := current_path(former)) == former:
+        package, _dot, requested_path = name.partition(".")
+        if package != "coreto":
+            return None
+        if requested_path in RENAMED:
+            return self._spec_with_former_names(name, path, target)
+        todays_path = current_path(requested_path)
+        if todays_path == requested_path:
             return None
         from importlib.util import find_spec
 
-        if find_spec(f"coreto.{current}") is None:
+        if find_spec(f"coreto.{todays_path}") is None:
             return None
         return ModuleSpec(name, self)  # type: ignore[arg-type]  # importing `importlib.abc.Loader` would slow every start
+
+    def _spec_with_former_names(
+        self, name: str, path: Sequence[str] | None, target: ModuleType | None
+    ) -> ModuleSpec | None:
+        """Ask the other finders for the module, since a packaged program has its own, and wrap their loader."""
+        for finder in sys.meta_path:
+            if isinstance(finder, FormerPaths) or not hasattr(finder, "find_spec"):
+                continue
+            spec = finder.find_spec(name, path, target)
+            if spec is not None and spec.loader is not None:
+                spec.loader = _FormerNamesLoader(spec.loader)  # type: ignore[assignment]  # as above
+                return spec
+        return None
 
     def create_module(self, spec: ModuleSpec) -> None:
         """Let Python create a placeholder, which `exec_module` replaces."""
 
     def exec_module(self, module: ModuleType) -> None:
-        former = module.__name__.removeprefix("coreto.")
-        current = importlib.import_module(f"coreto.{current_path(former)}")
-        for old, new in RENAMED.get(former, {}).items():
-            setattr(current, old, getattr(current, new))
-        sys.modules[module.__name__] = current
+        former_path = module.__name__.removeprefix("coreto.")
+        sys.modules[module.__name__] = importlib.import_module(f"coreto.{current_path(former_path)}")
+
+
+class _FormerNamesLoader:
+    """Loads a module with its usual loader, and gives it a `__getattr__` (PEP 562) that knows its former names."""
+
+    def __init__(self, loader: Loader) -> None:
+        self._loader = loader
+
+    def __getattr__(self, name: str) -> object:
+        """Offer the usual loader's other methods, such as `get_code` for `python -m`."""
+        return getattr(self._loader, name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        assert module.__spec__ is not None
+        module.__loader__ = module.__spec__.loader = self._loader
+        self._loader.exec_module(module)
+        vars(module)["__getattr__"] = _lookup_of_former_names(module)
+
+
+def _lookup_of_former_names(module: ModuleType) -> Callable[[str], object]:
+    path = module.__name__.removeprefix("coreto.")
+    own_lookup = vars(module).get("__getattr__")
+
+    def lookup(name: str) -> object:
+        if name in RENAMED[path]:
+            todays_path, todays_name = current_name(path, name)
+            return getattr(importlib.import_module(f"coreto.{todays_path}"), todays_name)
+        if own_lookup is not None:
+            return own_lookup(name)
+        raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+
+    return lookup

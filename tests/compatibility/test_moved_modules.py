@@ -1,4 +1,4 @@
-"""The import paths of earlier releases lead to today's modules."""
+"""The import paths and names of earlier releases lead to today's modules, classes and functions."""
 
 import importlib
 import subprocess
@@ -7,10 +7,17 @@ from pathlib import Path
 
 import pytest
 
-from coreto.moved_modules import MOVED, RENAMED, current_path
+from coreto.moved_modules import MOVED, RENAMED, current_name, current_path
 
 LISTS = Path(__file__).parent.glob("files/modules-*.txt")
 RELEASED = sorted({name for path in LISTS for name in path.read_text("utf-8").split()})
+RELEASED_NAMES = [
+    (line.split()[0], name)
+    for path in Path(__file__).parent.glob("files/names-*.txt")
+    for line in path.read_text("utf-8").splitlines()
+    for name in line.split()[1:]
+]
+"""The public classes and functions of the releases. A line of the file has a module, and then its names."""
 
 
 def test_every_released_path_gives_the_same_module_as_todays_path():
@@ -20,14 +27,33 @@ def test_every_released_path_gives_the_same_module_as_todays_path():
         assert sys.modules[current].__spec__.name == current
 
 
-def test_table_lists_only_released_paths():
-    assert not [former for former in MOVED | RENAMED if f"coreto.{former}" not in RELEASED]
+def test_every_released_class_and_function_can_be_imported_from_its_released_path():
+    assert len(RELEASED_NAMES) > 2000
+    missing = []
+    for path, name in RELEASED_NAMES:
+        if not callable(getattr(importlib.import_module(path), name, None)):
+            missing.append(f"{path}:{name}")
+    assert missing == []
 
 
-def test_renamed_classes_keep_their_names_at_the_former_path():
-    for former, names in RENAMED.items():
-        module = importlib.import_module(f"coreto.{former}")
-        assert all(getattr(module, old) is getattr(module, new) for old, new in names.items())
+def test_tables_list_only_released_paths_and_names():
+    assert not [former for former in MOVED if f"coreto.{former}" not in RELEASED]
+    released = {(current_path(path.removeprefix("coreto.")), name) for path, name in RELEASED_NAMES}
+    assert not [(path, name) for path, names in RENAMED.items() for name in names if (path, name) not in released]
+
+
+def test_former_name_gives_todays_object_and_is_not_used_for_another():
+    for path, names in RENAMED.items():
+        module = importlib.import_module(f"coreto.{path}")
+        for former_name in names:
+            todays_path, todays_name = current_name(path, former_name)
+            todays_object = vars(importlib.import_module(f"coreto.{todays_path}"))[todays_name]
+            assert getattr(module, former_name) is todays_object, f"{path}:{former_name}"
+
+
+def test_name_that_never_existed_is_not_found_in_a_module_with_former_names():
+    with pytest.raises(ImportError, match="Nothing"):
+        from coreto.core.client.endpoint_choice import Nothing  # noqa: F401 -- the import is the test
 
 
 def test_former_path_works_as_the_first_import_of_a_program():

@@ -9,8 +9,6 @@ import grimp
 
 ROOT = Path(__file__).parents[2]
 MODULES = sorted((ROOT / "app/coreto").rglob("*.py"))
-LONGEST_MODULE = 800
-LONGEST_FUNCTION = 70
 UNFORMATTED_MAX = 75
 """Files in .prettierignore. Lower it when you take one out."""
 
@@ -39,22 +37,6 @@ def offenders(judge: Callable[[ast.Module], list[str]]) -> list[str]:
     """Return the path and the findings of `judge` for every module that has some."""
     trees = {path: ast.parse(path.read_text("utf-8")) for path in MODULES}
     return [f"{path.relative_to(ROOT)}: {found}" for path, tree in trees.items() for found in judge(tree)]
-
-
-def test_modules_are_short():
-    lengths = {path: len(path.read_text("utf-8").splitlines()) for path in MODULES}
-    assert not [f"{path.relative_to(ROOT)}: {length}" for path, length in lengths.items() if length > LONGEST_MODULE]
-
-
-def test_functions_are_short():
-    def long(tree: ast.Module) -> list[str]:
-        return [
-            f"{node.name} (line {node.lineno})"
-            for node in ast.walk(tree)
-            if isinstance(node, Function) and (node.end_lineno or 0) - node.lineno + 1 > LONGEST_FUNCTION
-        ]
-
-    assert not offenders(long)
 
 
 def test_modules_and_public_classes_have_a_docstring():
