@@ -16,7 +16,7 @@ FULL = Path("/dev/full")
 def test_question_without_an_input_is_not_answered(tmp_path, monkeypatch, capsys):
     folder = DataFolder(tmp_path / "data")
     assert folder.take()
-    folder.genesis(1)
+    folder.bootstrap_cluster(1)
     folder.release()
     monkeypatch.setattr(sys, "stdin", None)
     assert main(["reset", "--data", str(folder.path)]) == FAILED

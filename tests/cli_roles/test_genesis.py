@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.cli.launch.role_options import server_folder
-from coreto.store.server import Birth, ServerStore
+from coreto.store.server import BootstrapRecord, ServerStore
 from coreto.wire.log import Config, Voter
 from tests.support.program import run
 
@@ -19,7 +19,7 @@ def joined(tmp_path, monkeypatch):
     folder = server_folder(NAME)
     folder.mkdir(parents=True)
     store = ServerStore(folder)
-    store.store_birth(Birth(NAME, "a" * 32, "c" * 32, Config((Voter("b" * 32, "s1"),)), 0))
+    store.store_bootstrap_record(BootstrapRecord(NAME, "a" * 32, "c" * 32, Config((Voter("b" * 32, "s1"),)), 0))
     store.close()
     return folder
 

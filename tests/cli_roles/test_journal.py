@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from coreto.journal.event import Event, life_of
+from coreto.journal.event import Event, incarnation_of
 from coreto.journal.events import Announced, Applied, FaultChanged, FirstAcknowledged, Received, RoleEnded, Sent
 from coreto.journal.file import read_journal
 from coreto.views.monitor import Monitor
@@ -89,10 +89,10 @@ def test_time_and_lamport_clock_never_decrease_in_one_run(story):
     _said, events = story
     last: dict[str, Event] = {}
     for event in events:
-        before = last.get(life_of(event), event)
+        before = last.get(incarnation_of(event), event)
         assert event.time >= before.time
         assert event.clock >= before.clock
-        last[life_of(event)] = event
+        last[incarnation_of(event)] = event
 
 
 def test_send_event_contains_the_lamport_value_of_the_message(story):

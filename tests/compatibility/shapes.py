@@ -18,7 +18,7 @@ from coreto.launcher.data.lab_state import LabState
 from coreto.launcher.offline.backup import Manifest
 from coreto.page.teaching.progress import Progress
 from coreto.store.reference import ReferenceStore
-from coreto.store.server import Birth, ServerStore
+from coreto.store.server import BootstrapRecord, ServerStore
 from coreto.tools.check.system.record import Record
 from coreto.wire.log import Batch, Entry
 
@@ -68,7 +68,7 @@ def _type(kind):
 
 SHAPES = {
     "log": lambda: fields(Entry, Batch),
-    "server.db": lambda: [*tables(ServerStore, "server.db"), *fields(Birth)],
+    "server.db": lambda: [*tables(ServerStore, "server.db"), *fields(BootstrapRecord)],
     "reference.db": lambda: tables(ReferenceStore, "reference.db"),
     "backup": lambda: fields(Manifest),
     "lab.json": lambda: fields(LabState),

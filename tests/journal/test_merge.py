@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from coreto.journal.event import life_of
+from coreto.journal.event import incarnation_of
 from coreto.journal.file import read_journal
 from coreto.journal.merge import merge
 from coreto.journal.traffic_events import Message, Received, Sent
@@ -64,7 +64,7 @@ def test_event_recorded_in_two_journals_appears_once(events, apart):
 def test_journal_that_shares_no_messages_with_the_others_keeps_its_times(apart):
     lonely = [event for event in apart[1] if not isinstance(event, Message)]
     merged = merge([apart[0], lonely])
-    assert [event for event in merged if life_of(event) in set(map(life_of, lonely))] == lonely
+    assert [event for event in merged if incarnation_of(event) in set(map(incarnation_of, lonely))] == lonely
 
 
 def test_single_journal_is_returned_unchanged(events):

@@ -30,7 +30,7 @@ def test_files_of_file_managers_are_neither_servers_nor_somebody_elses_data(tmp_
     (folder.path / "lost+found").mkdir(parents=True)
     (folder.path / ".DS_Store").touch()
     assert folder.take()
-    identities = folder.genesis(3)
+    identities = folder.bootstrap_cluster(3)
     for name in (".DS_Store", "desktop.ini", "._s1", "notes.txt", "s1.zip"):
         (folder.path / "servers" / name).touch()
     for name in ("@eaDir", ".stfolder", "New folder"):

@@ -20,10 +20,10 @@ def data(tmp_path):
     """A folder with three servers of a cluster that has two more voters on other machines."""
     folder = DataFolder(tmp_path / "data")
     assert folder.take()
-    identities = folder.genesis(3)
-    config = Config((*identities[0].genesis.voters, Voter("id-lab1", "lab1"), Voter("id-lab2", "lab2")))
-    for birth in identities:
-        with closing(ServerStore(folder.server(birth.name))) as store:
+    identities = folder.bootstrap_cluster(3)
+    config = Config((*identities[0].initial_config.voters, Voter("id-lab1", "lab1"), Voter("id-lab2", "lab2")))
+    for bootstrap_record in identities:
+        with closing(ServerStore(folder.server(bootstrap_record.name))) as store:
             store.persist(logged(after(None, [Entry(1, 1.5, config)])))
     folder.release()
     return folder.path

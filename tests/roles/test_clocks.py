@@ -13,7 +13,7 @@ from coreto.journal.events import ClockCorrected, ClockRound, Event
 from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole
-from coreto.store.server import Birth
+from coreto.store.server import BootstrapRecord
 from coreto.texts import Catalogue
 from coreto.wire.log import Config, Voter
 from tests.support.foreign_clock import ForeignClock
@@ -54,7 +54,7 @@ class Watch:
             clock.skew(skew)
             clock.drift(self.began, (drifts or {}).get(name, 0.0))
             self.injected[name] = skew
-            born = Birth(name, f"id-{name}", "cluster", config, rank)
+            born = BootstrapRecord(name, f"id-{name}", "cluster", config, rank)
             role = ServerRole(name, shared, ADDRESSES, self._folder / name, born, clock=clock)
             self.servers[name] = self._launch(role)
 

@@ -22,7 +22,7 @@ from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch, Position
 from coreto.wire.peer import Append, Prepare, write_peer
 from tests.support.intruders import INTRUDERS, intruder, try_to_send
-from tests.support.logs import birth
+from tests.support.logs import bootstrap_record
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import free_address
@@ -164,7 +164,7 @@ def server(guarded, launch, key, tmp_path):
     """A server that coordinates alone."""
     places: dict[str, Any] = {"reference": "inproc://reference", "broker": "inproc://backend", "proxy": "inproc://xsub"}
     addresses = ServerAddresses(bind=[ANY_PORT], advertise=ANY_PORT, peers={}, key=key, **places)
-    return launch(ServerRole("s1", Shared(guarded, Catalogue("en")), addresses, tmp_path / "s1", birth()))
+    return launch(ServerRole("s1", Shared(guarded, Catalogue("en")), addresses, tmp_path / "s1", bootstrap_record()))
 
 
 @pytest.fixture
@@ -216,7 +216,7 @@ def test_too_many_requests_on_the_open_port_do_not_affect_peers(guarded, launch,
     addresses = ServerAddresses(bind=[ANY_PORT], advertise=ANY_PORT, peers={}, key=key, **places)
     settings = Settings(client_rate=1.0)
     shared = Shared(guarded, Catalogue("en"), settings=settings)
-    role = ServerRole("s1", shared, addresses, tmp_path / "s1", birth())
+    role = ServerRole("s1", shared, addresses, tmp_path / "s1", bootstrap_record())
     server = launch(role)
     asked = 2 * int(BURST)
     with (
@@ -255,7 +255,7 @@ def test_server_without_a_cluster_key_refuses_connections_from_other_machines(co
         bind=["tcp://0.0.0.0:*"], advertise=ANY_PORT, reference="inproc://r", broker="", proxy="inproc://x", peers={}
     )
     with pytest.raises(AddressError, match="--join"):
-        launch(ServerRole("s1", Shared(context, Catalogue("en")), addresses, tmp_path / "s1", birth()))
+        launch(ServerRole("s1", Shared(context, Catalogue("en")), addresses, tmp_path / "s1", bootstrap_record()))
 
 
 def test_port_number_that_leaves_no_room_for_the_peer_port_gives_a_clear_error(guarded, launch, key, tmp_path):
@@ -264,4 +264,4 @@ def test_port_number_that_leaves_no_room_for_the_peer_port_gives_a_clear_error(g
         bind=[address], advertise=address, reference="inproc://r", broker="", proxy="inproc://x", peers={}, key=key
     )
     with pytest.raises(AddressError, match="--bind"):
-        launch(ServerRole("s1", Shared(guarded, Catalogue("en")), addresses, tmp_path / "s1", birth()))
+        launch(ServerRole("s1", Shared(guarded, Catalogue("en")), addresses, tmp_path / "s1", bootstrap_record()))

@@ -10,7 +10,7 @@ from coreto.roles.reference import ReferenceRole
 from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.texts import Catalogue
-from tests.support.logs import birth
+from tests.support.logs import bootstrap_record
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import free_address
@@ -62,7 +62,9 @@ def test_server_answers_in_the_chosen_dialect(context, launch, tmp_path, setting
         {"s1": "inproc://peer/s1"},
     )  # fmt: skip
     shared = Shared(context, CATALOGUE, settings=settings)
-    role = launch(ServerRole("s1", shared, places, tmp_path, birth() if born else None, genesis=0 if born else 2))
+    role = launch(
+        ServerRole("s1", shared, places, tmp_path, bootstrap_record() if born else None, cluster_size=0 if born else 2)
+    )
     with PlainClient(context, role.address) as client:
         if born:
             wait_until(lambda: client.ask("login", user="ana")["status"] == "sucesso", "a login")

@@ -12,7 +12,7 @@ from coreto.roles.role import Shared
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.database import StoreError
 from coreto.texts import Catalogue
-from tests.support.logs import birth
+from tests.support.logs import bootstrap_record
 from tests.support.plain import PlainClient
 from tests.support.waiting import wait_until
 
@@ -33,8 +33,10 @@ def reference(context, launch, tmp_path):
 def make(context, tmp_path):
     """Creates servers, with a given identity or with the size of a new cluster."""
 
-    def made(name, *, genesis=0, born=None):
-        return ServerRole(name, Shared(context, Catalogue("en")), ADDRESSES, tmp_path / name, born, genesis=genesis)
+    def made(name, *, cluster_size=0, born=None):
+        return ServerRole(
+            name, Shared(context, Catalogue("en")), ADDRESSES, tmp_path / name, born, cluster_size=cluster_size
+        )
 
     return made
 
@@ -49,7 +51,7 @@ def coordinates(client):
 
 
 def test_three_new_servers_form_a_cluster(reference, launch, make, connect):
-    servers = [launch(make(name, genesis=3)) for name in ("s1", "s2", "s3")]
+    servers = [launch(make(name, cluster_size=3)) for name in ("s1", "s2", "s3")]
     clients = [connect(server.address) for server in servers]
     wait_until(lambda: any(map(coordinates, clients)), "one of them coordinates")
     clients[0].write("login", user="ana")
@@ -58,16 +60,16 @@ def test_three_new_servers_form_a_cluster(reference, launch, make, connect):
 
 def test_complete_cluster_does_not_accept_another_founding_server(reference, launch, make, connect):
     for name in ("s1", "s2"):
-        launch(make(name, genesis=2))
+        launch(make(name, cluster_size=2))
     wait_until(lambda: len(connect(REFERENCE).ask("list")["list"]) == 2, "both have asked")
-    other = launch(make("s3", genesis=2))
+    other = launch(make("s3", cluster_size=2))
     wait_until(lambda: not other.is_alive(), "the other has ended")
     assert isinstance(other.failure, StoreError)
     assert "s3" in str(other.failure)
 
 
 def test_restarted_servers_find_each_other_at_new_addresses(reference, launch, make, connect):
-    servers = [launch(make(name, genesis=3)) for name in ("s1", "s2", "s3")]
+    servers = [launch(make(name, cluster_size=3)) for name in ("s1", "s2", "s3")]
     client = connect(servers[0].address)
     wait_until(lambda: client.ask("status").get("coordinator"), "somebody coordinates")
     stored = client.write("login", user="ana")
@@ -84,7 +86,7 @@ def test_restarted_servers_find_each_other_at_new_addresses(reference, launch, m
 def test_servers_that_lose_their_disks_one_by_one_can_vote_again(reference, launch, make, connect, tmp_path):
     """Until no founder of the cluster is left; then one more server joins."""
     names = ["s1", "s2", "s3"]
-    servers = {name: launch(make(name, genesis=3)) for name in names}
+    servers = {name: launch(make(name, cluster_size=3)) for name in names}
     wait_until(lambda: connect(servers["s1"].address).ask("status").get("coordinator"), "somebody coordinates")
     for name in names:
         servers[name].stop()
@@ -108,7 +110,7 @@ def test_invalid_address_in_the_server_list_does_not_stop_a_server(
         meet(*arguments)
 
     monkeypatch.setattr(Peers, "meet", noted)
-    server = make("s1", born=birth("s1", "s2"))
+    server = make("s1", born=bootstrap_record("s1", "s2"))
     server.on_end = lambda _: ended.set()
     launch(server)
     assert met.wait(SECONDS)

@@ -21,7 +21,7 @@ from coreto.views.event_descriptions import say
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch
 from coreto.wire.peer import Prepare, write_peer
-from tests.support.logs import birth
+from tests.support.logs import bootstrap_record
 from tests.support.plain import PlainClient
 from tests.support.raw import RawClient
 from tests.support.sockets import free_address
@@ -51,7 +51,7 @@ def make(context, tmp_path, events):
             peers=PEERS,
         )
         shared = Shared(context, Catalogue("en"), events.put)
-        return ServerRole("s1", shared, addresses, tmp_path / "s1", birth() if born else None)
+        return ServerRole("s1", shared, addresses, tmp_path / "s1", bootstrap_record() if born else None)
 
     return made
 

@@ -8,12 +8,12 @@ import pytest
 from coreto.core.effects import Persist, TableWrite
 from coreto.store.copies import copy_file, enter_new_cluster, epoch_above, has_wal, survey
 from coreto.store.database import StoreError
-from coreto.store.server import FILE_NAME, Birth, ServerStore, opened
+from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, opened
 from coreto.wire.log import Config, Epoch, Voter
 from tests.support.logs import after, batches, born, config_entry, entry, logged
 
 PROMISED = 9
-NEW = Birth("n1", "new-1", "new cluster", Config((Voter("new-1", "n1"), Voter("new-2", "n2"))), 1)
+NEW = BootstrapRecord("n1", "new-1", "new cluster", Config((Voter("new-1", "n1"), Voter("new-2", "n2"))), 1)
 
 
 def silent(share):
@@ -25,7 +25,7 @@ def old(tmp_path):
     """A server with a promise newer than its log, and with changed voters."""
     one = after(batches(2)[0], [config_entry("s1", "s2", "s4"), entry("after")], Epoch(4, "id-s1"))
     with closing(born(tmp_path / "old", "s1", "s2", "s3")) as store:
-        store.begin_life()
+        store.begin_incarnation()
         meta = (("promised", (PROMISED, "id-s2")), ("commit", (3,)), ("published", (2,)), ("checkpoint", (3, 77)))
         rows = (TableWrite("messages", ("geral", 1), (2,)),)
         store.persist(Persist(1, (*batches(2), one), (*meta, ("of a peer", ("id-s2", 4))), rows))
@@ -41,7 +41,7 @@ def new(old, tmp_path):
 
 def test_copied_server_has_its_new_name_at_its_first_start(new):
     with closing(ServerStore(new)) as store:
-        stored = store.begin_life()
+        stored = store.begin_incarnation()
     identity = stored.identity
     assert (identity.name, identity.replica, identity.cluster, identity.incarnation) == (
         "n1",
@@ -49,23 +49,23 @@ def test_copied_server_has_its_new_name_at_its_first_start(new):
         "new cluster",
         1,
     )
-    assert (stored.genesis, stored.rank) == (NEW.genesis, 1)
+    assert (stored.initial_config, stored.rank) == (NEW.initial_config, 1)
 
 
 def test_whole_log_of_a_copied_server_is_committed(old, new):
     with closing(ServerStore(old)) as before, closing(ServerStore(new)) as store:
         assert [store.log.batch_at(index) for index in (1, 2, 3, 4)] == [before.log.batch_at(i) for i in (1, 2, 3, 4)]
-        assert store.begin_life().commit == 5
+        assert store.begin_incarnation().commit == 5
         assert store.log.batch_at(6) is None
         assert store.log.damages() == ()
 
 
 def test_copied_server_has_only_the_new_voters(new):
     with closing(ServerStore(new)) as store:
-        assert store.log.configs()[-1] == (5, NEW.genesis)
+        assert store.log.configs()[-1] == (5, NEW.initial_config)
     found = survey(new)
     assert found is not None
-    assert found.config == NEW.genesis
+    assert found.config == NEW.initial_config
 
 
 def test_copied_server_gets_a_higher_epoch_than_any_in_the_original(old, new):
@@ -79,7 +79,7 @@ def test_copied_server_gets_a_higher_epoch_than_any_in_the_original(old, new):
 
 def test_copied_server_keeps_derived_tables_but_no_data_about_its_peers(new):
     with closing(ServerStore(new)) as store:
-        stored = store.begin_life()
+        stored = store.begin_incarnation()
         assert (stored.checkpoint, stored.digest, stored.published) == (3, 77, 2)
         assert store.tables.get("messages", ("geral", 1)) == (2,)
         assert store._meta.get("of a peer") is None
@@ -90,8 +90,8 @@ def test_copied_server_with_an_empty_log_gets_a_configuration(tmp_path):
     copy_file(tmp_path / "old" / FILE_NAME, tmp_path / "new" / FILE_NAME, silent)
     enter_new_cluster(tmp_path / "new", NEW, epoch_above(tmp_path / "old", NEW.cluster))
     with closing(ServerStore(tmp_path / "new")) as store:
-        assert store.log.configs() == [(1, NEW.genesis)]
-        assert store.begin_life().commit == 1
+        assert store.log.configs() == [(1, NEW.initial_config)]
+        assert store.begin_incarnation().commit == 1
 
 
 def test_copy_is_refused_if_the_file_is_still_open(tmp_path):

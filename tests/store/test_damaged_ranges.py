@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coreto.core.effects import Mend, Persist
-from coreto.core.interfaces import Damaged, DamageError
+from coreto.core.effects import Persist, RepairWrite
+from coreto.core.interfaces import DamagedRange, DamageError
 from coreto.store.damage import chain_before
 from coreto.store.log import LOG_SCHEMA, SCRUB_BYTES, TAIL_ROWS, StoredLog
 from coreto.store.server import ServerStore
@@ -45,7 +45,7 @@ class Disk:
         return {0: 0, **{batch.last: batch.chain for batch in self.batches}}[index]
 
     def expected(self, first, last, chain=...):
-        return Damaged(first, last, self.chain(first - 1), self.chain(last) if chain is ... else chain)
+        return DamagedRange(first, last, self.chain(first - 1), self.chain(last) if chain is ... else chain)
 
 
 @pytest.fixture
@@ -132,7 +132,7 @@ def test_number_of_entries_in_a_damaged_last_row_is_estimated_if_the_log_end_is_
     disk.spoil(5, "chain", lambda _: None)
     assert disk.log.damages() == (disk.expected(5, 8, None),)
     disk.spoil(5, "count", lambda _: 10**6)
-    assert disk.log.damages() == (Damaged(5, 5, disk.chain(4), None),)
+    assert disk.log.damages() == (DamagedRange(5, 5, disk.chain(4), None),)
 
 
 def test_missing_log_is_detected(make):
@@ -227,7 +227,7 @@ def mend(disk, first, last):
     made: list[Batch] = []
     for index in range(first, last + 1):
         made.append(after(made[-1] if made else before, [entries[index - 1]]))
-    return Mend(first, last, tuple(made))
+    return RepairWrite(first, last, tuple(made))
 
 
 def texts(log):
@@ -257,8 +257,8 @@ def test_rest_of_a_partly_repaired_range_still_counts_as_damaged(make):
     disk = make(3, 3, 2)
     disk.spoil(4)
     disk.log.write((), (mend(disk, 4, 5),))
-    assert disk.log.damages() == (Damaged(6, 6, disk.log.batch_at(5).chain, disk.chain(6)),)
-    disk.log.write((), (Mend(6, 6, mend(disk, 4, 6).batches[2:]),))
+    assert disk.log.damages() == (DamagedRange(6, 6, disk.log.batch_at(5).chain, disk.chain(6)),)
+    disk.log.write((), (RepairWrite(6, 6, mend(disk, 4, 6).batches[2:]),))
     assert disk.log.damages() == ()
     assert texts(disk.log) == numbered(8)
 
@@ -274,7 +274,7 @@ def test_repair_that_overlaps_an_intact_row_keeps_the_other_entries_of_that_row(
     disk = make(4, 4)
     entries = [item for batch in disk.batches for item in batch.entries()]
     part = after(after(None, entries[:2]), entries[2:6])
-    disk.log.write((), (Mend(3, 6, (part,)),))
+    disk.log.write((), (RepairWrite(3, 6, (part,)),))
     assert disk.log.damages() == ()
     assert texts(disk.log) == numbered(8)
 
@@ -287,7 +287,7 @@ def test_repair_with_entries_that_do_not_match_the_log_changes_nothing(tmp_path,
         before = None if first == 1 else one
         wrong = after(before, [entry("wrong")] * (last - first + 1))
         with pytest.raises(DamageError):
-            store.persist(Persist(2, repairs=(Mend(first, last, (wrong,)),)))
+            store.persist(Persist(2, repairs=(RepairWrite(first, last, (wrong,)),)))
         assert store.log.damages() == ()
         store.persist(logged(after(three, [entry("text 9")]), number=3))
     with closing(ServerStore(tmp_path)) as store:
@@ -301,7 +301,7 @@ def test_entries_after_a_replaced_row_are_removed_in_the_same_write(make, spoile
     for first in spoiled:
         disk.spoil(first)
     other = after(disk.batches[0], [entry("theirs")] * count)
-    disk.log.write((4 + count,), (Mend(4, 3 + count, (other,)),))
+    disk.log.write((4 + count,), (RepairWrite(4, 3 + count, (other,)),))
     assert disk.log.damages() == ()
     assert texts(disk.log) == [*numbered(3), *["theirs"] * count]
 
@@ -312,7 +312,7 @@ def test_repaired_configuration_applies_again(make):
     disk.log.write((config, after(config, [entry("more")])))
     disk.lose(2)
     assert disk.log.configs() == []
-    disk.log.write((), (Mend(2, 2, (config,)),))
+    disk.log.write((), (RepairWrite(2, 2, (config,)),))
     assert [index for index, _ in disk.log.configs()] == [2]
 
 

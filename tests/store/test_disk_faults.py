@@ -11,7 +11,7 @@ from coreto.core.chat.tables import TABLES
 from coreto.core.effects import Persist, TableWrite
 from coreto.core.interfaces import DamageError
 from coreto.store.database import DiskError, StoreError
-from coreto.store.server import FILE_NAME, MovedError, ServerStore, read_birth
+from coreto.store.server import FILE_NAME, MovedError, ServerStore, read_bootstrap_record
 from coreto.wire.log import Batch
 from tests.support.logs import after, batches, born, config_entry, logged
 from tests.support.systems import deletes_open_files
@@ -36,7 +36,7 @@ def read_everything(folder):
     """Read and return everything that a server uses."""
     store = ServerStore(folder)
     try:
-        stored = store.begin_life()
+        stored = store.begin_incarnation()
         damages = store.log.damages()
         found: list[Batch] = []
         while not damages and (batch := store.log.batch_at(found[-1].last + 1 if found else 1)) is not None:
@@ -80,7 +80,7 @@ def test_truncated_file_is_never_read_as_a_shorter_log(whole, tmp_path, share):
     raw = (copy / FILE_NAME).read_bytes()
     (copy / FILE_NAME).write_bytes(raw[: int(len(raw) * share)])
     if share == 0:
-        assert read_birth(copy) is None, "a blank folder is a new replica"
+        assert read_bootstrap_record(copy) is None, "a blank folder is a new replica"
         return
     with suppress(StoreError, DiskError, DamageError):
         damages, found, *_ = read_everything(copy)
@@ -93,7 +93,7 @@ def test_reading_the_identity_in_a_damaged_file_gives_a_clear_error(whole, tmp_p
     assert b"birth" in raw
     (copy / FILE_NAME).write_bytes(raw.replace(b"id-s1", b"id-s9"))
     with pytest.raises(StoreError, match="coreto reset"):
-        read_birth(copy)
+        read_bootstrap_record(copy)
 
 
 @pytest.mark.parametrize("suffix", ["", "-wal"])

@@ -9,7 +9,7 @@ from coreto.store.database import StoreError, open_database
 from coreto.store.log import LOG_SCHEMA, StoredLog
 from coreto.store.migrations import Migration, newest_format
 from coreto.store.server import FILE_NAME, SCHEMA, ServerStore
-from tests.support.logs import batches, birth, born, logged
+from tests.support.logs import batches, bootstrap_record, born, logged
 
 OLD = ("CREATE TABLE things (name)",)
 NEW = ("CREATE TABLE things (name, size)", "CREATE TABLE places (name)")
@@ -95,7 +95,7 @@ def test_migrated_server_detects_a_missing_end_of_its_log(tmp_path):
         store.persist(logged(one))
     make_old(tmp_path)
     with closing(ServerStore(tmp_path)) as store:
-        assert store.birth() == birth()
+        assert store.bootstrap_record() == bootstrap_record()
         assert store.log.damages() == ()
         store.persist(logged(two, number=2))
         assert store.log.damages() == ()

@@ -9,7 +9,7 @@ import pytest
 from coreto.store import wal
 from coreto.store.database import StoreError
 from coreto.store.server import ServerStore
-from tests.support.logs import after, birth, entry, logged
+from tests.support.logs import after, bootstrap_record, entry, logged
 from tests.support.recorded_disk import RecordedDisk, cut_power
 from tests.support.repetitions import repetitions
 
@@ -38,9 +38,9 @@ class Machine:
         live, synced = self.folder / "live", self.folder / "synced"
         with RecordedDisk(live, synced, self._on_write), closing(ServerStore(live)) as store:
             self._check(store)
-            if store.birth() is None:
-                store.store_birth(birth())
-            store.begin_life()
+            if store.bootstrap_record() is None:
+                store.store_bootstrap_record(bootstrap_record())
+            store.begin_incarnation()
             for number in range(BATCHES_OF_A_LIFE):
                 self._append(store, number + 1)
         if self._cut is not None:

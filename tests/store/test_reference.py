@@ -16,7 +16,7 @@ def server(name, *value):
 def test_new_reference_has_no_servers(tmp_path):
     with closing(ReferenceStore(tmp_path / "new")) as store:
         assert store.ranks() == {}
-        assert store.genesis() == {}
+        assert store.initial_voters() == {}
 
 
 def test_ranks_and_addresses_survive_reopening(tmp_path):
@@ -40,7 +40,7 @@ def test_set_of_founding_servers_survives_reopening(tmp_path):
     with closing(ReferenceStore(tmp_path)) as store:
         store.persist(Persist(1, tables=tuple(TableWrite("genesis", (r,), (n,)) for r, n in members.items())))
     with closing(ReferenceStore(tmp_path)) as store:
-        assert store.genesis() == members
+        assert store.initial_voters() == members
 
 
 def test_disk_write_that_fails_changes_nothing(tmp_path):

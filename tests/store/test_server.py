@@ -7,9 +7,9 @@ from contextlib import closing
 import pytest
 
 from coreto.core.effects import Persist, TableWrite
-from coreto.store.server import FILE_NAME, ServerStore, read_birth
+from coreto.store.server import FILE_NAME, ServerStore, read_bootstrap_record
 from coreto.wire.log import Epoch
-from tests.support.logs import batches, birth, born, logged
+from tests.support.logs import batches, bootstrap_record, born, logged
 
 WAL_HEADER, FRAME_HEADER = 32, 24
 EVERYTHING = Persist(
@@ -46,7 +46,7 @@ def commits(folder):
 
 
 def assert_everything(store):
-    stored = store.begin_life()
+    stored = store.begin_incarnation()
     assert stored.promised == Epoch(3, "id-s1")
     assert (stored.commit, stored.checkpoint, stored.digest) == (2, 2, 99)
     assert store.log.last_batch() == batches(2, 1)[-1]
@@ -54,7 +54,7 @@ def assert_everything(store):
 
 
 def assert_nothing(store):
-    stored = store.begin_life()
+    stored = store.begin_incarnation()
     assert stored.promised == Epoch(0, "")
     assert (stored.commit, stored.checkpoint) == (0, 0)
     assert store.log.last_batch() is None
@@ -109,53 +109,53 @@ def test_each_start_increases_the_incarnation_number(tmp_path):
     lives = []
     for _ in range(3):
         with reopened(tmp_path) as store:
-            lives.append(store.begin_life().identity.incarnation)
+            lives.append(store.begin_incarnation().identity.incarnation)
     assert lives == [1, 2, 3]
 
 
 def test_incarnation_number_is_on_disk_before_the_server_starts(store, tmp_path):
-    assert store.begin_life().identity.incarnation == 1
+    assert store.begin_incarnation().identity.incarnation == 1
     with reopened(after_a_crash(tmp_path / "s1")) as copy:
-        assert copy.begin_life().identity.incarnation == 2
+        assert copy.begin_incarnation().identity.incarnation == 2
 
 
 def test_new_server_starts_with_the_identity_and_rank_from_genesis(store):
-    stored = store.begin_life()
+    stored = store.begin_incarnation()
     identity = stored.identity
     assert (identity.name, identity.replica, identity.cluster) == ("s1", "id-s1", "cluster")
-    assert stored.genesis == birth("s1", "s2").genesis
+    assert stored.initial_config == bootstrap_record("s1", "s2").initial_config
     assert stored.rank == 1
 
 
 def test_stored_rank_survives_a_restart(store):
     store.persist(Persist(1, meta=(("rank", (7,)),)))
-    assert store.begin_life().rank == 7
+    assert store.begin_incarnation().rank == 7
 
 
 def test_identity_of_a_server_is_stored_only_once(store):
     with pytest.raises(AssertionError):
-        store.store_birth(birth("other"))
-    assert store.birth() == birth("s1", "s2")
+        store.store_bootstrap_record(bootstrap_record("other"))
+    assert store.bootstrap_record() == bootstrap_record("s1", "s2")
 
 
 def test_server_in_an_empty_folder_has_no_identity_and_cannot_start(tmp_path):
     with closing(ServerStore(tmp_path)) as store:
-        assert store.birth() is None
+        assert store.bootstrap_record() is None
         with pytest.raises(AssertionError):
-            store.begin_life()
+            store.begin_incarnation()
 
 
 def test_replica_id_of_a_server_without_a_cluster_is_created_only_once(tmp_path):
     ids = []
     for folder in (tmp_path / "a", tmp_path / "a", tmp_path / "b"):
         with closing(ServerStore(folder)) as store:
-            ids.append(store.replica_before_birth())
+            ids.append(store.replica_before_bootstrap())
     assert ids[0] == ids[1] != ids[2]
 
 
 def test_identity_of_a_server_can_be_read_from_its_folder(tmp_path):
-    assert read_birth(tmp_path) is None
+    assert read_bootstrap_record(tmp_path) is None
     (tmp_path / FILE_NAME).touch()
-    assert read_birth(tmp_path) is None
+    assert read_bootstrap_record(tmp_path) is None
     born(tmp_path).close()
-    assert read_birth(tmp_path) == birth()
+    assert read_bootstrap_record(tmp_path) == bootstrap_record()

@@ -52,10 +52,10 @@ def rows(store):
 def test_tables_of_every_format_pass_their_check_and_can_be_rebuilt(archive, tmp_path):
     with opened(server_folder(archive, tmp_path)) as store:
         verify(store.tables)
-        stored, before = store.begin_life(), rows(store)
+        stored, before = store.begin_incarnation(), rows(store)
         assert (rebuild(store, stored.checkpoint), rows(store)) == (stored.digest, before)
         verify(store.tables)
-        assert store.begin_life().rebuilds_to == stored.checkpoint
+        assert store.begin_incarnation().rebuilds_to == stored.checkpoint
 
 
 def test_expired_request_ids_leave_the_checksum(tmp_path, monkeypatch):

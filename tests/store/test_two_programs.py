@@ -15,7 +15,7 @@ OPEN = (
 
 def test_a_file_in_use_by_another_program_is_refused(tmp_path):
     held = ServerStore(tmp_path)
-    held.replica_before_birth()
+    held.replica_before_bootstrap()
     other = subprocess.run([sys.executable, "-c", OPEN, tmp_path], capture_output=True, text=True, check=False)
     assert "StoreError" in other.stderr
     assert "--data" in other.stderr
@@ -24,16 +24,16 @@ def test_a_file_in_use_by_another_program_is_refused(tmp_path):
 
 def test_a_file_that_was_closed_can_be_opened_again(tmp_path):
     first = ServerStore(tmp_path)
-    replica = first.replica_before_birth()
+    replica = first.replica_before_bootstrap()
     first.close()
     second = ServerStore(tmp_path)
-    assert second.replica_before_birth() == replica
+    assert second.replica_before_bootstrap() == replica
     second.close()
 
 
 def test_file_already_open_in_the_same_program_is_refused(tmp_path):
     held = ServerStore(tmp_path)
-    held.replica_before_birth()
+    held.replica_before_bootstrap()
     with pytest.raises(StoreError, match="--data"):
         ServerStore(tmp_path)
     held.close()

@@ -4,7 +4,7 @@ from itertools import accumulate
 from pathlib import Path
 
 from coreto.core.effects import Persist
-from coreto.store.server import Birth, ServerStore
+from coreto.store.server import BootstrapRecord, ServerStore
 from coreto.wire.log import Batch, BrokerKey, Command, Config, Entry, Epoch, Voter, make_batch
 
 EPOCH = Epoch(1, "a")
@@ -40,14 +40,14 @@ def logged(*changes: int | Batch, number: int = 1) -> Persist:
     return Persist(number, log=changes)
 
 
-def birth(name: str = "s1", *others: str) -> Birth:
+def bootstrap_record(name: str = "s1", *others: str) -> BootstrapRecord:
     """Return the identity of `name` in a cluster with others."""
     voters = tuple(Voter(f"id-{voter}", voter) for voter in (name, *others))
-    return Birth(name, f"id-{name}", "cluster", Config(voters), 1)
+    return BootstrapRecord(name, f"id-{name}", "cluster", Config(voters), 1)
 
 
 def born(folder: Path, *names: str) -> ServerStore:
     """The store of a new server, the first one of these names."""
     store = ServerStore(folder)
-    store.store_birth(birth(*names))
+    store.store_bootstrap_record(bootstrap_record(*names))
     return store

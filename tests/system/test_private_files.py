@@ -31,7 +31,7 @@ def test_journals_backups_and_data_folders_are_private(new_cluster, connect, tmp
 def test_data_folder_that_others_could_read_becomes_private_at_the_next_start(tmp_path):
     folder = DataFolder(tmp_path / "data")
     assert folder.take()
-    folder.genesis(3)
+    folder.bootstrap_cluster(3)
     folder.reference.mkdir()
     folder.release()
     (folder.path / "notes.txt").write_text("not of the program")
@@ -46,7 +46,7 @@ def test_opening_a_server_folder_makes_its_old_files_private(tmp_path):
     ServerStore(tmp_path).close()
     (tmp_path / "server.db").chmod(0o644)
     store = ServerStore(tmp_path)
-    store.replica_before_birth()
+    store.replica_before_bootstrap()
     assert {path.name for path in tmp_path.iterdir()} >= {"server.db", "server.db-wal"}
     assert open_to_others(tmp_path) == []
     store.close()

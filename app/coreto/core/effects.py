@@ -35,7 +35,7 @@ class TableWrite(msgspec.Struct, frozen=True, array_like=True):
     value: Value | None
 
 
-class Mend(msgspec.Struct, frozen=True, array_like=True):
+class RepairWrite(msgspec.Struct, frozen=True, array_like=True):
     """Repair of the log: replace entries `first` to `last` with `batches`, which cover the same range."""
 
     first: int
@@ -64,7 +64,7 @@ class Persist(Effect, frozen=True):
     log: tuple[int | Batch, ...] = ()
     meta: tuple[tuple[str, Value], ...] = ()
     tables: tuple[TableWrite, ...] = ()
-    repairs: tuple[Mend, ...] = ()
+    repairs: tuple[RepairWrite, ...] = ()
     snapshot: SnapshotWrite | None = None
 
 

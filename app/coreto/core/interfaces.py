@@ -16,7 +16,7 @@ Key = tuple[str | int, ...]
 Value = tuple[str | int | float | bytes, ...]
 
 
-class Damaged(msgspec.Struct, frozen=True):
+class DamagedRange(msgspec.Struct, frozen=True):
     """A range of damaged log entries (replication.md D5)."""
 
     first: int

@@ -29,6 +29,6 @@ class Event(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag_f
     """The id of the event or message that caused this event, or an empty string if unknown."""
 
 
-def life_of(event: Event) -> str:
+def incarnation_of(event: Event) -> str:
     """Return the id of the run that an event belongs to. Each start of a role begins a new run."""
     return event.id.rpartition(":")[0]

@@ -16,7 +16,7 @@ from statistics import median
 
 import msgspec
 
-from coreto.journal.event import Event, life_of
+from coreto.journal.event import Event, incarnation_of
 from coreto.journal.traffic_events import Message, Received, Sent
 
 _Clocks = dict[tuple[int, int], float]
@@ -31,13 +31,16 @@ def merge(journals: Sequence[Sequence[Event]]) -> Sequence[Event]:
     if len(journals) == 1:
         return journals[0]
     ahead = _ahead_of_first(journals)
-    lives = [Counter(map(life_of, events)) for events in journals]
-    richest = {life: max(range(len(journals)), key=lambda number: lives[number][life]) for life in set().union(*lives)}
+    lives = [Counter(map(incarnation_of, events)) for events in journals]
+    richest = {
+        incarnation: max(range(len(journals)), key=lambda number: lives[number][incarnation])
+        for incarnation in set().union(*lives)
+    }
     moved = (
         msgspec.structs.replace(event, time=event.time - ahead.get(number, 0.0))
         for number, events in enumerate(journals)
         for event in events
-        if not event.id or richest[life_of(event)] == number
+        if not event.id or richest[incarnation_of(event)] == number
     )
     return sorted(moved, key=lambda event: event.time)
 

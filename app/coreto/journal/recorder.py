@@ -48,11 +48,11 @@ class Recorder:
         detailed: bool = False,
         heartbeats: HeartbeatWindow | None = None,
         now: Callable[[], tuple[float, float]] | None = None,
-        life: str = "",
+        incarnation: str = "",
     ) -> None:
         """`clock` converts a monotonic time to application time. If `detailed` is true, the role also records its
         messages, but heartbeats only within `heartbeats`, if that is given. A simulator passes its own `now` (like
-        `MachineTime.now`), and the id of the run (`life`)."""
+        `MachineTime.now`), and the id of the run (`incarnation`)."""
         self.detailed = detailed
         self.heartbeats = heartbeats or HeartbeatWindow(always=True)
         self._lane = lane
@@ -60,7 +60,7 @@ class Recorder:
         self._clock = clock
         self._lamport = lamport
         self._now = now or MachineTime().now
-        self._life = life or secrets.token_hex(LIFE_BYTES)
+        self._incarnation = incarnation or secrets.token_hex(LIFE_BYTES)
         self._number = 0
 
     def note(self, event: Event) -> None:
@@ -75,6 +75,6 @@ class Recorder:
                 lane=self._lane,
                 time=unix,
                 app=self._clock(now) if self._clock is not None else None,
-                id=f"{self._lane}:{self._life}:{self._number}",
+                id=f"{self._lane}:{self._incarnation}:{self._number}",
             )
         )

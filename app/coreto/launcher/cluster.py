@@ -251,8 +251,12 @@ class Cluster:
             "proxy": address("xpub", cluster.xpub),
             "reference": address("reference", ports.REFERENCE),
             "servers": [
-                {"name": birth.name, "rank": birth.rank, "address": address(*peer_port(birth))}
-                for birth in cluster.running
+                {
+                    "name": bootstrap_record.name,
+                    "rank": bootstrap_record.rank,
+                    "address": address(*peer_port(bootstrap_record)),
+                }
+                for bootstrap_record in cluster.running
             ],
             **({"resting": list(cluster.resting)} if cluster.resting else {}),
             "data": str(self.folder.path),

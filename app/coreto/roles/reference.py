@@ -62,7 +62,7 @@ class ReferenceRole(Role):
         self._store = ReferenceStore(self._folder)
         clock = MachineClock()
         try:
-            ranks, genesis = self._store.ranks(), self._store.genesis()
+            ranks, genesis = self._store.ranks(), self._store.initial_voters()
         except DiskError as error:
             self._halt(error)
         self._machine = Registry(ranks, genesis, clock, self._shared.settings, self._shared.catalogue, self._cluster)

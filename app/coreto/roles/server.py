@@ -14,7 +14,7 @@ from coreto.core.consensus.context import Environment
 from coreto.core.consensus.repair import Repair
 from coreto.core.interfaces import DamageError
 from coreto.core.lamport import Lamport
-from coreto.core.server.node import Node, Stored
+from coreto.core.server.node import Node, StoredState
 from coreto.faults.roles import RoleFault
 from coreto.journal.events import ClockSet, ClusterRefused, Halted, TablesDiscarded
 from coreto.journal.recorder import Recorder
@@ -26,7 +26,7 @@ from coreto.roles.server_phases import Founding, Joining, Repairing, Serving, Wi
 from coreto.roles.server_sockets import ServerAddresses, ServerSockets
 from coreto.roles.storage_faults import StorageFaults
 from coreto.store.database import DiskError
-from coreto.store.server import Birth, ServerStore
+from coreto.store.server import BootstrapRecord, ServerStore
 from coreto.texts import Sentence
 from coreto.wire.names import printable
 
@@ -60,19 +60,19 @@ class ServerRole(Role):
         shared: Shared,
         addresses: ServerAddresses,
         folder: Path,
-        birth: Birth | None = None,
+        bootstrap_record: BootstrapRecord | None = None,
         *,
-        genesis: int = 0,
+        cluster_size: int = 0,
         clock: ApplicationClock | None = None,
     ) -> None:
-        """`birth`: the identity for a server with an empty data folder. If `birth` is None, such a server forms a new
-        cluster of `genesis` servers, or joins a running one if `genesis` is 0."""
+        """`bootstrap_record`: the identity for a server with an empty data folder. If it is None, such a server forms
+        a new cluster of `cluster_size` servers, or joins a running one if `cluster_size` is 0."""
         super().__init__(name, shared.context)
         self._shared = shared
         self._addresses = addresses
         self._folder = folder
-        self._birth = birth
-        self._genesis = genesis
+        self._bootstrap_record = bootstrap_record
+        self._cluster_size = cluster_size
         self.clock = clock or ApplicationClock(time.time() - time.monotonic())
         """The application clock. It keeps running when the server restarts."""
         self.disk = StorageFaults(self._killed, self._stopping, self.abort)
@@ -122,13 +122,13 @@ class ServerRole(Role):
                 self._phase.turn(ready, now)
             except WrongTablesError as wrong:
                 self._discard_tables(self._store, wrong)
-                self._phase = self._begin_life(self._store, self._lines)
-            if isinstance(self._phase, WithoutCluster) and self._phase.birth is not None:
+                self._phase = self._begin_incarnation(self._store, self._lines)
+            if isinstance(self._phase, WithoutCluster) and self._phase.bootstrap_record is not None:
                 self._lamport = self._phase.lamport
-                self._store.store_birth(self._phase.birth, self._phase.addresses)
-                self._phase = self._begin_life(self._store, self._lines)
+                self._store.store_bootstrap_record(self._phase.bootstrap_record, self._phase.addresses)
+                self._phase = self._begin_incarnation(self._store, self._lines)
             elif isinstance(self._phase, (Repairing, Serving)) and self._phase.done:
-                self._phase = self._begin_life(self._store, self._lines)
+                self._phase = self._begin_incarnation(self._store, self._lines)
             if now >= self._next_status:
                 self.status, self._next_status = self._phase.status(now), now + STATUS_SECONDS
         except DamageError as error:
@@ -207,17 +207,17 @@ class ServerRole(Role):
     # Phases.
 
     def _first_phase(self, store: ServerStore, lines: ServerSockets) -> Phase:
-        if self._birth is not None and store.birth() is None:
-            store.store_birth(self._birth)
-        if store.birth() is not None:
-            return self._begin_life(store, lines)
-        replica = store.replica_before_birth()
-        if self._genesis:
-            return Founding(self.name, replica, self._genesis, lines, self._shared.catalogue)
+        if self._bootstrap_record is not None and store.bootstrap_record() is None:
+            store.store_bootstrap_record(self._bootstrap_record)
+        if store.bootstrap_record() is not None:
+            return self._begin_incarnation(store, lines)
+        replica = store.replica_before_bootstrap()
+        if self._cluster_size:
+            return Founding(self.name, replica, self._cluster_size, lines, self._shared.catalogue)
         return Joining(self.name, replica, self._addresses.reference, lines, self._shared.catalogue)
 
-    def _begin_life(self, store: ServerStore, lines: ServerSockets) -> Phase:
-        stored = store.begin_life()
+    def _begin_incarnation(self, store: ServerStore, lines: ServerSockets) -> Phase:
+        stored = store.begin_incarnation()
         is_streamed = bool(self._addresses.stream)
         if is_streamed != (stored.stream is not None) and not store.log.is_blank():
             self._halt(Sentence("log_on_disk" if is_streamed else "log_in_stream"))
@@ -227,7 +227,7 @@ class ServerRole(Role):
             node = Node(stored, store.log, store.tables, self._environment(lines))
         except WrongTablesError as wrong:
             self._discard_tables(store, wrong)
-            return self._begin_life(store, lines)
+            return self._begin_incarnation(store, lines)
         node.roles = self._addresses.roles
         if self.expects_higher:
             self.expects_higher = False  # a later life, as after a repair, begins alone
@@ -252,7 +252,7 @@ class ServerRole(Role):
         self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.bookmark)
         return self._stream
 
-    def _begin_repair(self, stored: Stored, store: ServerStore, lines: ServerSockets) -> Phase:
+    def _begin_repair(self, stored: StoredState, store: ServerStore, lines: ServerSockets) -> Phase:
         """Start repairing the log; halt if no other server has a copy."""
         damages, me = store.log.damages(), stored.identity
         holders = [voter for voter in store.known_voters(stored) if voter.replica != me.replica]
@@ -284,7 +284,7 @@ class ServerRole(Role):
         assert self._lines is not None
         if not self._store.log.damages():
             self._halt_by_disk(error)
-        self._phase = self._begin_repair(self._store.begin_life(), self._store, self._lines)
+        self._phase = self._begin_repair(self._store.begin_incarnation(), self._store, self._lines)
 
     def _halt_by_disk(self, error: Exception) -> NoReturn:
         assert self._store is not None

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from coreto.core.chat.replies import error_data
-from coreto.core.consensus.bootstrap import GENESIS_TOPIC, Genesis, Introduction, Newcomer
+from coreto.core.consensus.bootstrap import BOOTSTRAP_TOPIC, ClusterBootstrap, ClusterDiscovery, MemberAnnouncement
 from coreto.core.consensus.repair import Repair
 from coreto.core.effects import (
     AppendStream,
@@ -44,7 +44,7 @@ from coreto.roles.server_client_port import ServerClients
 from coreto.roles.server_sockets import Asked, ServerSockets
 from coreto.roles.storage_faults import StorageFaults
 from coreto.store.database import DiskError, StoreError
-from coreto.store.server import Birth, ServerStore
+from coreto.store.server import BootstrapRecord, ServerStore
 from coreto.texts import Catalogue, Sentence, _
 from coreto.wire.codec import MALFORMED
 from coreto.wire.envelope import read, write
@@ -63,7 +63,7 @@ SCRUB_ROWS = 32
 
 
 class WithoutCluster:
-    """The base of `Founding` and `Joining`. Both phases end when the server has an identity (`birth`)."""
+    """The base of `Founding` and `Joining`. Both phases end when the server has an identity (`bootstrap_record`)."""
 
     def __init__(self, name: str, replica: str, lines: ServerSockets, catalogue: Catalogue) -> None:
         self._name = name
@@ -72,7 +72,7 @@ class WithoutCluster:
         self._catalogue = catalogue
         self.lamport = Lamport()
         """The Lamport clock of the server until the server runs as a `Node`."""
-        self.birth: Birth | None = None
+        self.bootstrap_record: BootstrapRecord | None = None
         self.addresses: tuple[str, ...] = ()
         """Replica id and address of each peer, alternating."""
 
@@ -103,25 +103,25 @@ class Founding(WithoutCluster):
         """`count`: number of servers in the new cluster."""
         super().__init__(name, replica, lines, catalogue)
         self._count = count
-        self._genesis = Genesis(name, replica, count, lines.address)
+        self._bootstrap = ClusterBootstrap(name, replica, count, lines.address)
 
     def status(self, _now: float) -> dict[str, Any]:
         """Return the number of servers that have arrived, and how many are expected."""
-        return {"present": self._genesis.present, "genesis": self._count}
+        return {"present": self._bootstrap.present, "genesis": self._count}
 
     def deadline(self) -> float:
-        return self._genesis.deadline()
+        return self._bootstrap.deadline()
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Ask the reference which servers form the new cluster. Raise `StoreError` if this server is not one of
         them."""
-        genesis = self._genesis
+        bootstrap = self._bootstrap
         self._refuse_requests()
         for data in self._lines.from_reference():
-            genesis.on_answer(data)
-        if genesis.is_gathering:
+            bootstrap.on_answer(data)
+        if bootstrap.is_gathering:
             self._receive_introductions()
-        if genesis.excluded:
+        if bootstrap.excluded:
             raise StoreError(
                 _(
                     "A cluster without {name} is already running here: start {name} without --genesis to join it, or "
@@ -129,20 +129,22 @@ class Founding(WithoutCluster):
                     name=self._name,
                 )
             )
-        if genesis.config is not None:
-            self.birth = Birth(self._name, self._replica, genesis.cluster, genesis.config, genesis.rank)
-            self.addresses = genesis.addresses
+        if bootstrap.config is not None:
+            self.bootstrap_record = BootstrapRecord(
+                self._name, self._replica, bootstrap.cluster, bootstrap.config, bootstrap.rank
+            )
+            self.addresses = bootstrap.addresses
             return
-        request = genesis.due(now)
+        request = bootstrap.due(now)
         if request is not None:
             self._lines.to_reference(request, *self._stamps())
-            if genesis.is_gathering:
-                self._lines.publish(GENESIS_TOPIC, msgspec.msgpack.encode(genesis.introduce()))
+            if bootstrap.is_gathering:
+                self._lines.publish(BOOTSTRAP_TOPIC, msgspec.msgpack.encode(bootstrap.introduce()))
 
     def _receive_introductions(self) -> None:
-        for raw in self._lines.heard(GENESIS_TOPIC):
+        for raw in self._lines.heard(BOOTSTRAP_TOPIC):
             try:
-                self._genesis.on_introduction(msgspec.msgpack.decode(raw, type=Introduction))
+                self._bootstrap.on_introduction(msgspec.msgpack.decode(raw, type=MemberAnnouncement))
             except MALFORMED:
                 continue
 
@@ -153,7 +155,7 @@ class Joining(WithoutCluster):
     def __init__(self, name: str, replica: str, reference: str, lines: ServerSockets, catalogue: Catalogue) -> None:
         super().__init__(name, replica, lines, catalogue)
         self._reference = reference
-        self._newcomer = Newcomer(time.monotonic())
+        self._newcomer = ClusterDiscovery(time.monotonic())
         self._question = 0
 
     def status(self, _now: float) -> dict[str, Any]:
@@ -173,8 +175,10 @@ class Joining(WithoutCluster):
                 newcomer.on_list(data["list"])
         for _number, data in self._lines.from_strangers(ready):
             newcomer.on_members(data)
-        if newcomer.genesis is not None:
-            self.birth = Birth(self._name, self._replica, newcomer.cluster, newcomer.genesis, 0)
+        if newcomer.initial_config is not None:
+            self.bootstrap_record = BootstrapRecord(
+                self._name, self._replica, newcomer.cluster, newcomer.initial_config, 0
+            )
         elif newcomer.is_refused:
             raise StoreError(Sentence("other_version"))
         elif newcomer.is_late(now) and newcomer.questions():

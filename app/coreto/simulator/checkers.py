@@ -31,9 +31,9 @@ class ViolationError(AssertionError):
 class Checkers:
     """Checks one run, and raises `ViolationError` at the first violation."""
 
-    def __init__(self, world: World, genesis: Config) -> None:
+    def __init__(self, world: World, initial_config: Config) -> None:
         self._world = world
-        self._config = genesis
+        self._config = initial_config
         """The latest committed configuration."""
         self._config_index = 0
         self._disks: dict[str, Disk] = {}
@@ -126,7 +126,7 @@ class Checkers:
         self.snapshots += 1
         self.with_damaged_tables.discard(disk)
         index, digest = map(int, disk.meta["checkpoint"])
-        chat = Chat(Tables(Disk("", "", "", disk.genesis), 0, 0))
+        chat = Chat(Tables(Disk("", "", "", disk.initial_config), 0, 0))
         for at in range(1, index + 1):
             chat.apply(at, self.entries[at])
         changes = chat.tables.unwritten
@@ -224,7 +224,7 @@ class Checkers:
         committed (I11)."""
         for index, new in configs_in(batch):
             earlier = [(at, config) for at, config in disk.configs() if at < index]
-            before, config = earlier[-1] if earlier else (0, disk.genesis)
+            before, config = earlier[-1] if earlier else (0, disk.initial_config)
             if len(set(config.voters) ^ set(new.voters)) != 1:
                 self._fail("I11", f"{disk.name} goes from {config} to {new}")
             if before and before not in self.committed:
@@ -237,8 +237,8 @@ class Checkers:
 class StreamCheckers(Checkers):
     """The checks for a cluster whose log is in a NATS stream. Every acknowledged entry must be in the stream."""
 
-    def __init__(self, world: World, genesis: Config, stream: list[tuple[Batch, ...]]) -> None:
-        super().__init__(world, genesis)
+    def __init__(self, world: World, initial_config: Config, stream: list[tuple[Batch, ...]]) -> None:
+        super().__init__(world, initial_config)
         self._stream = stream
 
     def _check_on_majority(self, name: str, index: int) -> None:

@@ -270,7 +270,7 @@ class Server(VirtualRole):
         self.wall = CLOCK_START + self._cluster.slept + self._random.uniform(-CLOCK_ERROR_MAX, CLOCK_ERROR_MAX)
         clock = self.clock = ApplicationClock(self.wall)
         clock.drift(self._world.now, self._drift)
-        random = self._random if damages else self._cluster.draw_life()
+        random = self._random if damages else self._cluster.random_for_incarnation()
         lamport, journal = Lamport(), self._cluster.journal
         self._recorder = None if journal is None else journal.recorder(self.name, clock.read, lambda: lamport.value)
         environment = Environment(
@@ -617,10 +617,10 @@ class Cluster(ABC):
 
     # Servers.
 
-    def blank_disk(self, name: str, cluster: str, genesis: Config) -> Disk:
+    def blank_disk(self, name: str, cluster: str, initial_config: Config) -> Disk:
         """Return the empty data folder of a new replica. The second replica with the name `s1` has the id `r-s1-2`."""
         self._folders[name] = count = self._folders.get(name, 0) + 1
-        return Disk(name, REPLICA_PREFIX + name + (f"-{count}" if count > 1 else ""), cluster, genesis)
+        return Disk(name, REPLICA_PREFIX + name + (f"-{count}" if count > 1 else ""), cluster, initial_config)
 
     def started(self, name: str) -> None:
         if self.journal is not None:
@@ -641,7 +641,7 @@ class Cluster(ABC):
             if peer is not server and self.happens(self.profile.hints):
                 self.world.after(HINT_DELAY, partial(peer.receive, gone))
 
-    def draw_life(self) -> Random:
+    def random_for_incarnation(self) -> Random:
         """Return the random generator for the next server that starts."""
         self._lives += 1
         return self.world.stream(f"life {self._lives}")

@@ -9,11 +9,11 @@ from collections.abc import Callable, Iterable
 from operator import itemgetter
 
 from coreto.core.chat.tables import TABLES
-from coreto.core.consensus.outbox import Identity
-from coreto.core.consensus.peer_memory import is_memory
-from coreto.core.effects import Mend, Persist, SnapshotWrite, discarding_tables
-from coreto.core.interfaces import Damaged, DamageError, Key, Value
-from coreto.core.server.node import Stored
+from coreto.core.consensus.outbox import ServerIdentity
+from coreto.core.consensus.peer_memory import is_peer_memory_key
+from coreto.core.effects import Persist, RepairWrite, SnapshotWrite, discarding_tables
+from coreto.core.interfaces import DamagedRange, DamageError, Key, Value
+from coreto.core.server.node import StoredState
 from coreto.wire.log import Batch, Config, Epoch, Voter, may_hold_config, slice_batch
 
 
@@ -53,11 +53,11 @@ class Table:
 class Disk:
     """The data folder of a server. It calls `watch` before every change to the log."""
 
-    def __init__(self, name: str, replica: str, cluster: str, genesis: Config) -> None:
+    def __init__(self, name: str, replica: str, cluster: str, initial_config: Config) -> None:
         self.name = name
         self.replica = replica
         self.cluster = cluster
-        self.genesis = genesis
+        self.initial_config = initial_config
         self.incarnation = 0
         self.batches: list[Batch] = []
         self.meta: dict[str, Value] = {}
@@ -68,15 +68,15 @@ class Disk:
         """Whether the chain hash of each damaged batch is still intact, by the first index of the batch."""
         self.watch: Callable[[Disk, int | Batch], None] = lambda disk, change: None
 
-    def start(self) -> Stored:
+    def start(self) -> StoredState:
         """Store the next incarnation number, and return the stored state of the server."""
         self.incarnation += 1
         self._staged.clear()
         counter, replica = self.meta.get("promised", (0, ""))
         checkpoint, digest = self.meta.get("checkpoint", (0, 0))
-        return Stored(
-            identity=Identity(self.name, self.replica, self.cluster, self.incarnation),
-            genesis=self.genesis,
+        return StoredState(
+            identity=ServerIdentity(self.name, self.replica, self.cluster, self.incarnation),
+            initial_config=self.initial_config,
             promised=Epoch(int(counter), str(replica)),
             commit=int(self.meta.get("commit", (0,))[0]),
             published=int(self.meta.get("published", (0,))[0]),
@@ -85,7 +85,7 @@ class Disk:
             rank=int(self.meta.get("rank", (0,))[0]),
             stable=float(self.meta.get("stable", (0.0,))[0]),
             addresses=tuple(str(part) for part in self.meta.get("addresses", ())),
-            memory=tuple((key, value) for key, value in self.meta.items() if is_memory(key)),
+            memory=tuple((key, value) for key, value in self.meta.items() if is_peer_memory_key(key)),
             stream=(int(self.meta["stream"][0]), int(self.meta["stream"][1])) if "stream" in self.meta else None,
             is_copy=bool(self.meta.get("is_copy", (0,))[0]),
             rebuilds_to=int(self.meta.get("rebuilds_to", (0,))[0]),
@@ -94,9 +94,9 @@ class Disk:
     def discard_tables(self) -> None:
         self.sync(discarding_tables(int(self.meta.get("checkpoint", (0, 0))[0])))
 
-    def known_voters(self, stored: Stored) -> list[Voter]:
+    def known_voters(self, stored: StoredState) -> list[Voter]:
         """Return all current and former voters, each with its last known address."""
-        voters = [voter for config in (self.genesis, *(c for _, c in self._configs)) for voter in config.voters]
+        voters = [voter for config in (self.initial_config, *(c for _, c in self._configs)) for voter in config.voters]
         addresses = dict(zip(stored.addresses[::2], stored.addresses[1::2], strict=True))
         known = {voter.replica: Voter(voter.replica, voter.name, voter.address) for voter in voters}
         return [Voter(v.replica, v.name, addresses.get(v.replica) or v.address) for v in known.values()]
@@ -131,7 +131,7 @@ class Disk:
             self.meta["checkpoint"] = write.install
 
     def copy(self) -> Disk:
-        copied = Disk(self.name, self.replica, self.cluster, self.genesis)
+        copied = Disk(self.name, self.replica, self.cluster, self.initial_config)
         copied.incarnation, copied.batches = self.incarnation, list(self.batches)
         copied.meta, copied.damaged = dict(self.meta), dict(self.damaged)
         copied.tables.update({name: table.copy() for name, table in self.tables.items()})
@@ -158,14 +158,14 @@ class Disk:
         place = self._place_of(batch.first)
         return self.batches[place - 1].chain if place else 0
 
-    def damages(self) -> tuple[Damaged, ...]:
+    def damages(self) -> tuple[DamagedRange, ...]:
         """Return the damaged ranges in order."""
         found = []
         for place, batch in enumerate(self.batches):
             if batch.first in self.damaged:
                 before = self.batches[place - 1].chain if place else 0
                 chain = batch.chain if self._is_chain_known(place) else None
-                found.append(Damaged(batch.first, batch.last, before, chain))
+                found.append(DamagedRange(batch.first, batch.last, before, chain))
         return tuple(found)
 
     def _is_chain_known(self, place: int) -> bool:
@@ -178,7 +178,7 @@ class Disk:
 
     def config(self) -> Config:
         configs = self.configs()
-        return configs[-1][1] if configs else self.genesis
+        return configs[-1][1] if configs else self.initial_config
 
     # TableView.
 
@@ -199,7 +199,7 @@ class Disk:
             raise DamageError(batch.first, batch.last)
         return batch
 
-    def _mend(self, mend: Mend) -> None:
+    def _mend(self, mend: RepairWrite) -> None:
         place = self._place_of(mend.first)
         gone = [batch for batch in self.batches if mend.first <= batch.first <= mend.last]
         for batch in mend.batches:
@@ -213,7 +213,7 @@ class Disk:
             self.damaged.pop(batch.first, None)
         self.damaged.update({batch.first: False for batch in rest})
 
-    def _rest(self, batch: Batch, mend: Mend) -> list[Batch]:
+    def _rest(self, batch: Batch, mend: RepairWrite) -> list[Batch]:
         """Return the entries that follow the repaired range in a damaged batch. They are still damaged."""
         return [slice_batch(batch, mend.last + 1, batch.last, mend.batches[-1].chain)]
 

@@ -25,7 +25,7 @@ class Journal:
     def __init__(self, world: World, sink: Sink) -> None:
         self._world = world
         self._sink = sink
-        self._lives: Counter[str] = Counter()
+        self._incarnations: Counter[str] = Counter()
         self._down: set[str] = set()
         self._cluster = self.recorder(CLUSTER_LANE)
 
@@ -33,9 +33,9 @@ class Journal:
         self, lane: str, clock: Callable[[float], float] | None = None, lamport: Callable[[], int] = int
     ) -> Recorder:
         """Return the recorder for a new run of a role."""
-        self._lives[lane] += 1
-        life = str(self._lives[lane])
-        return Recorder(lane, self._sink, clock, lamport=lamport, detailed=True, now=self._now, life=life)
+        self._incarnations[lane] += 1
+        incarnation = str(self._incarnations[lane])
+        return Recorder(lane, self._sink, clock, lamport=lamport, detailed=True, now=self._now, incarnation=incarnation)
 
     def _now(self) -> tuple[float, float]:
         return self._world.now, CLOCK_START + self._world.now

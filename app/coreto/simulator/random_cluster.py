@@ -56,9 +56,9 @@ class SeededCluster(Cluster):
         self.resent = 0
         """Number of retries."""
         names = [f"s{number}" for number in range(1, servers + 1)]
-        self._genesis = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
-        streamed = StreamCheckers(world, self._genesis, self.stream)
-        self.checkers = streamed if drawn.is_streamed else Checkers(world, self._genesis)
+        self._initial_config = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
+        streamed = StreamCheckers(world, self._initial_config, self.stream)
+        self.checkers = streamed if drawn.is_streamed else Checkers(world, self._initial_config)
         self.broker = Broker(self)
         self.reference = Reference(self)
         for _ in names:
@@ -72,12 +72,12 @@ class SeededCluster(Cluster):
     def add_server(self) -> Server:
         """Add a server. If the cluster has already started, the new server is a learner."""
         name = f"s{len(self.servers) + 1}"
-        server = self.servers[name] = Server(self, self.blank_disk(name, CLUSTER, self._genesis), self.checkers)
+        server = self.servers[name] = Server(self, self.blank_disk(name, CLUSTER, self._initial_config), self.checkers)
         return server
 
     def replace_disk(self, server: Server) -> None:
         """Give a server an empty disk. The server returns as a new replica, but keeps its name (replication.md M5)."""
-        server.insert(self.blank_disk(server.name, CLUSTER, self._genesis))
+        server.insert(self.blank_disk(server.name, CLUSTER, self._initial_config))
 
     def calm(self) -> None:
         """Start the calm phase, in which no message is lost or late."""

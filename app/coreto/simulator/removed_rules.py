@@ -15,14 +15,14 @@ from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat, Outcome
 from coreto.core.client.inbox import Inbox
 from coreto.core.consensus import candidacy, election, membership, replica, tenure
-from coreto.core.consensus.audit import Audit
+from coreto.core.consensus.audit import DivergenceCheck
 from coreto.core.consensus.candidacy import Candidacy
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.handover import Asker, Giver
 from coreto.core.consensus.log import MachineLog
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import Outbox
-from coreto.core.consensus.peer_memory import PeerMemory, Remembered
+from coreto.core.consensus.peer_memory import PeerDiskState, PeerMemory
 from coreto.core.consensus.repair import Repair
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.tenure import Tenure
@@ -136,12 +136,12 @@ replace("D6 peer memory", PeerMemory, "_is_older", lambda self, hello, known: Fa
 
 
 @instead("D6 acknowledged entries", PeerMemory, "_is_older")
-def _compare_promises_only(_original: Any, _memory: PeerMemory, hello: Hello, known: Remembered) -> bool:
+def _compare_promises_only(_original: Any, _memory: PeerMemory, hello: Hello, known: PeerDiskState) -> bool:
     return hello.incarnation <= known.incarnation or hello.promised < known.promised
 
 
 @instead("D6 compares within an epoch", PeerMemory, "_is_older")
-def _compare_lengths(original: Any, memory: PeerMemory, hello: Hello, known: Remembered) -> bool:
+def _compare_lengths(original: Any, memory: PeerMemory, hello: Hello, known: PeerDiskState) -> bool:
     """Reject every server whose log has become shorter, even if a newer epoch removed the entries."""
     return original(memory, hello, known) or hello.last < known.match
 
@@ -278,7 +278,7 @@ replace("C3 check-quorum", Tenure, "has_quorum", lambda self, now: True)
 # Answer a linearizable read from the local state, without asking a majority.
 replace("linear reads by ReadIndex", Tenure, "confirmed", property(lambda self: 1 << 60))
 # Ignore differences between the states of servers.
-replace("states are compared", Audit, "contradicts", lambda self, mark: False)
+replace("states are compared", DivergenceCheck, "contradicts", lambda self, mark: False)
 
 
 # Requests from clients.

@@ -550,7 +550,7 @@ def _down_in(stage: Stage, name: str) -> Server:
 def _erase(stage: Stage, arguments: list[str]) -> None:
     server = _down_in(stage, one(arguments))
     rank = {key: value for key, value in server.disk.meta.items() if key == "rank"}
-    server.insert(stage.blank_disk(server.name, server.disk.cluster, server.disk.genesis))
+    server.insert(stage.blank_disk(server.name, server.disk.cluster, server.disk.initial_config))
     server.disk.meta.update(rank)
 
 

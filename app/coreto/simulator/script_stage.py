@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from coreto.core.consensus.bootstrap import Genesis
+from coreto.core.consensus.bootstrap import ClusterBootstrap
 from coreto.core.consensus.replica import Role
 from coreto.core.effects import Halt, Persist, Publish, Route
 from coreto.core.interfaces import DamageError
@@ -136,7 +136,7 @@ class Midpoint(random.Random):
         return 0.5
 
 
-class Life(Midpoint):
+class IncarnationRandom(Midpoint):
     """Like `Midpoint`, except for the first number, which is different each time a server starts."""
 
     def __init__(self, number: int) -> None:
@@ -152,9 +152,9 @@ class StillWorld(World):
     """Virtual time without randomness."""
 
     def stream(self, purpose: str) -> random.Random:
-        """Return a number generator: a `Life` for a server that starts, a `Midpoint` for every other purpose."""
+        """Return an `IncarnationRandom` for a server that starts, and a `Midpoint` for every other purpose."""
         kind, _, number = purpose.partition(" ")
-        return Life(int(number)) if kind == "life" else Midpoint()
+        return IncarnationRandom(int(number)) if kind == "life" else Midpoint()
 
 
 class Clients:
@@ -239,16 +239,16 @@ class Stage(Cluster):
 
     def add_cluster(self, cluster: str, names: list[str], ranks: dict[str, int]) -> None:
         """Add the servers of a cluster, but do not start them."""
-        genesis = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
-        self.judges.append(self.checkers_type(self.world, genesis))
+        initial_config = Config(tuple(Voter(REPLICA_PREFIX + name, name) for name in names))
+        self.judges.append(self.checkers_type(self.world, initial_config))
         self._ranked = bool(ranks)
         for name in names:
-            self._put_server(self.blank_disk(name, cluster, genesis), ranks.get(name, 0))
+            self._put_server(self.blank_disk(name, cluster, initial_config), ranks.get(name, 0))
 
     def add_server(self, name: str) -> Server:
         """Add a server with an empty data folder and the next rank."""
         first = next(iter(self.servers.values())).disk
-        disk = self.blank_disk(name, first.cluster, first.genesis)
+        disk = self.blank_disk(name, first.cluster, first.initial_config)
         return self._put_server(disk, len(self.servers) + 1 if self._ranked else 0)
 
     def _put_server(self, disk: Disk, rank: int) -> Server:
@@ -466,10 +466,10 @@ def new_geneses(groups: list[list[str]], sink: Sink | None = None) -> Stage:
     """Create a new cluster from each group of server names. Return the stage that contains these clusters."""
     stage = Stage(sink=sink)
     for group in groups:
-        births = {name: Genesis(name, REPLICA_PREFIX + name, len(group), "") for name in group}
-        for birth in births.values():
-            birth.on_answer({"genesis": [[REPLICA_PREFIX + name, name] for name in group], "rank": 1})
-        clusters = {birth.cluster for birth in births.values()}
+        bootstraps = {name: ClusterBootstrap(name, REPLICA_PREFIX + name, len(group), "") for name in group}
+        for bootstrap in bootstraps.values():
+            bootstrap.on_answer({"genesis": [[REPLICA_PREFIX + name, name] for name in group], "rank": 1})
+        clusters = {bootstrap.cluster for bootstrap in bootstraps.values()}
         assert len(clusters) == 1, clusters
         stage.add_cluster(clusters.pop(), group, {name: at for at, name in enumerate(group, 1)})
     stage.start()

@@ -28,7 +28,7 @@ import msgspec
 
 from coreto.store.database import BUSY_SECONDS, DamagedFileError, DiskError, StoreError, unusable
 from coreto.store.files import OWNER_ONLY_FILE, is_missing_or_empty, make_folder, sync_directory
-from coreto.store.server import FILE_NAME, Birth, inspected, opened
+from coreto.store.server import FILE_NAME, BootstrapRecord, inspected, opened
 from coreto.store.wal import WAL_SUFFIX
 from coreto.texts import _
 from coreto.wire.log import POSITION_ZERO, Config, Entry, Epoch, Position, make_batch
@@ -44,7 +44,7 @@ class Survey(msgspec.Struct, frozen=True):
     """Summary of the database file of a stopped server."""
 
     folder: Path
-    birth: Birth
+    bootstrap_record: BootstrapRecord
     last: Position
     config: Config
 
@@ -58,13 +58,13 @@ def survey(folder: Path) -> Survey | None:
     if is_missing_or_empty(path):
         return None
     with inspected(folder) as store:
-        birth = store.birth()
-        if birth is None:
+        bootstrap_record = store.bootstrap_record()
+        if bootstrap_record is None:
             return None
         store.verify()
         last, configs = store.log.last_batch(), store.log.configs()
-        config = configs[-1][1] if configs else birth.genesis
-        return Survey(folder, birth, last.position if last else POSITION_ZERO, config)
+        config = configs[-1][1] if configs else bootstrap_record.initial_config
+        return Survey(folder, bootstrap_record, last.position if last else POSITION_ZERO, config)
 
 
 def copy_file(source: Path, target: Path, progress: Progress) -> None:
@@ -109,17 +109,19 @@ def has_wal(database: Path) -> bool:
     return wal.exists() and wal.stat().st_size > 0
 
 
-def enter_new_cluster(folder: Path, birth: Birth, epoch: Epoch) -> None:
-    """Turn the copy in `folder` into the server described by `birth`. `epoch` is the first epoch of the new cluster.
+def enter_new_cluster(folder: Path, bootstrap_record: BootstrapRecord, epoch: Epoch) -> None:
+    """Turn the copy in `folder` into the server described by `bootstrap_record`.
 
-    Raise `StoreError` if the copy cannot be changed.
+    `epoch` is the first epoch of the new cluster. Raise `StoreError` if the copy cannot be changed.
     """
     with opened(folder) as store:
         last = store.log.last_batch()
         before = store.log.last_entry()
-        entry = Entry(before.lamport + 1 if before else 1, before.time if before else 0.0, birth.genesis)
+        entry = Entry(
+            before.lamport + 1 if before else 1, before.time if before else 0.0, bootstrap_record.initial_config
+        )
         first, chain = (last.last + 1, last.chain) if last else (1, 0)
-        store.enter_cluster(birth, make_batch(first, epoch, [entry], chain))
+        store.enter_cluster(bootstrap_record, make_batch(first, epoch, [entry], chain))
 
 
 def epoch_above(folder: Path, cluster: str) -> Epoch:

@@ -14,7 +14,7 @@ two, so the range includes both.
 
 A repair must produce the right h(last). CRC-32 can be computed backwards, so the intact row after the range gives this
 value. Without such a row, `log_end` gives the last index and h(last). If `log_end` is damaged as well, the values in
-the damaged last row are used if they are valid. If the chain hash in that row is invalid, `Damaged.chain` is None.
+the damaged last row are used if they are valid. If the chain hash in that row is invalid, `DamagedRange.chain` is None.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ import zlib
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from coreto.core.interfaces import Damaged
+from coreto.core.interfaces import DamagedRange
 from coreto.wire.log import Batch, Epoch, is_intact
 
 Row = tuple[int, int, int, bytes, bytes, int, int, int]
@@ -84,7 +84,7 @@ def chain_before(batch: Batch) -> int:
     return state ^ _WORD
 
 
-def find_damages(rows: Iterable[Row], start: Place, end: Place | None, *, to_the_end: bool) -> tuple[Damaged, ...]:
+def find_damages(rows: Iterable[Row], start: Place, end: Place | None, *, to_the_end: bool) -> tuple[DamagedRange, ...]:
     """Return the damaged ranges in consecutive `rows`.
 
     `start` is the position at which the first row should begin. `end` is the position stored in `log_end`, or None if
@@ -102,7 +102,7 @@ class _Walk:
     yet."""
 
     def __init__(self, start: Place) -> None:
-        self.found: list[Damaged] = []
+        self.found: list[DamagedRange] = []
         self._at = start
         self._last_trusted_row = start
         """Where the last trusted row began."""
@@ -154,7 +154,7 @@ class _Walk:
         if self.found and self.found[-1].last + 1 >= first.first:
             joined = self.found.pop()
             first = Place(joined.first, joined.before)
-        self.found.append(Damaged(first.first, last, first.before, chain))
+        self.found.append(DamagedRange(first.first, last, first.before, chain))
         self._open = self._last_in_open = None
 
 

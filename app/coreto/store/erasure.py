@@ -78,10 +78,10 @@ def write_without(source: Path, target: Path, selects: Selects, progress: Progre
     """Create a server's file in the folder `target`, with the log from the folder `source` but without the selected
     texts. The file is only fit to begin a new cluster. Raise `StoreError` if a file cannot be used."""
     with inspected(source) as old, opened(target) as new:
-        birth, last = old.birth(), old.log.last_batch()
-        assert birth is not None
+        bootstrap_record, last = old.bootstrap_record(), old.log.last_batch()
+        assert bootstrap_record is not None
         assert last is not None
-        new.store_birth(birth)
+        new.store_bootstrap_record(bootstrap_record)
         eraser, chat = _Eraser(selects), Chat(Tables(new.tables, 0, 0))
         waiting: list[Batch] = []
         size = 0

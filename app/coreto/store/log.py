@@ -9,8 +9,8 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator, Sequence
 
-from coreto.core.effects import Mend
-from coreto.core.interfaces import Damaged, DamageError, Value
+from coreto.core.effects import RepairWrite
+from coreto.core.interfaces import DamagedRange, DamageError, Value
 from coreto.store.damage import (
     START,
     Place,
@@ -80,7 +80,7 @@ class StoredLog:
 
     # Searching for damage.
 
-    def damages(self, *, tail_only: bool = False) -> tuple[Damaged, ...]:
+    def damages(self, *, tail_only: bool = False) -> tuple[DamagedRange, ...]:
         """Verify the log, and return the damaged ranges in order. If `tail_only` is true, verify only the last
         `TAIL_ROWS` rows."""
         start = self._tail_start() if tail_only else START
@@ -126,7 +126,7 @@ class StoredLog:
 
     # Writing, inside the transaction of the caller.
 
-    def write(self, changes: Sequence[int | Batch], repairs: Sequence[Mend] = ()) -> None:
+    def write(self, changes: Sequence[int | Batch], repairs: Sequence[RepairWrite] = ()) -> None:
         """Apply the repairs, then the changes in order. A change is a batch to append, or an index at which to truncate
         the log.
 
@@ -179,7 +179,7 @@ class StoredLog:
         values = (*end_of_log, end_checksum(*end_of_log))
         self._connection.execute("INSERT OR REPLACE INTO log_end VALUES (1, ?, ?, ?)", values)
 
-    def _mend(self, mend: Mend, *, is_last: bool) -> None:
+    def _mend(self, mend: RepairWrite, *, is_last: bool) -> None:
         """Replace the rows in the range of `mend`. If an intact row extends beyond the range, keep its entries outside
         the range.
 

@@ -38,7 +38,7 @@ class ReferenceStore:
         rows = self._connection.execute("SELECT name, rank, address FROM servers")
         return {name: (rank, address) for name, rank, address in rows}
 
-    def genesis(self) -> dict[str, str]:
+    def initial_voters(self) -> dict[str, str]:
         """Return the servers with which the cluster started, as a mapping from replica id to name."""
         return dict(self._connection.execute("SELECT replica, name FROM genesis"))
 

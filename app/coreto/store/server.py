@@ -11,11 +11,11 @@ from pathlib import Path
 
 import msgspec
 
-from coreto.core.consensus.outbox import Identity
-from coreto.core.consensus.peer_memory import is_memory
+from coreto.core.consensus.outbox import ServerIdentity
+from coreto.core.consensus.peer_memory import is_peer_memory_key
 from coreto.core.effects import Persist, SnapshotWrite, discarding_tables
-from coreto.core.interfaces import Damaged, DamageError, Value
-from coreto.core.server.node import Stored
+from coreto.core.interfaces import DamagedRange, DamageError, Value
+from coreto.core.server.node import StoredState
 from coreto.store.database import (
     SERVER_REMEDY,
     DiskError,
@@ -53,13 +53,14 @@ class MovedError(DiskError):
     """Raised if the files of a running server were moved or deleted."""
 
 
-class Birth(msgspec.Struct, frozen=True):
+class BootstrapRecord(msgspec.Struct, frozen=True):
     """The identity that a server gets when it forms or joins a cluster (replication.md M0)."""
 
     name: str
     replica: str
     cluster: str
-    genesis: Config
+    initial_config: Config = msgspec.field(name="genesis")
+    """The voters with which the cluster began."""
     rank: int
     """The rank to request from the reference."""
 
@@ -70,7 +71,7 @@ def _add_missing_values(connection: sqlite3.Connection) -> None:
     raw = meta.get("birth")
     if raw is None:
         return
-    first = {**_FIRST, "rank": (msgspec.msgpack.decode(raw, type=Birth).rank,)}
+    first = {**_FIRST, "rank": (msgspec.msgpack.decode(raw, type=BootstrapRecord).rank,)}
     for key in first.keys() - meta.keys():
         meta.put(key, msgspec.msgpack.encode(first[key]))
 
@@ -166,25 +167,25 @@ class ServerStore:
         """Return the number of the format that the file has on the disk."""
         return int(self._connection.execute("PRAGMA user_version").fetchone()[0])
 
-    def birth(self) -> Birth | None:
+    def bootstrap_record(self) -> BootstrapRecord | None:
         """Return the server's identity, or None if it has none yet. Raise `DiskError` if the stored identity is
         damaged."""
         raw = self._meta.get("birth")
         if raw is not None:
-            return msgspec.msgpack.decode(raw, type=Birth)
+            return msgspec.msgpack.decode(raw, type=BootstrapRecord)
         if self._meta.keys() - {_UNBORN} or not self.log.is_blank():
             raise damaged(Sentence("damaged_birth"))
         return None
 
-    def store_birth(self, birth: Birth, addresses: tuple[str, ...] = ()) -> None:
+    def store_bootstrap_record(self, bootstrap_record: BootstrapRecord, addresses: tuple[str, ...] = ()) -> None:
         """Store the identity and the initial values of a new server. `addresses`: replica id and address of each peer,
         alternating."""
-        assert self.birth() is None, "a server is born once"
-        first = {**_FIRST, "rank": (birth.rank,)}
+        assert self.bootstrap_record() is None, "a server is born once"
+        first = {**_FIRST, "rank": (bootstrap_record.rank,)}
         if addresses:
             first["addresses"] = addresses
         values = {key: msgspec.msgpack.encode(value) for key, value in first.items()}
-        self._write_meta({**values, "birth": msgspec.msgpack.encode(birth)})
+        self._write_meta({**values, "birth": msgspec.msgpack.encode(bootstrap_record)})
 
     def store_addresses(self, addresses: dict[str, str]) -> None:
         """Replace the addresses of these peers, by replica id, before the server starts."""
@@ -194,7 +195,7 @@ class ServerStore:
 
     def has_run(self) -> bool:
         """Whether the server has ever been started, or has got a log in another way."""
-        return self.birth() is not None and (self.was_started() or not self.log.is_blank())
+        return self.bootstrap_record() is not None and (self.was_started() or not self.log.is_blank())
 
     def was_started(self) -> bool:
         return int(self._value("incarnation")[0]) > 0
@@ -209,7 +210,7 @@ class ServerStore:
         `index`."""
         self._write_meta({"stream": msgspec.msgpack.encode((number, index))})
 
-    def replica_before_birth(self) -> str:
+    def replica_before_bootstrap(self) -> str:
         """Return the replica id of a server that has not joined a cluster yet. The first call creates and stores the
         id."""
         raw = self._meta.get(_UNBORN)
@@ -218,18 +219,20 @@ class ServerStore:
             self._write_meta({_UNBORN: raw})
         return raw.decode()
 
-    def begin_life(self) -> Stored:
+    def begin_incarnation(self) -> StoredState:
         """Store the next incarnation number, and return the state from which the server starts."""
-        birth = self.birth()
-        assert birth is not None, "only a server that is born lives"
+        bootstrap_record = self.bootstrap_record()
+        assert bootstrap_record is not None, "only a server that is born lives"
         incarnation = int(self._value("incarnation")[0]) + 1
         with transaction(self._connection):
             self._meta.put("incarnation", msgspec.msgpack.encode((incarnation,)))
             self.tables.drop_staged()  # a transfer does not outlast a crash
         checkpoint, digest = self._value("checkpoint")
-        return Stored(
-            identity=Identity(birth.name, birth.replica, birth.cluster, incarnation),
-            genesis=birth.genesis,
+        return StoredState(
+            identity=ServerIdentity(
+                bootstrap_record.name, bootstrap_record.replica, bootstrap_record.cluster, incarnation
+            ),
+            initial_config=bootstrap_record.initial_config,
             promised=self.promised(),
             commit=int(self._value("commit")[0]),
             published=int(self._value("published")[0]),
@@ -271,14 +274,20 @@ class ServerStore:
             self.tables.install_staged()
             self._meta.put("checkpoint", msgspec.msgpack.encode(write.install))
 
-    def enter_cluster(self, birth: Birth, config: Batch) -> None:
+    def enter_cluster(self, bootstrap_record: BootstrapRecord, config: Batch) -> None:
         """Become a server of a different cluster: append `config`, and keep only the log and the tables derived from
         it."""
         kept = {"published": self._value("published"), "checkpoint": self._value("checkpoint")}
-        values = {**_FIRST, **kept, "rank": (birth.rank,), "promised": config.epoch, "commit": (config.last,)}
+        values = {
+            **_FIRST,
+            **kept,
+            "rank": (bootstrap_record.rank,),
+            "promised": config.epoch,
+            "commit": (config.last,),
+        }
         with transaction(self._connection):
             self._meta.clear()
-            self._meta.put("birth", msgspec.msgpack.encode(birth))
+            self._meta.put("birth", msgspec.msgpack.encode(bootstrap_record))
             for key, value in values.items():
                 self._meta.put(key, msgspec.msgpack.encode(tuple(value)))
             self.log.write((config,))
@@ -310,9 +319,9 @@ class ServerStore:
         if _identities(self._paths) != self._files:
             raise MovedError
 
-    def known_voters(self, stored: Stored) -> list[Voter]:
+    def known_voters(self, stored: StoredState) -> list[Voter]:
         """Return all current and former voters that are still in the log, each with its last known address."""
-        known = {voter.replica: voter for voter in stored.genesis.voters}
+        known = {voter.replica: voter for voter in stored.initial_config.voters}
         with contextlib.suppress(DamageError):
             known |= {voter.replica: voter for _at, config in self.log.configs() for voter in config.voters}
         for replica, address in zip(stored.addresses[::2], stored.addresses[1::2], strict=True):
@@ -346,7 +355,7 @@ class ServerStore:
         return (int(place[0]), int(place[1])) if place else None
 
     def _peer_memory(self) -> tuple[tuple[str, Value], ...]:
-        return tuple((key, self._value(key)) for key in sorted(filter(is_memory, self._meta.keys())))
+        return tuple((key, self._value(key)) for key in sorted(filter(is_peer_memory_key, self._meta.keys())))
 
     def _write_meta(self, values: dict[str, bytes]) -> None:
         with transaction(self._connection):
@@ -374,14 +383,14 @@ def inspected(folder: Path) -> contextlib.AbstractContextManager[ServerStore]:
     return opened(folder, upgrade=False)
 
 
-def read_birth(folder: Path) -> Birth | None:
+def read_bootstrap_record(folder: Path) -> BootstrapRecord | None:
     """Read the identity of the server in `folder`; return None if there is none. Raise `StoreError` if its file cannot
     be used."""
     path = folder / FILE_NAME
     if is_missing_or_empty(path):
         return None
     with inspected(folder) as store:
-        return store.birth()
+        return store.bootstrap_record()
 
 
 def _as_disk_error(error: Exception) -> Exception:
@@ -391,7 +400,7 @@ def _as_disk_error(error: Exception) -> Exception:
     return error
 
 
-def _raise_if_damaged(found: tuple[Damaged, ...]) -> None:
+def _raise_if_damaged(found: tuple[DamagedRange, ...]) -> None:
     if found:
         raise DamageError(found[0].first, found[0].last)
 

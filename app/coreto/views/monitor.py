@@ -13,7 +13,7 @@ import msgspec
 
 from coreto.core.application_clock import PPM
 from coreto.journal.entry_lookup import is_acknowledgement
-from coreto.journal.event import Event, life_of
+from coreto.journal.event import Event, incarnation_of
 from coreto.journal.event_sentences import INVARIANTS, SIMULATED, in_words
 from coreto.journal.events import (
     Applied,
@@ -144,7 +144,7 @@ class RisingRule:
             return
         before = self._last.get(event.lane)
         self._last[event.lane] = event
-        if before is not None and life_of(before) == life_of(event) and event.clock < before.clock:
+        if before is not None and incarnation_of(before) == incarnation_of(event) and event.clock < before.clock:
             yield violated("rising", event, event.id, [event.lane], event.clock, before.clock)
 
 

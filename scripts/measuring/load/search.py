@@ -91,11 +91,11 @@ def _commands(count: int) -> Iterator[Command]:
 
 def _fill(folder: DataFolder, count: int) -> None:
     assert folder.take()
-    (birth,) = folder.genesis(1)
-    epoch, now = Epoch(1, birth.replica), time.time()
+    (bootstrap_record,) = folder.bootstrap_cluster(1)
+    epoch, now = Epoch(1, bootstrap_record.replica), time.time()
     entries = (Entry(lamport, now, command) for lamport, command in enumerate(_commands(count), 1))
-    with opened(folder.server(birth.name)) as store:
-        log, chat = MachineLog(store.log, birth.genesis), Chat(Tables(store.tables, 0, 0))
+    with opened(folder.server(bootstrap_record.name)) as store:
+        log, chat = MachineLog(store.log, bootstrap_record.initial_config), Chat(Tables(store.tables, 0, 0))
         indexer, indexing = Indexer(chat, log, DEFAULTS.search_segment), 0.0
         while some := list(islice(entries, ROW_ENTRIES * WRITE_ROWS)):
             for at in range(0, len(some), ROW_ENTRIES):

@@ -13,7 +13,7 @@ from coreto.launcher.data.folder import DataFolder, FolderLock
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK
 from coreto.store.copies import survey
 from coreto.store.reference import ReferenceStore
-from coreto.store.server import FILE_NAME, ServerStore, read_birth
+from coreto.store.server import FILE_NAME, ServerStore, read_bootstrap_record
 from tests.support.cluster import Cluster
 from tests.support.logs import batches, born, logged
 from tests.support.plain import PlainClient
@@ -93,8 +93,8 @@ def has_gone_on(cluster):
         assert texts(client) == [*MESSAGES, "more"]
 
 
-def birth_in(folder):
-    found = read_birth(folder)
+def bootstrap_record_in(folder):
+    found = read_bootstrap_record(folder)
     assert found is not None
     return found
 
@@ -106,11 +106,11 @@ def held(folder):
 
 
 def identities(data):
-    return [birth_in(folder) for folder in sorted((data / "servers").iterdir())]
+    return [bootstrap_record_in(folder) for folder in sorted((data / "servers").iterdir())]
 
 
 def clusters(data):
-    return {birth.cluster for birth in identities(data)}
+    return {bootstrap_record.cluster for bootstrap_record in identities(data)}
 
 
 def files(folder):
@@ -154,11 +154,15 @@ def test_restored_cluster_and_its_servers_have_new_ids(data, backup, tmp_path):
     ok("restore", backup, "--new-cluster", "--data", tmp_path / "new")
     old, new = identities(data), identities(tmp_path / "new")
     assert clusters(data).isdisjoint(clusters(tmp_path / "new"))
-    assert {birth.replica for birth in old}.isdisjoint(birth.replica for birth in new)
+    assert {bootstrap_record.replica for bootstrap_record in old}.isdisjoint(
+        bootstrap_record.replica for bootstrap_record in new
+    )
     surveys = [held(folder) for folder in (tmp_path / "new" / "servers").iterdir()]
     for found in surveys:
-        assert found.config == found.birth.genesis == new[0].genesis
-        assert {voter.replica for voter in found.config.voters} == {birth.replica for birth in new}
+        assert found.config == found.bootstrap_record.initial_config == new[0].initial_config
+        assert {voter.replica for voter in found.config.voters} == {
+            bootstrap_record.replica for bootstrap_record in new
+        }
     assert len({found.last for found in surveys}) == 1
 
 
@@ -267,8 +271,8 @@ def test_recovery_from_one_server_creates_a_new_cluster(data, up):
     assert "LOST" in finished.stderr
     assert "just start the cluster" not in finished.stderr
     assert clusters(data).isdisjoint(old)
-    assert [birth.name for birth in identities(data)] == ["s1", "s2", "s3"]
-    assert birth_in(data / "servers.old-1" / "s2").cluster in old
+    assert [bootstrap_record.name for bootstrap_record in identities(data)] == ["s1", "s2", "s3"]
+    assert bootstrap_record_in(data / "servers.old-1" / "s2").cluster in old
     up(data, goes_on)
 
 
@@ -307,7 +311,7 @@ def test_interrupted_recovery_is_finished_by_the_next_start(data, up):
     old = clusters(data)
     ok("recover", "--new-cluster", "--yes", "--data", data)
     (data / "servers").rename(data / "servers.next")
-    new = {birth_in(folder).cluster for folder in (data / "servers.next").iterdir()}
+    new = {bootstrap_record_in(folder).cluster for folder in (data / "servers.next").iterdir()}
     up(data, goes_on)
     assert clusters(data) == new != old
 
@@ -390,7 +394,7 @@ def test_server_whose_folder_is_a_link_to_another_disk_is_wiped_by_the_same_rule
     running.release()
     ok("reset", "--yes", "--data", link)
     assert link.is_symlink()
-    assert read_birth(link) is None
+    assert read_bootstrap_record(link) is None
     up(data, goes_on)
 
 
@@ -400,7 +404,7 @@ def test_reference_that_runs_on_its_own_forgets_its_cluster_when_it_is_reset(tmp
         store.persist(Persist(1, tables=(TableWrite("genesis", ("id-s1",), ("s1",)),)))
     ok("reset", "--yes", "--data", tmp_path)
     with closing(ReferenceStore(tmp_path)) as store:
-        assert store.genesis() == {}
+        assert store.initial_voters() == {}
 
 
 @pytest.mark.parametrize("typed", ["", "no\n"])
@@ -454,27 +458,27 @@ def test_single_server_is_restored_as_a_cluster_of_one(alone, tmp_path):
     ok("backup", tmp_path / "b", "--data", alone)
     ok("restore", tmp_path / "b", "--new-cluster", "--data", tmp_path / "new")
     found = held(tmp_path / "new")
-    assert (found.birth.name, found.last.index) == ("s1", 6)
+    assert (found.bootstrap_record.name, found.last.index) == ("s1", 6)
     assert [voter.name for voter in found.config.voters] == ["s1"]
 
 
 def test_single_server_is_recovered_as_a_cluster_of_one(alone):
     ok("recover", "--new-cluster", "--yes", "--data", alone)
     found = held(alone)
-    assert found.birth.cluster != "cluster"
+    assert found.bootstrap_record.cluster != "cluster"
     assert [voter.name for voter in found.config.voters] == ["s1"]
-    assert birth_in(alone / "server.old-1").cluster == "cluster"
+    assert bootstrap_record_in(alone / "server.old-1").cluster == "cluster"
 
 
 @pytest.mark.parametrize("names", [[], ["s1"]])
 def test_single_server_can_be_wiped(alone, names):
     ok("reset", *names, "--yes", "--data", alone)
-    assert read_birth(alone) is None
+    assert read_bootstrap_record(alone) is None
 
 
 def test_reset_with_a_wrong_name_does_not_wipe_a_single_server(alone):
     assert "s2" in refused("reset", "s2", "--yes", "--data", alone)
-    assert birth_in(alone).name == "s1"
+    assert bootstrap_record_in(alone).name == "s1"
 
 
 @pytest.mark.parametrize("command", [["backup", "TARGET"], ["reset", "--yes"], ["recover", "--new-cluster", "--yes"]])

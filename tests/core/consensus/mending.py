@@ -68,7 +68,7 @@ class Patient:
         stored = disk.start()
         clock = ApplicationClock(1_700_000_000.0)
         environment = Environment(clock, Lamport(), Middle(), DEFAULTS, Catalogue("en"), "at b", look_up)
-        voters = stored.genesis.voters
+        voters = stored.initial_config.voters
         self.repair = Repair(stored.identity, voters, disk.damages(), disk, stored.commit, stored.promised, environment)
         self.turn()
 

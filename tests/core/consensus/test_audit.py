@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.audit import MARK_EVERY, MARKS_MAX, NO_MARK, Audit
+from coreto.core.consensus.audit import MARK_EVERY, MARKS_MAX, NO_MARK, DivergenceCheck
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Ack, Append
@@ -16,7 +16,7 @@ AT, GOOD, BAD = MARK_EVERY, 7, 8
 @pytest.fixture
 def audit():
     """Server `a` with the mark GOOD."""
-    own = Audit()
+    own = DivergenceCheck()
     own.record(AT, GOOD)
     return own
 
@@ -25,7 +25,7 @@ def audit():
 
 
 def test_state_hash_is_recorded_after_every_thousand_entries():
-    audit = Audit()
+    audit = DivergenceCheck()
     audit.record(AT - 1, GOOD)
     assert audit.latest == NO_MARK
     audit.record(AT, GOOD)

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.consensus.bootstrap import ASK_AGAIN, REPEATS, Genesis
+from coreto.core.consensus.bootstrap import ASK_AGAIN, REPEATS, ClusterBootstrap
 from coreto.wire.log import Config, Voter
 from coreto.wire.services import RankRequest
 
@@ -13,7 +13,7 @@ ROWS = [["r-a", "a"], ["r-b", "b"], ["r-c", "c"]]
 
 @pytest.fixture
 def genesis():
-    return Genesis("a", "r-a", 3, "tcp://h:1")
+    return ClusterBootstrap("a", "r-a", 3, "tcp://h:1")
 
 
 def test_new_server_repeats_its_request_until_it_has_the_set_of_founding_servers(genesis):
@@ -34,7 +34,7 @@ def test_only_the_first_set_of_founding_servers_is_accepted(genesis):
 def test_all_members_compute_the_same_cluster_id():
     ids = set()
     for rows in (ROWS, ROWS[::-1]):
-        member = Genesis("b", "r-b", 3, "")
+        member = ClusterBootstrap("b", "r-b", 3, "")
         member.on_answer({"genesis": rows})
         ids.add(member.cluster)
     assert len(ids) == 1
@@ -42,7 +42,7 @@ def test_all_members_compute_the_same_cluster_id():
 
 def test_different_sets_of_founding_servers_have_different_cluster_ids(genesis):
     genesis.on_answer({"genesis": ROWS})
-    other = Genesis("a", "r-a", 2, "")
+    other = ClusterBootstrap("a", "r-a", 2, "")
     other.on_answer({"genesis": ROWS[:2]})
     assert genesis.cluster != other.cluster
 
@@ -65,7 +65,7 @@ def test_answer_without_a_set_of_founding_servers_changes_nothing(genesis, data)
 
 def blank(names, count):
     """Servers that have a rank from a reference without genesis."""
-    servers = [Genesis(name, f"r-{name}", count, f"tcp://{name}:1") for name in names]
+    servers = [ClusterBootstrap(name, f"r-{name}", count, f"tcp://{name}:1") for name in names]
     for rank, server in enumerate(servers, 1):
         server.on_answer({"rank": rank})
     return servers

@@ -10,7 +10,7 @@ from tests.support.machines import Server, config_of, entry, epoch, from_peer, p
 
 
 def promote(group, name):
-    founders = [voter.name for voter in group["a"].node.log.genesis.voters]
+    founders = [voter.name for voter in group["a"].node.log.initial_config.voters]
     group.servers[name] = Server(name, founders, group.time, rank=len(group.servers) + 1, greeted=False)
     group.pass_time(0.5)
     (coordinator,) = group.coordinators()

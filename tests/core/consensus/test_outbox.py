@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from coreto.core.application_clock import ApplicationClock
-from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Identity, Outbox
+from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Outbox, ServerIdentity
 from coreto.core.effects import Persist, Publish, ReplyTo, Report, SendBroker, SendPeer
 from coreto.core.lamport import Lamport
 from coreto.journal.events import BrokerOpened
@@ -26,7 +26,7 @@ def lamport():
 
 @pytest.fixture
 def outbox(lamport):
-    return Outbox(Identity("a", "r-a", "c1", 4), lamport, ApplicationClock(1000.0))
+    return Outbox(ServerIdentity("a", "r-a", "c1", 4), lamport, ApplicationClock(1000.0))
 
 
 def kinds(outbox):

@@ -3,7 +3,7 @@ D6)."""
 
 import pytest
 
-from coreto.core.consensus.peer_memory import PEERS_MAX, PeerMemory, is_memory
+from coreto.core.consensus.peer_memory import PEERS_MAX, PeerMemory, is_peer_memory_key
 from coreto.wire.peer import Hello
 from tests.support.machines import epoch, from_peer
 
@@ -106,8 +106,8 @@ def test_only_changed_values_are_written(memory):
 
 
 def test_stored_values_about_peers_are_recognised_by_their_keys(memory):
-    assert all(is_memory(key) for key, _ in memory.take_changes())
-    assert not is_memory("promised")
+    assert all(is_peer_memory_key(key) for key, _ in memory.take_changes())
+    assert not is_peer_memory_key("promised")
 
 
 def test_many_unknown_servers_do_not_displace_known_peers(memory):

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from coreto.core.consensus.bootstrap import PATIENCE, REFERENCE_PATIENCE, Newcomer
+from coreto.core.consensus.bootstrap import PATIENCE, REFERENCE_PATIENCE, ClusterDiscovery
 from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Epoch
 from coreto.wire.peer import Append, HelloAnswer, Join, JoinRefused, Leave
 from tests.support.machines import Server, establish, from_peer
@@ -95,22 +95,22 @@ def members(**fields):
 
 
 def test_newcomer_joins_a_cluster_of_the_same_version():
-    newcomer = Newcomer(0.0)
+    newcomer = ClusterDiscovery(0.0)
     newcomer.on_members(members(apply=APPLY_VERSION))
     assert newcomer.cluster == "c1"
     assert not newcomer.is_refused
 
 
 def test_newcomer_does_not_join_a_cluster_of_a_different_version():
-    newcomer = Newcomer(0.0)
+    newcomer = ClusterDiscovery(0.0)
     newcomer.on_members(members(apply=OTHER))
     assert newcomer.is_refused
-    assert newcomer.genesis is None
+    assert newcomer.initial_config is None
 
 
 def test_newcomer_waits_longer_after_each_unanswered_request():
     """Otherwise it would never join over a slow network or on a busy machine: each request replaces the one before."""
-    newcomer = Newcomer(0.0)
+    newcomer = ClusterDiscovery(0.0)
     newcomer.on_list([{"name": "a", "rank": 1, "addr": "tcp://10.0.0.1:5601"}])
     asked, now = [], 0.0
     while not newcomer.is_late(now):
@@ -124,7 +124,7 @@ def test_newcomer_waits_longer_after_each_unanswered_request():
 
 def gives_up_at(*, reaches_broker, reference_from):
     """Return when a newcomer gives up, if the reference answers from this time on, and lists a server that is down."""
-    newcomer, now = Newcomer(0.0), 0.0
+    newcomer, now = ClusterDiscovery(0.0), 0.0
     while not newcomer.is_late(now):
         if newcomer.due(now, reaches_broker=reaches_broker) and now >= reference_from:
             newcomer.on_list([{"name": "a", "rank": 1, "addr": "tcp://10.0.0.1:5601"}])

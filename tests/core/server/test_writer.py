@@ -8,12 +8,12 @@ from coreto.core.chat.tables import Tables
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.log import MachineLog
-from coreto.core.consensus.outbox import Identity, Outbox
+from coreto.core.consensus.outbox import Outbox, ServerIdentity
 from coreto.core.consensus.peer_memory import PeerMemory
 from coreto.core.consensus.replica import Replica
 from coreto.core.effects import Persist
 from coreto.core.lamport import Lamport
-from coreto.core.server.disk_writer import FLUSH_ALONE, Writer
+from coreto.core.server.disk_writer import FLUSH_ALONE, DiskWriter
 from coreto.core.server.snapshot_receiver import SnapshotReceiver
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
@@ -32,13 +32,13 @@ class Desk:
 
     def __init__(self, *, is_streamed=False):
         disk = Disk("a", "r-a", "c1", config_of("a"))
-        identity, lamport, clock = Identity("a", "r-a", "c1", 1), Lamport(), ApplicationClock(0.0)
+        identity, lamport, clock = ServerIdentity("a", "r-a", "c1", 1), Lamport(), ApplicationClock(0.0)
         self.outbox = Outbox(identity, lamport, clock)
         self.chat = Chat(Tables(disk, 0, 0))
         log = MachineLog(disk, config_of("a"))
         context = Context(identity, DEFAULTS, Catalogue("en"), log, lamport, clock, self.outbox)
         replica = Replica(context, Election(context, Middle()), EPOCH_ZERO, 0, 0.0)
-        self.writer = Writer(
+        self.writer = DiskWriter(
             context, self.chat, PeerMemory(()), SnapshotReceiver(context, replica, self.chat), is_streamed=is_streamed
         )
 

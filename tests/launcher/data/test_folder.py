@@ -10,7 +10,7 @@ from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.key_file import own_key
 from coreto.launcher.data.own_servers import prepare_servers
 from coreto.launcher.supervision.runner import StartError
-from coreto.store.server import FILE_NAME, ServerStore, opened, read_birth
+from coreto.store.server import FILE_NAME, ServerStore, opened, read_bootstrap_record
 from coreto.wire.log import Config, Entry, Voter
 from tests.support.logs import after, logged
 from tests.support.running import plan
@@ -25,7 +25,7 @@ def folder(tmp_path):
     made.release()
 
 
-def births_in(folder):
+def bootstrap_records_in(folder):
     return read_contents(folder).identities
 
 
@@ -41,7 +41,7 @@ def content(path):
 def test_new_folder_is_created_and_locked(folder):
     assert folder.take()
     assert folder.path.is_dir()
-    assert births_in(folder) == []
+    assert bootstrap_records_in(folder) == []
 
 
 def test_locked_folder_is_refused_until_it_is_released(folder):
@@ -89,19 +89,25 @@ def test_folder_that_cannot_be_created_gives_an_error(tmp_path, path):
 
 def test_new_servers_have_unique_identities(folder):
     folder.take()
-    identities = folder.genesis(3)
-    assert [(birth.name, birth.rank) for birth in identities] == [("s1", 1), ("s2", 2), ("s3", 3)]
-    assert len({birth.replica for birth in identities}) == 3
-    assert len({birth.cluster for birth in identities}) == 1
-    (config,) = {birth.genesis for birth in identities}
+    identities = folder.bootstrap_cluster(3)
+    assert [(bootstrap_record.name, bootstrap_record.rank) for bootstrap_record in identities] == [
+        ("s1", 1),
+        ("s2", 2),
+        ("s3", 3),
+    ]
+    assert len({bootstrap_record.replica for bootstrap_record in identities}) == 3
+    assert len({bootstrap_record.cluster for bootstrap_record in identities}) == 1
+    (config,) = {bootstrap_record.initial_config for bootstrap_record in identities}
     assert [(voter.replica, voter.name) for voter in config.voters] == [(b.replica, b.name) for b in identities]
 
 
 def test_created_servers_are_found_in_order_of_rank(folder):
     folder.take()
-    identities = folder.genesis(3)
-    assert births_in(DataFolder(folder.path)) == identities
-    assert [read_birth(folder.server(birth.name)) for birth in identities] == identities
+    identities = folder.bootstrap_cluster(3)
+    assert bootstrap_records_in(DataFolder(folder.path)) == identities
+    assert [
+        read_bootstrap_record(folder.server(bootstrap_record.name)) for bootstrap_record in identities
+    ] == identities
 
 
 def test_two_new_clusters_have_different_ids(tmp_path):
@@ -109,19 +115,21 @@ def test_two_new_clusters_have_different_ids(tmp_path):
     for name in ("a", "b"):
         folder = DataFolder(tmp_path / name)
         folder.take()
-        clusters.add(folder.genesis(1)[0].cluster)
+        clusters.add(folder.bootstrap_cluster(1)[0].cluster)
         folder.release()
     assert len(clusters) == 2
 
 
 def test_interrupted_creation_of_a_cluster_can_be_repeated(folder):
     folder.take()
-    lost = folder.genesis(3)
+    lost = folder.bootstrap_cluster(3)
     (folder.path / "servers").rename(folder.path / "servers.new")
-    assert births_in(folder) == []
-    identities = folder.genesis(2)
-    assert births_in(folder) == identities
-    assert {birth.cluster for birth in identities}.isdisjoint(birth.cluster for birth in lost)
+    assert bootstrap_records_in(folder) == []
+    identities = folder.bootstrap_cluster(2)
+    assert bootstrap_records_in(folder) == identities
+    assert {bootstrap_record.cluster for bootstrap_record in identities}.isdisjoint(
+        bootstrap_record.cluster for bootstrap_record in lost
+    )
     assert sorted(entry.name for entry in folder.path.iterdir()) == ["lock", "servers"]
 
 
@@ -129,34 +137,36 @@ def test_server_folder_with_an_empty_database_is_not_counted_as_a_server(folder)
     folder.take()
     (folder.server("s1")).mkdir(parents=True)
     (folder.server("s1") / FILE_NAME).touch()
-    assert births_in(folder) == []
-    assert len(folder.genesis(3)) == 3
+    assert bootstrap_records_in(folder) == []
+    assert len(folder.bootstrap_cluster(3)) == 3
 
 
 def test_server_is_created_again_if_its_creation_was_interrupted(folder):
     assert folder.take()
-    born = folder.genesis(3)
+    born = folder.bootstrap_cluster(3)
     folder.wipe_role(folder.server("s2"))
     ServerStore(folder.server("s2")).close()
     complete = prepared(folder, 3)
-    assert [birth.name for birth in complete] == ["s1", "s2", "s3"]
+    assert [bootstrap_record.name for bootstrap_record in complete] == ["s1", "s2", "s3"]
     assert complete[1].replica != born[1].replica
 
 
 def test_first_servers_of_the_cluster_are_created_again_if_their_folders_are_lost(folder):
     assert folder.take()
-    born = folder.genesis(5)
+    born = folder.bootstrap_cluster(5)
     shutil.rmtree(folder.server("s2"))
     shutil.rmtree(folder.server("s5"))
     complete = prepared(folder, 3)
-    assert [(birth.name, birth.rank) for birth in complete] == [(birth.name, birth.rank) for birth in born]
-    assert [birth.name for birth in complete if birth not in born] == ["s2", "s5"]
+    assert [(bootstrap_record.name, bootstrap_record.rank) for bootstrap_record in complete] == [
+        (bootstrap_record.name, bootstrap_record.rank) for bootstrap_record in born
+    ]
+    assert [bootstrap_record.name for bootstrap_record in complete if bootstrap_record not in born] == ["s2", "s5"]
 
 
 @pytest.mark.parametrize(("servers", "lost"), [(3, "s2 s3"), (2, "s1"), (5, "s1 s2 s4")])
 def test_lost_majority_is_reported_and_its_folders_are_not_created_again(folder, servers, lost):
     assert folder.take()
-    folder.genesis(servers)
+    folder.bootstrap_cluster(servers)
     for name in lost.split():
         shutil.rmtree(folder.server(name))
     before = content(folder.path)
@@ -168,9 +178,9 @@ def test_lost_majority_is_reported_and_its_folders_are_not_created_again(folder,
 
 def test_lost_majority_is_reported_although_its_servers_were_created_again(folder):
     assert folder.take()
-    for birth in folder.genesis(3)[1:]:
-        folder.wipe_role(folder.server(birth.name))
-        folder.create_identity(birth.name, birth.rank, birth)
+    for bootstrap_record in folder.bootstrap_cluster(3)[1:]:
+        folder.wipe_role(folder.server(bootstrap_record.name))
+        folder.create_identity(bootstrap_record.name, bootstrap_record.rank, bootstrap_record)
     with pytest.raises(StartError, match="The data of s2, s3 is missing"):
         prepared(folder, 3)
 
@@ -182,27 +192,30 @@ def change_voters(folder, name, config):
 
 def test_voters_on_other_machines_are_counted_when_folders_are_lost(folder):
     assert folder.take()
-    founders = folder.genesis(3)[0].genesis.voters
+    founders = folder.bootstrap_cluster(3)[0].initial_config.voters
     change_voters(folder, "s1", Config((*founders, Voter("id-lab1", "lab1"), Voter("id-lab2", "lab2"))))
     shutil.rmtree(folder.server("s2"))
     shutil.rmtree(folder.server("s3"))
-    assert [birth.name for birth in prepared(folder, 3)] == ["s1", "s2", "s3"]
+    assert [bootstrap_record.name for bootstrap_record in prepared(folder, 3)] == ["s1", "s2", "s3"]
 
 
 def test_deleted_server_that_was_no_longer_a_voter_is_not_created_again(folder):
     assert folder.take()
-    founders = folder.genesis(5)[0].genesis.voters
+    founders = folder.bootstrap_cluster(5)[0].initial_config.voters
     change_voters(folder, "s1", Config(founders[:4]))
     shutil.rmtree(folder.server("s5"))
-    assert [birth.name for birth in prepared(folder, 3)] == ["s1", "s2", "s3", "s4"]
+    assert [bootstrap_record.name for bootstrap_record in prepared(folder, 3)] == ["s1", "s2", "s3", "s4"]
 
 
 def test_more_servers_than_before_are_learners_after_the_others(folder):
     assert folder.take()
-    born = folder.genesis(3)
+    born = folder.bootstrap_cluster(3)
     complete = prepared(folder, 5)
     assert complete[:3] == born
-    assert [(birth.name, birth.rank) for birth in complete[3:]] == [("s4", 4), ("s5", 5)]
+    assert [(bootstrap_record.name, bootstrap_record.rank) for bootstrap_record in complete[3:]] == [
+        ("s4", 4),
+        ("s5", 5),
+    ]
 
 
 def damage(folder, *names):
@@ -213,10 +226,10 @@ def damage(folder, *names):
 
 def test_reset_is_advised_for_one_damaged_server_of_three(folder):
     assert folder.take()
-    folder.genesis(3)
+    folder.bootstrap_cluster(3)
     damage(folder, "s2")
     said: list[str] = []
-    assert [birth.name for birth in prepared(folder, 3, said.append)] == ["s1", "s3"]
+    assert [bootstrap_record.name for bootstrap_record in prepared(folder, 3, said.append)] == ["s1", "s3"]
     assert len(said) == 1
     assert "coreto reset s2" in said[0]
 
@@ -224,7 +237,7 @@ def test_reset_is_advised_for_one_damaged_server_of_three(folder):
 @pytest.mark.parametrize(("servers", "damaged"), [(3, 2), (3, 3), (2, 1), (1, 1)])
 def test_reset_is_not_advised_if_the_other_servers_cannot_replace_the_data(folder, servers, damaged):
     assert folder.take()
-    folder.genesis(servers)
+    folder.bootstrap_cluster(servers)
     damage(folder, *(f"s{number}" for number in range(1, damaged + 1)))
     with pytest.raises(StartError, match="coreto restore") as caught:
         prepared(folder, servers)
@@ -234,7 +247,7 @@ def test_reset_is_not_advised_if_the_other_servers_cannot_replace_the_data(folde
 @pytest.mark.parametrize("trace", ["lab.json", "teacher.key", "cluster.key"])
 def test_wiped_folder_of_a_lab_is_refused_and_left_unchanged(folder, trace):
     assert folder.take()
-    folder.genesis(1)
+    folder.bootstrap_cluster(1)
     (folder.path / trace).write_text("of the lab")
     folder.wipe_role(folder.server("s1"))
     before = content(folder.path)
@@ -264,7 +277,7 @@ def test_link_to_a_disk_that_is_not_there_founds_no_cluster(folder, tmp_path):
 def test_start_finishes_an_interrupted_founding_from_a_restored_server(folder, monkeypatch):
     assert folder.take()
     with opened(folder.path) as store:
-        store.store_birth(new_identities(1)[0])
+        store.store_bootstrap_record(new_identities(1)[0])
     with monkeypatch.context() as patch:
         patch.setattr(DataFolder, "retire_single_server", lambda self: None)
         identities = prepared(folder, 3)

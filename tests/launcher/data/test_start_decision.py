@@ -21,7 +21,7 @@ from coreto.launcher.data.start_decision import (
     decide_up,
 )
 from coreto.store.database import SERVER_REMEDY, DamagedFileError, StoreError
-from coreto.store.server import Birth
+from coreto.store.server import BootstrapRecord
 from coreto.wire.log import Config, Voter
 
 PATH = Path("aula")
@@ -38,9 +38,9 @@ PROBLEMS = {"damaged": DamagedFileError("It is damaged", SERVER_REMEDY), "newer"
 ALONE = Config((Voter("id-lab2", "lab2"),))
 SINGLES = {
     "none": None,
-    "restored": UsableServer(Birth("lab2", "id-lab2", "new", ALONE, 4), ALONE, has_log=True),
-    "alone": UsableServer(Birth("lab2", "id-lab2", "new", ALONE, 4), ALONE, was_started=True, has_log=True),
-    "joined": UsableServer(Birth("lab2", "id-lab2", "c", FOUNDERS, 4), VOTERS["five"], 9, True, True),
+    "restored": UsableServer(BootstrapRecord("lab2", "id-lab2", "new", ALONE, 4), ALONE, has_log=True),
+    "alone": UsableServer(BootstrapRecord("lab2", "id-lab2", "new", ALONE, 4), ALONE, was_started=True, has_log=True),
+    "joined": UsableServer(BootstrapRecord("lab2", "id-lab2", "c", FOUNDERS, 4), VOTERS["five"], 9, True, True),
     **PROBLEMS,
 }
 LABS = ("never", "first machine", "took over")
@@ -50,7 +50,7 @@ def folder(states="missing missing missing", voters="here", lab="never", single=
     """`states`: those of s1, s2 and s3. Without `log`, the usable servers have copied nothing yet."""
     servers = dict(zip(NAMES, states.split(), strict=True))
     usable = tuple(
-        UsableServer(Birth(name, f"id-{name}", "c", FOUNDERS, int(name[1])), VOTERS[voters], 9, log, log)
+        UsableServer(BootstrapRecord(name, f"id-{name}", "c", FOUNDERS, int(name[1])), VOTERS[voters], 9, log, log)
         for name, state in servers.items()
         if state == "usable"
     )
@@ -91,7 +91,7 @@ def test_wiping_is_advised_only_if_a_majority_of_the_voters_keeps_its_data(every
         said = " ".join([getattr(decision, "reason", ""), *getattr(decision, "warnings", ())])
         if "coreto reset s" in said:
             voters = {voter.name for voter in contents.usable[0].config.voters}
-            gone = set(NAMES) - {birth.name for birth in contents.identities}
+            gone = set(NAMES) - {bootstrap_record.name for bootstrap_record in contents.identities}
             if contents.lab and contents.lab.has_joined:  # the first voters never were in this folder
                 gone &= {*contents.blank, *contents.unusable}
             assert 2 * len(voters - gone) > len(voters), contents
@@ -104,7 +104,10 @@ def test_wiping_is_advised_only_if_a_majority_of_the_voters_keeps_its_data(every
 def test_new_server_never_replaces_a_file_or_shares_a_name_or_rank(every_start):
     for contents, _flags, decision in every_start:
         if isinstance(decision, Resume):
-            servers = [*decision.new_servers, *((birth.name, birth.rank) for birth in contents.identities)]
+            servers = [
+                *decision.new_servers,
+                *((bootstrap_record.name, bootstrap_record.rank) for bootstrap_record in contents.identities),
+            ]
             names, ranks = zip(*servers, strict=True)
             assert contents.usable
             assert len(set(names)) == len(set(ranks)) == len(servers), contents

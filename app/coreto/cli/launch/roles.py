@@ -66,7 +66,7 @@ from coreto.net.worker import Worker
 from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.database import StoreError
 from coreto.store.files import make_folder
-from coreto.store.server import Birth, opened
+from coreto.store.server import BootstrapRecord, opened
 from coreto.texts import N_, _, plural
 from coreto.wire.dialect import PLAIN
 from coreto.wire.names import clean_name
@@ -197,16 +197,16 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
         raise StoreError(decision.reason) if is_damaged else CommandError(decision.reason)
     if options.join is not None:
         keep_key(folder, options.join)
-    birth = contents.single.birth if isinstance(contents.single, UsableServer) else None
-    if birth is not None:
+    bootstrap_record = contents.single.bootstrap_record if isinstance(contents.single, UsableServer) else None
+    if bootstrap_record is not None:
         upgrade(folder, say)
     directory, named = Directory(), options.host
     options, follower = stop_request.unless_stopped(
-        "find-cluster", partial(_find_first_machine, options, folder, birth if key else None, directory)
+        "find-cluster", partial(_find_first_machine, options, folder, bootstrap_record if key else None, directory)
     )
     if isinstance(contents.single, UsableServer):
         _store_voter_addresses(folder, contents.single, directory, named)
-    places = _server_addresses(options, birth.rank if birth else 0, key, claims)
+    places = _server_addresses(options, bootstrap_record.rank if bootstrap_record else 0, key, claims)
     reports = not options.genesis and bool(journal_there(options, options.reference))
     config = ServerConfig(
         name=name,
@@ -217,16 +217,16 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
         genesis=options.genesis,
         has_launcher=options.steered or reports,
     )
-    describe = partial(_server_bound, config, is_new=birth is None)
+    describe = partial(_server_bound, config, is_new=bootstrap_record is None)
     return run_role(config, options, describe, follower if reports else None)
 
 
 def _find_first_machine(
-    options: RoleOptions, folder: Path, birth: Birth | None, directory: Directory
+    options: RoleOptions, folder: Path, bootstrap_record: BootstrapRecord | None, directory: Directory
 ) -> tuple[RoleOptions, Follower]:
     """Return the options with the lab's first machine as `host`, if that names a replaced one or any other with a
     server."""
-    lab = read_lab_state(folder, birth.cluster) if birth else None
+    lab = read_lab_state(folder, bootstrap_record.cluster) if bootstrap_record else None
     first = lab.first if lab else None
     has_addresses = options.genesis or options.broker or options.reference or options.proxy or options.proxy_sub
     if not has_addresses and not (first and options.host in first.replaced):
@@ -241,7 +241,7 @@ def _store_voter_addresses(folder: Path, server: UsableServer, directory: Direct
     """Keep the addresses of the voters on `host`. When the first machine is lost and every address has changed, the
     voters have no other way to find each other."""
     listed = directory.latest
-    if listed is not None and listed.cluster == server.birth.cluster:
+    if listed is not None and listed.cluster == server.bootstrap_record.cluster:
         there = {name: address for name, address in listed.servers.items() if host_of(address) == host}
         with opened(folder) as store:
             store.store_addresses({one.replica: there[one.name] for one in server.config.voters if one.name in there})

@@ -20,7 +20,7 @@ from coreto.launcher.offline.move_log import move_to_disk, move_to_stream
 from coreto.launcher.offline.recovery import recover, survivor
 from coreto.launcher.offline.reset import REFERENCE, chosen_folders, refuse_too_few, reset
 from coreto.output.control_characters import write_lines
-from coreto.store.server import Birth
+from coreto.store.server import BootstrapRecord
 from coreto.texts import _
 
 PROGRESS_SECONDS = 1.0
@@ -117,9 +117,9 @@ def _recover(options: argparse.Namespace, data: Path) -> int:
             "This makes a NEW cluster from the data of {name}, up to entry {last}. Messages that only other servers "
             "of the old cluster {cluster} had stored are LOST, even acknowledged ones, and those servers can never "
             "join the new cluster. The old files are kept in {folder}.",
-            name=chosen.birth.name,
+            name=chosen.bootstrap_record.name,
             last=chosen.last.index,
-            cluster=chosen.birth.cluster,
+            cluster=chosen.bootstrap_record.cluster,
             folder=data,
         )
         confirm(options, warning, "recover")
@@ -208,8 +208,8 @@ def confirm(options: argparse.Namespace, warning: str, word: str) -> None:
         raise CommandError(_("Nothing was changed: type {word} when asked, or use --yes.", word=word))
 
 
-def _founded(options: argparse.Namespace, data: Path, identities: Sequence[Birth], last: int) -> int:
-    names = [birth.name for birth in identities]
+def _founded(options: argparse.Namespace, data: Path, identities: Sequence[BootstrapRecord], last: int) -> int:
+    names = [bootstrap_record.name for bootstrap_record in identities]
     found: dict[str, object] = {
         "data": str(data.absolute()),
         "cluster": identities[0].cluster,

@@ -40,7 +40,7 @@ def run_erase(options: argparse.Namespace) -> int:
             say(_("An interrupted `coreto erase` was finished: the old files in {folder} are deleted.", folder=data))
             if not count:
                 names = [voter.name for voter in best.config.voters]
-                return done(options, _data(data, 0, best.birth.cluster, names, best.last.index, []), [])
+                return done(options, _data(data, 0, best.bootstrap_record.cluster, names, best.last.index, []), [])
         if not count:
             raise CommandError(_nothing_found(offline))
         histories = [
@@ -52,7 +52,9 @@ def run_erase(options: argparse.Namespace) -> int:
         confirm(options, _warning(offline, best, count, deleted), "erase")
         _delete_histories(histories)
         identities, last = erase(offline, best, selects, Progress())
-    found = _data(data, count, identities[0].cluster, [birth.name for birth in identities], last, deleted)
+    found = _data(
+        data, count, identities[0].cluster, [bootstrap_record.name for bootstrap_record in identities], last, deleted
+    )
     sentences = [
         _("Texts erased in {folder}: {count}.", folder=data, count=count),
         _(
@@ -106,7 +108,7 @@ def _warning(offline: OfflineFolder, best: Survey, count: int, deleted: list[Pat
             _(
                 "The log of {name} ends at entry {last}: messages that only the other servers have stored are LOST. "
                 "Erase on the server that was the coordinator last.",
-                name=best.birth.name,
+                name=best.bootstrap_record.name,
                 last=best.last.index,
             )
         )

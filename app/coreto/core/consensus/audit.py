@@ -24,7 +24,7 @@ MARKS_MAX = 16
 NO_MARK: Mark = (0, 0)
 
 
-class Audit:
+class DivergenceCheck:
     """The marks (index and state hash) of one server, and the latest mark of each other server."""
 
     def __init__(self, *, is_copy: bool = False) -> None:

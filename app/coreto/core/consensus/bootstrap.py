@@ -28,7 +28,7 @@ ASK_AGAIN = 0.3
 """Seconds between two rounds of requests. The pause between requests to servers doubles each time."""
 ADDRESSES_MAX = 16
 """Maximum servers asked in one round."""
-GENESIS_TOPIC = b"coreto.genesis"
+BOOTSTRAP_TOPIC = b"coreto.genesis"
 """The topic on which servers introduce themselves if the reference is external."""
 REPEATS = 4
 """Number of times that a server publishes the complete set before it starts."""
@@ -40,7 +40,7 @@ REFERENCE_PATIENCE = 600.0
 """The same, while the cluster is there and only its reference is down."""
 
 
-class Introduction(msgspec.Struct, frozen=True):
+class MemberAnnouncement(msgspec.Struct, frozen=True):
     """The message with which a server without data introduces itself to the other servers."""
 
     count: int
@@ -48,7 +48,7 @@ class Introduction(msgspec.Struct, frozen=True):
     """The replica id, name and address of each server that the sender knows, beginning with itself."""
 
 
-class Genesis:
+class ClusterBootstrap:
     """A server without data that waits until all servers of its new cluster are known."""
 
     def __init__(self, name: str, replica: str, count: int, address: str) -> None:
@@ -110,16 +110,16 @@ class Genesis:
         self.config = Config(voters)
         self.rank = rank if isinstance(rank, int) else 0
 
-    def introduce(self) -> Introduction:
+    def introduce(self) -> MemberAnnouncement:
         """Return the introduction to publish now."""
         others = [row for replica, row in self._known.items() if replica != self._me[0]]
         if len(self._members()) == self._count:
             self._published += 1
         self._published_sets[self._me[0]] = frozenset(self._members())
         self._form_if_agreed()
-        return Introduction(self._count, (self._me, *others))
+        return MemberAnnouncement(self._count, (self._me, *others))
 
-    def on_introduction(self, message: Introduction) -> None:
+    def on_introduction(self, message: MemberAnnouncement) -> None:
         if message.count != self._count or not message.members or len(message.members) > KNOWN_MAX:
             return
         for row in message.members:
@@ -146,9 +146,9 @@ class Genesis:
             self.addresses = tuple(part for replica, _name, address in rows for part in (replica, address))
 
 
-class Newcomer:
+class ClusterDiscovery:
     """A server without data that searches for a running cluster. Once it has found one, `cluster` is the id of the
-    cluster, and `genesis` has its initial voters."""
+    cluster, and `initial_config` has its initial voters."""
 
     def __init__(self, now: float) -> None:
         self._ask_at = float("-inf")
@@ -162,14 +162,14 @@ class Newcomer:
         self.cluster = ""
         self.is_refused = False
         """Whether the cluster uses a different `APPLY_VERSION`."""
-        self.genesis: Config | None = None
+        self.initial_config: Config | None = None
 
     def deadline(self) -> float:
         return self._ask_at
 
     def is_late(self, now: float) -> bool:
         """Whether the search for a cluster has taken too long."""
-        return self.genesis is None and now >= self._until
+        return self.initial_config is None and now >= self._until
 
     def due(self, now: float, *, reaches_broker: bool = False) -> bool:
         """Return whether it is time to ask the reference and the servers again.
@@ -201,14 +201,14 @@ class Newcomer:
     def on_members(self, data: dict[str, Any]) -> None:
         """Store the cluster id and the initial voters, as reported by another server."""
         cluster, rows = data.get("cluster"), data.get("genesis")
-        if self.genesis is not None or not isinstance(cluster, str) or not cluster or not isinstance(rows, list):
+        if self.initial_config is not None or not isinstance(cluster, str) or not cluster or not isinstance(rows, list):
             return
         if data.get("apply", APPLY_VERSION) != APPLY_VERSION:
             self.is_refused = True
             return
         voters = tuple(Voter(row[0], row[1]) for row in rows if is_member(row))
         if voters:
-            self.cluster, self.genesis = cluster, Config(voters)
+            self.cluster, self.initial_config = cluster, Config(voters)
 
 
 def name_cluster(replicas: Iterable[str]) -> str:

@@ -6,7 +6,7 @@ import msgspec
 
 from coreto.core.application_clock import ApplicationClock
 from coreto.core.consensus.log import MachineLog
-from coreto.core.consensus.outbox import Identity, Outbox
+from coreto.core.consensus.outbox import Outbox, ServerIdentity
 from coreto.core.consensus.timeouts import Timeouts
 from coreto.core.interfaces import Random
 from coreto.core.lamport import Lamport
@@ -35,7 +35,7 @@ class Environment(msgspec.Struct, frozen=True, eq=False):
 class Context(msgspec.Struct, frozen=True, eq=False):
     """The objects that all components of one server share."""
 
-    identity: Identity
+    identity: ServerIdentity
     settings: Settings
     catalogue: Catalogue
     log: MachineLog

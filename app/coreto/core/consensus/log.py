@@ -38,14 +38,14 @@ class TruncationError(RuntimeError):
 class MachineLog:
     """The log of a server: appends, reads and removes entries."""
 
-    def __init__(self, view: LogView, genesis: Config, settings: Settings = DEFAULTS) -> None:
+    def __init__(self, view: LogView, initial_config: Config, settings: Settings = DEFAULTS) -> None:
         self._view = view
-        self.genesis = genesis
+        self.initial_config = initial_config
         self._settings = settings
         self._configs = view.configs()
-        self.config = genesis
+        self.config = initial_config
         """The current configuration: the latest in the log, committed or not."""
-        self.voters = frozenset(voter.replica for voter in genesis.voters)
+        self.voters = frozenset(voter.replica for voter in initial_config.voters)
         """Replica ids of the current voters."""
         self._follow_configs()
         last = view.last_batch()
@@ -115,18 +115,18 @@ class MachineLog:
 
     def name_of(self, replica: str) -> str:
         """Return the name of a voter, or the replica id of any other server."""
-        named = {voter.replica: voter.name for voter in (*self.genesis.voters, *self.config.voters)}
+        named = {voter.replica: voter.name for voter in (*self.initial_config.voters, *self.config.voters)}
         return named.get(replica, replica)
 
     def was_voter(self, replica: str) -> bool:
         """Whether any configuration in this log contains this replica."""
-        configs = [self.genesis, *(config for _, config in self._configs)]
+        configs = [self.initial_config, *(config for _, config in self._configs)]
         return any(voter.replica == replica for config in configs for voter in config.voters)
 
     def config_at(self, index: int) -> Config:
         """Return the configuration that applied at `index`."""
         found = [config for at, config in self._configs if at <= index]
-        return found[-1] if found else self.genesis
+        return found[-1] if found else self.initial_config
 
     def config_above(self, index: int) -> tuple[int, Config | None]:
         """Find the latest configuration after `index`. Return its log index and the configuration, or (0, None) if
@@ -249,7 +249,7 @@ class MachineLog:
         self._follow_configs()
 
     def _follow_configs(self) -> None:
-        config = self._configs[-1][1] if self._configs else self.genesis
+        config = self._configs[-1][1] if self._configs else self.initial_config
         if config is not self.config:
             self.config = config
             self.voters = frozenset(voter.replica for voter in config.voters)

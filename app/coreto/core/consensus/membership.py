@@ -362,7 +362,7 @@ class Membership:
 
     @property
     def _wanted(self) -> int:
-        return min(len(self._log.genesis.voters), VOTERS_AUTOMATIC)
+        return min(len(self._log.initial_config.voters), VOTERS_AUTOMATIC)
 
     def _promotable(self, now: float) -> Iterator[str]:
         for replica, learner in self._learners.items():

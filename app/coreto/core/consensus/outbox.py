@@ -74,7 +74,7 @@ Origin = BrokerOrigin | PeerOrigin | DirectOrigin
 _Answer = tuple[BrokerOrigin, Incoming, dict[str, Any] | bytes, str, int]
 
 
-class Identity(msgspec.Struct, frozen=True):
+class ServerIdentity(msgspec.Struct, frozen=True):
     """The identity of a server. `incarnation` counts the starts of the server."""
 
     name: str
@@ -86,7 +86,7 @@ class Identity(msgspec.Struct, frozen=True):
 class Outbox:
     """Collects the messages, disk writes and other effects of a server. `take` returns them in order."""
 
-    def __init__(self, identity: Identity, lamport: Lamport, clock: ApplicationClock) -> None:
+    def __init__(self, identity: ServerIdentity, lamport: Lamport, clock: ApplicationClock) -> None:
         self._identity = identity
         self._lamport = lamport
         self._clock = clock

@@ -37,7 +37,7 @@ PEERS_MAX = 256
 _KEY = "peer "
 
 
-class Remembered(msgspec.Struct):
+class PeerDiskState(msgspec.Struct):
     """The latest known state of one peer's disk."""
 
     incarnation: int = 0
@@ -52,11 +52,11 @@ class PeerMemory:
 
     def __init__(self, rows: Iterable[tuple[str, Value]]) -> None:
         """`rows`: the rows read from disk, in the format of `take_changes`."""
-        self._peers: dict[str, Remembered] = {}
+        self._peers: dict[str, PeerDiskState] = {}
         self._changed: set[str] = set()
         for key, (incarnation, nonce, counter, replica, match) in rows:
             promised = Epoch(int(counter), str(replica))
-            self._peers[key.removeprefix(_KEY)] = Remembered(int(incarnation), int(nonce), promised, int(match))
+            self._peers[key.removeprefix(_KEY)] = PeerDiskState(int(incarnation), int(nonce), promised, int(match))
 
     def record(self, peer: str, incarnation: int, promised: Epoch, match: int) -> None:
         """Remember the state of a peer's disk: the epoch that the peer has promised, and the last log index that it has
@@ -72,7 +72,7 @@ class PeerMemory:
     def check_hello(self, hello: Hello) -> HelloAnswer:
         """Answer a peer's HELLO. The field `known` of the answer is False if the state on the peer's disk is older than
         the one that we remember."""
-        known = self._peers.get(hello.sender) or Remembered()
+        known = self._peers.get(hello.sender) or PeerDiskState()
         same = (hello.incarnation, hello.nonce) == (known.incarnation, known.nonce)
         accepted = same or not self._is_older(hello, known)
         if accepted and (hello.sender in self._peers or len(self._peers) < PEERS_MAX):
@@ -87,21 +87,21 @@ class PeerMemory:
         self._changed.clear()
         return rows
 
-    def _is_older(self, hello: Hello, known: Remembered) -> bool:
+    def _is_older(self, hello: Hello, known: PeerDiskState) -> bool:
         if hello.incarnation <= known.incarnation or hello.promised < known.promised:
             return True
         return hello.promised == known.promised and hello.last < known.match
 
-    def _row(self, known: Remembered) -> Value:
+    def _row(self, known: PeerDiskState) -> Value:
         return (known.incarnation, known.nonce, *known.promised, known.match)
 
 
-def is_memory(key: str) -> bool:
+def is_peer_memory_key(key: str) -> bool:
     """Whether this key belongs to a row of `PeerMemory`."""
     return key.startswith(_KEY)
 
 
-class Introduction:
+class HelloHandshake:
     """Sends our HELLO to all voters, and collects their replies."""
 
     def __init__(self, context: Context, nonce: int, promised: Epoch, address: str) -> None:
@@ -188,7 +188,7 @@ class MessageFilter:
     """Rejects messages that come from another cluster, are for another replica, or were sent before their sender
     restarted."""
 
-    def __init__(self, context: Context, introduction: Introduction) -> None:
+    def __init__(self, context: Context, introduction: HelloHandshake) -> None:
         self._identity = context.identity
         self._introduction = introduction
         self._outbox = context.outbox

@@ -29,9 +29,9 @@ from typing import Any
 import msgspec
 
 from coreto.core.consensus.context import Environment
-from coreto.core.consensus.outbox import Identity, Outbox
-from coreto.core.effects import Connect, Effect, Mend, Persist
-from coreto.core.interfaces import Damaged, LogView
+from coreto.core.consensus.outbox import Outbox, ServerIdentity
+from coreto.core.effects import Connect, Effect, Persist, RepairWrite
+from coreto.core.interfaces import DamagedRange, LogView
 from coreto.journal.events import LogDamaged, LogMended
 from coreto.wire.log import Batch, Epoch, Voter, is_intact
 from coreto.wire.peer import Join, MendAsk, MendGive, PeerMessage
@@ -46,9 +46,9 @@ class Repair:
 
     def __init__(
         self,
-        identity: Identity,
+        identity: ServerIdentity,
         voters: Sequence[Voter],
-        damages: Sequence[Damaged],
+        damages: Sequence[DamagedRange],
         log: LogView,
         commit: int,
         promised: Epoch,
@@ -175,7 +175,9 @@ class Repair:
             return False
         before = self._log.batch_at(batch.first - 1)
         self._differs_at = damage.first - 1
-        self._damages[0] = Damaged(batch.first, damage.last, before.chain if before is not None else 0, damage.chain)
+        self._damages[0] = DamagedRange(
+            batch.first, damage.last, before.chain if before is not None else 0, damage.chain
+        )
         self._begin_range()
         return True
 
@@ -210,7 +212,7 @@ class Repair:
         if cut:
             self._outbox.remember("promised", (self._promised.counter, self._promised.replica + "\0"))
         self._waits_for = number = self._outbox.next_number
-        mend = Mend(self._at, last, tuple(self._unproved))
+        mend = RepairWrite(self._at, last, tuple(self._unproved))
         self._outbox.persist(Persist(number, (last + 1,) if cut else (), repairs=(mend,)))
 
     def _end(self) -> None:

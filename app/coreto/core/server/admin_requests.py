@@ -110,7 +110,7 @@ class AdminRequests:
 
     def members(self) -> dict[str, Any]:
         """Return the cluster id, the voters, and the known learners."""
-        genesis = [[voter.replica, voter.name] for voter in self._log.genesis.voters]
+        genesis = [[voter.replica, voter.name] for voter in self._log.initial_config.voters]
         return {
             "cluster": self._identity.cluster,
             "genesis": genesis,

@@ -24,7 +24,7 @@ FLUSH_ALONE = 16
 else is."""
 
 
-class Writer:
+class DiskWriter:
     """Creates the `Persist` effects of one server."""
 
     def __init__(

@@ -20,19 +20,19 @@ from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.chat.tables import Tables
 from coreto.core.chat.word_index import Indexer
 from coreto.core.clocks.berkeley import Berkeley
-from coreto.core.consensus.audit import Audit
+from coreto.core.consensus.audit import DivergenceCheck
 from coreto.core.consensus.context import Context, Environment
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.log import MachineLog, TruncationError
 from coreto.core.consensus.membership import Membership
-from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Identity, Origin, Outbox, PeerOrigin
-from coreto.core.consensus.peer_memory import DuplicateFilter, Introduction, MessageFilter, PeerMemory
+from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Origin, Outbox, PeerOrigin, ServerIdentity
+from coreto.core.consensus.peer_memory import DuplicateFilter, HelloHandshake, MessageFilter, PeerMemory
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.stream import FATAL, Bookmark, StreamError, StreamReplica
 from coreto.core.effects import Effect, Halt, Reload, Route
 from coreto.core.interfaces import LogView, TableView, Value
 from coreto.core.server.admin_requests import AdminRequests
-from coreto.core.server.disk_writer import Writer
+from coreto.core.server.disk_writer import DiskWriter
 from coreto.core.server.heartbeats import Heartbeats
 from coreto.core.server.publisher import Publisher
 from coreto.core.server.requests import Requests
@@ -90,11 +90,11 @@ NONCE_MAX = 2**52
 """Maximum of the random number that a server gets each time it starts."""
 
 
-class Stored(msgspec.Struct, frozen=True):
+class StoredState(msgspec.Struct, frozen=True):
     """The state that a server loads from disk when it starts."""
 
-    identity: Identity
-    genesis: Config
+    identity: ServerIdentity
+    initial_config: Config
     promised: Epoch
     commit: int
     published: int
@@ -119,7 +119,7 @@ class Stored(msgspec.Struct, frozen=True):
 class Node:
     """One server of the cluster. Creating it, and any input, may raise `WrongTablesError`."""
 
-    def __init__(self, stored: Stored, log: LogView, tables: TableView, environment: Environment) -> None:
+    def __init__(self, stored: StoredState, log: LogView, tables: TableView, environment: Environment) -> None:
         identity = stored.identity
         clock, settings, catalogue = environment.clock, environment.settings, environment.catalogue
         self.identity = identity
@@ -128,7 +128,7 @@ class Node:
         self.clock = clock
         self.lamport = environment.lamport
         self._outbox = Outbox(identity, self.lamport, clock)
-        self.log = MachineLog(log, stored.genesis, settings)
+        self.log = MachineLog(log, stored.initial_config, settings)
         derived = Tables(tables, stored.checkpoint, stored.digest)
         self._scrub = TableScrub(derived, identity.name)
         self.chat = Chat(derived)
@@ -140,7 +140,7 @@ class Node:
         self._indexer = Indexer(self.chat, self.log, settings.search_segment)
         self.requests = Requests(context, self.replica, self.chat, self._indexer)
         self._create_components(context, stored, environment)
-        self._audit = Audit(is_copy=stored.is_copy)
+        self._audit = DivergenceCheck(is_copy=stored.is_copy)
         self._duplicates = DuplicateFilter()
         self._promised_before = stored.promised
         """The epoch that we had promised before the last restart. Requests forwarded in this epoch are ignored, because
@@ -166,7 +166,7 @@ class Node:
         learners = {one.name: one.address for one in self.membership.learners.values() if one.name not in voters}
         return write_server_list(self.identity.cluster, self.coordinator_name(), voters, learners, self.roles)
 
-    def _create_components(self, context: Context, stored: Stored, environment: Environment) -> None:
+    def _create_components(self, context: Context, stored: StoredState, environment: Environment) -> None:
         address, nonce = environment.address, int(environment.random.uniform(1, NONCE_MAX))
         addresses = dict(zip(stored.addresses[::2], stored.addresses[1::2], strict=True))
         self.membership = Membership(context, self.replica, self.election, address, addresses)
@@ -178,8 +178,8 @@ class Node:
             context, self.replica, self.chat, rebuilds_to=stored.rebuilds_to, is_local=environment.is_local
         )
         self._snapshot_sender = SnapshotSender(context, self.chat)
-        self._writer = Writer(context, self.chat, self._memory, self.snapshot, is_streamed=environment.is_streamed)
-        self._introduction = Introduction(context, nonce, stored.promised, address)
+        self._writer = DiskWriter(context, self.chat, self._memory, self.snapshot, is_streamed=environment.is_streamed)
+        self._introduction = HelloHandshake(context, nonce, stored.promised, address)
         self._message_filter = MessageFilter(context, self._introduction)
 
     # Input.
@@ -644,7 +644,7 @@ class Node:
         return self._writer.write(now, self.replica.commit, self.replica.published)
 
 
-def _make_replica(context: Context, election: Election, stored: Stored, *, is_streamed: bool) -> Replica:
+def _make_replica(context: Context, election: Election, stored: StoredState, *, is_streamed: bool) -> Replica:
     if is_streamed:
         return StreamReplica(context, election, stored.promised, stored.stable, stored.stream or (0, 0))
     return Replica(context, election, stored.promised, max(stored.commit, stored.checkpoint), stored.stable)

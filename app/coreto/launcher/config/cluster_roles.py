@@ -18,7 +18,7 @@ from coreto.launcher.config.role_config import (
 from coreto.launcher.data.folder import DataFolder
 from coreto.net.own_address import EVERY_INTERFACE
 from coreto.roles.server import ServerAddresses
-from coreto.store.server import Birth
+from coreto.store.server import BootstrapRecord
 from coreto.wire.dialect import Dialect, Publications
 
 TRANSLATED = "view-dialect"
@@ -30,7 +30,7 @@ def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
     assert cluster.data is not None, "the start has chosen a folder"
     folder = DataFolder(cluster.data)
     shared = [] if cluster.successor else [*_shared_roles(cluster, folder), *_views(cluster)]
-    servers = [_server(cluster, folder, birth) for birth in cluster.running]
+    servers = [_server(cluster, folder, bootstrap_record) for bootstrap_record in cluster.running]
     recorded = {"detailed": cluster.detailed, "heartbeats": cluster.heartbeats}
     return {config.name: replace(config, **recorded) for config in (*shared, *servers)}
 
@@ -38,15 +38,15 @@ def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
 def endpoints(cluster: ClusterDescription) -> Endpoints:
     """Return the addresses for clients on the cluster's own computer."""
     address = cluster.addresses.for_clients
-    servers = {birth.name: address(*peer_port(birth)) for birth in cluster.running}
+    servers = {bootstrap_record.name: address(*peer_port(bootstrap_record)) for bootstrap_record in cluster.running}
     return Endpoints(
         address("broker", ports.BROKER), address("xpub", cluster.xpub), address("reference", ports.REFERENCE), servers
     )
 
 
-def peer_port(birth: Birth) -> tuple[str, int]:
+def peer_port(bootstrap_record: BootstrapRecord) -> tuple[str, int]:
     """Return a server's name among the `inproc` addresses, and its offset from the base port."""
-    return f"peer/{birth.name}", ports.FIRST_SERVER + birth.rank
+    return f"peer/{bootstrap_record.name}", ports.FIRST_SERVER + bootstrap_record.rank
 
 
 def _shared_roles(cluster: ClusterDescription, folder: DataFolder) -> list[RoleConfig]:
@@ -87,7 +87,7 @@ def _views(cluster: ClusterDescription) -> list[RoleConfig]:
     ]
 
 
-def _server(cluster: ClusterDescription, folder: DataFolder, birth: Birth) -> ServerConfig:
+def _server(cluster: ClusterDescription, folder: DataFolder, bootstrap_record: BootstrapRecord) -> ServerConfig:
     places, lab = cluster.addresses, cluster.lab
 
     def shared(name: str, port: int) -> str:
@@ -95,8 +95,8 @@ def _server(cluster: ClusterDescription, folder: DataFolder, birth: Birth) -> Se
 
     asks_reference = lab is not None and bool(lab.successor or lab.has_joined)
     addresses = ServerAddresses(
-        bind=places.bind(*peer_port(birth)),
-        advertise=_advertised(cluster, birth),
+        bind=places.bind(*peer_port(bootstrap_record)),
+        advertise=_advertised(cluster, bootstrap_record),
         reference=shared("reference", ports.REFERENCE),
         broker=shared("backend", ports.BACKEND),
         proxy=shared("xsub", ports.XSUB),
@@ -108,18 +108,18 @@ def _server(cluster: ClusterDescription, folder: DataFolder, birth: Birth) -> Se
         roles={} if lab else {"proxy": places.for_clients("xpub", cluster.xpub)},
     )
     return ServerConfig(
-        name=birth.name,
+        name=bootstrap_record.name,
         language=cluster.language,
         settings=cluster.settings,
         addresses=addresses,
-        folder=folder.server(birth.name),
+        folder=folder.server(bootstrap_record.name),
         has_launcher=True,
     )
 
 
-def _advertised(cluster: ClusterDescription, birth: Birth) -> str:
+def _advertised(cluster: ClusterDescription, bootstrap_record: BootstrapRecord) -> str:
     """Like `Addresses.advertised`, but with the address that the description has settled on, even while it is away."""
     places = cluster.addresses
     if places.is_open and not places.advertise and places.host in EVERY_INTERFACE:
-        return places.tcp(peer_port(birth)[1], places.preferred)
-    return places.advertised(*peer_port(birth))
+        return places.tcp(peer_port(bootstrap_record)[1], places.preferred)
+    return places.advertised(*peer_port(bootstrap_record))

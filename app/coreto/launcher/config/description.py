@@ -20,7 +20,7 @@ from coreto.launcher.config.addresses import Addresses
 from coreto.net.own_address import EVERY_INTERFACE
 from coreto.net.role_commands import Follow
 from coreto.net.security import ClusterKey, OwnerSecret
-from coreto.store.server import Birth
+from coreto.store.server import BootstrapRecord
 from coreto.wire.dialect import PLAIN, Format
 
 EVERYWHERE = "0.0.0.0"
@@ -71,7 +71,7 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
 
     # The start adds these from the data folder.
 
-    identities: tuple[Birth, ...] = ()
+    identities: tuple[BootstrapRecord, ...] = ()
     """The servers in the folder."""
     resting: tuple[str, ...] = ()
     """The names of those among them that do not run (see `resting_servers`)."""
@@ -83,12 +83,14 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def cluster_id(self) -> str:
         """The id that most servers have. `coreto recover` may have moved a single one to another cluster."""
-        return Counter(birth.cluster for birth in self.identities).most_common(1)[0][0]
+        return Counter(bootstrap_record.cluster for bootstrap_record in self.identities).most_common(1)[0][0]
 
     @property
-    def running(self) -> tuple[Birth, ...]:
+    def running(self) -> tuple[BootstrapRecord, ...]:
         """The servers of the folder that should run."""
-        return tuple(birth for birth in self.identities if birth.name not in self.resting)
+        return tuple(
+            bootstrap_record for bootstrap_record in self.identities if bootstrap_record.name not in self.resting
+        )
 
     @property
     def key(self) -> ClusterKey | None:

@@ -43,7 +43,7 @@ from coreto.launcher.data.lab_state import LAB_FILE
 from coreto.store.database import DamagedFileError, StoreError, delete_database
 from coreto.store.files import OWNER_ONLY_FILE, make_folder, make_private, move, sync_directory, write_whole
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
-from coreto.store.server import FILE_NAME, Birth, ServerStore, inspected, opened, read_birth
+from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, inspected, opened, read_bootstrap_record
 from coreto.texts import ExplainedError, Sentence, _
 from coreto.texts.user_text import UnreadableError, read_file
 from coreto.wire.log import Config, Voter, chain_at
@@ -178,10 +178,10 @@ class DataFolder:
         """Release the lock, so that another cluster can use the folder."""
         self._lock.release()
 
-    def refuse_retired(self, birth: Birth) -> None:
+    def refuse_retired(self, bootstrap_record: BootstrapRecord) -> None:
         """Raise `RetiredError` if a server may have texts that were erased."""
-        if birth.cluster.encode() in self._retired().split():
-            problem = _("The files of {name} are from before `coreto erase`", name=birth.name)
+        if bootstrap_record.cluster.encode() in self._retired().split():
+            problem = _("The files of {name} are from before `coreto erase`", name=bootstrap_record.name)
             raise RetiredError(problem, Sentence("server_left_out"))
 
     def _retired(self) -> bytes:
@@ -199,7 +199,7 @@ class DataFolder:
         found = {}
         for folder in self.server_folders():
             with suppress(StoreError, DamageError):
-                if read_birth(folder) is not None:
+                if read_bootstrap_record(folder) is not None:
                     with inspected(folder) as store:
                         found[folder.name] = bookmark_of(store)
         return found
@@ -215,24 +215,24 @@ class DataFolder:
             return True
         return False
 
-    def genesis(self, count: int) -> list[Birth]:
+    def bootstrap_cluster(self, count: int) -> list[BootstrapRecord]:
         """Create `count` servers in a folder that has none, and return them."""
         identities = new_identities(count)
         staging = self.clear_staging()
-        for birth in identities:
-            with opened(staging / birth.name) as store:
-                store.store_birth(birth)
+        for bootstrap_record in identities:
+            with opened(staging / bootstrap_record.name) as store:
+                store.store_bootstrap_record(bootstrap_record)
         shutil.rmtree(self.path / SERVERS, ignore_errors=True)
         move(staging, self.path / SERVERS)
         sync_directory(self.path)
         return identities
 
-    def create_identity(self, name: str, rank: int, relative: Birth) -> Birth:
+    def create_identity(self, name: str, rank: int, relative: BootstrapRecord) -> BootstrapRecord:
         """Create a server in an empty data folder, as a new replica in the cluster of the server `relative`."""
-        birth = Birth(name, secrets.token_hex(16), relative.cluster, relative.genesis, rank)
+        bootstrap_record = BootstrapRecord(name, secrets.token_hex(16), relative.cluster, relative.initial_config, rank)
         with opened(self.server(name)) as store:
-            store.store_birth(birth)
-        return birth
+            store.store_bootstrap_record(bootstrap_record)
+        return bootstrap_record
 
     def _make_private(self) -> None:
         """Remove other users' access to files that an earlier version created."""
@@ -337,11 +337,13 @@ def cluster_around(folder: Path) -> tuple[Path, str] | None:
     return None
 
 
-def new_identities(count: int) -> list[Birth]:
+def new_identities(count: int) -> list[BootstrapRecord]:
     """Create identities for the `count` servers of a new cluster."""
     cluster = secrets.token_hex(16)
     config = Config(tuple(Voter(secrets.token_hex(16), f"s{rank}") for rank in range(1, count + 1)))
-    return [Birth(voter.name, voter.replica, cluster, config, rank) for rank, voter in enumerate(config.voters, 1)]
+    return [
+        BootstrapRecord(voter.name, voter.replica, cluster, config, rank) for rank, voter in enumerate(config.voters, 1)
+    ]
 
 
 def bookmark_of(store: ServerStore) -> Bookmark:

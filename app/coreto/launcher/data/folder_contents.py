@@ -26,7 +26,7 @@ def read_contents(folder: DataFolder) -> FolderContents:
     traces = [LAB_FILE, TEACHER_KEY_FILE, *([KEY_FILE] if servers else [])]
     contents = FolderContents(
         folder.path,
-        usable=tuple(sorted(usable, key=lambda server: server.birth.rank)),
+        usable=tuple(sorted(usable, key=lambda server: server.bootstrap_record.rank)),
         unusable={name: server for name, server in servers.items() if isinstance(server, StoreError)},
         blank=tuple(name for name, server in servers.items() if server is None),
         single=_read_server(folder.path, folder),
@@ -52,14 +52,14 @@ def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | 
         return None
     try:
         with inspected(path) as store:
-            birth = store.birth()
-            if birth is None:
+            bootstrap_record = store.bootstrap_record()
+            if bootstrap_record is None:
                 return None
-            folder.refuse_retired(birth)
+            folder.refuse_retired(bootstrap_record)
             with suppress(DamageError, DiskError):
-                index, config = [(0, birth.genesis), *store.log.configs()][-1]
-                return UsableServer(birth, config, index, store.was_started(), not store.log.is_blank())
+                index, config = [(0, bootstrap_record.initial_config), *store.log.configs()][-1]
+                return UsableServer(bootstrap_record, config, index, store.was_started(), not store.log.is_blank())
             # The server repairs a damaged log from the others when it starts.
-            return UsableServer(birth, birth.genesis, was_started=True, has_log=True)
+            return UsableServer(bootstrap_record, bootstrap_record.initial_config, was_started=True, has_log=True)
     except StoreError as error:
         return error

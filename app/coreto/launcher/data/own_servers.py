@@ -22,14 +22,14 @@ from coreto.launcher.offline.locked_folder import change_failed
 from coreto.launcher.offline.new_cluster import populate
 from coreto.launcher.offline.upgrade import upgrade
 from coreto.launcher.supervision.runner import StartError
-from coreto.store.server import FILE_NAME, Birth
+from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import _
 
 
 class OwnServers(NamedTuple):
     """The servers in a folder, and the voters that are in other folders."""
 
-    identities: tuple[Birth, ...]
+    identities: tuple[BootstrapRecord, ...]
     elsewhere: tuple[str, ...] = ()
     """Their names, or some words for all of them if no log here has the names."""
 
@@ -39,7 +39,7 @@ def prepare_servers(folder: DataFolder, wanted: ClusterDescription, say: Callabl
     contents = read_contents(folder)
     match decide_up(contents, UpFlags(wanted.servers, wants_stream=bool(wanted.log))):
         case Found():
-            return OwnServers(tuple(folder.genesis(wanted.servers)))
+            return OwnServers(tuple(folder.bootstrap_cluster(wanted.servers)))
         case FoundFromCopy():
             return OwnServers(tuple(_found_from_copy(folder, wanted.servers)))
         case Resume() as resume:
@@ -61,7 +61,7 @@ def prepare_servers(folder: DataFolder, wanted: ClusterDescription, say: Callabl
     return OwnServers(tuple(identities), tuple(voter.name for voter in contents.voters_elsewhere))
 
 
-def _found_from_copy(folder: DataFolder, count: int) -> list[Birth]:
+def _found_from_copy(folder: DataFolder, count: int) -> list[BootstrapRecord]:
     try:
         identities, _last = populate(
             folder.clear_staging(), folder.path / FILE_NAME, lambda share: None, single=False, count=count
@@ -75,7 +75,9 @@ def _found_from_copy(folder: DataFolder, count: int) -> list[Birth]:
     return identities
 
 
-def _resume(folder: DataFolder, contents: FolderContents, resume: Resume, say: Callable[[str], None]) -> list[Birth]:
+def _resume(
+    folder: DataFolder, contents: FolderContents, resume: Resume, say: Callable[[str], None]
+) -> list[BootstrapRecord]:
     for warning in resume.warnings:
         say(warning)
     if contents.has_restored_copy:  # `_found_from_copy` was interrupted before its last step
@@ -85,4 +87,4 @@ def _resume(folder: DataFolder, contents: FolderContents, resume: Resume, say: C
     for name, rank in resume.new_servers:
         identities.append(folder.create_identity(name, rank, contents.relative))
         say(_("{name} has no data here: it is copying everything from the other servers.", name=name))
-    return sorted(identities, key=lambda birth: birth.rank)
+    return sorted(identities, key=lambda bootstrap_record: bootstrap_record.rank)

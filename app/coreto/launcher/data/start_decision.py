@@ -29,7 +29,7 @@ import msgspec
 from coreto.launcher.data.lab_state import LabState
 from coreto.net.security import is_open
 from coreto.store.database import DamagedFileError, StoreError
-from coreto.store.server import LONE_REMEDY, Birth
+from coreto.store.server import LONE_REMEDY, BootstrapRecord
 from coreto.texts import Sentence, _
 from coreto.wire.log import Config, Voter, majority
 
@@ -37,7 +37,7 @@ from coreto.wire.log import Config, Voter, majority
 class UsableServer(msgspec.Struct, frozen=True):
     """A server whose file can be read."""
 
-    birth: Birth
+    bootstrap_record: BootstrapRecord
     config: Config
     """The latest voters in its log."""
     config_index: int = 0
@@ -46,7 +46,7 @@ class UsableServer(msgspec.Struct, frozen=True):
 
     @property
     def is_only_voter(self) -> bool:
-        return [voter.replica for voter in self.config.voters] == [self.birth.replica]
+        return [voter.replica for voter in self.config.voters] == [self.bootstrap_record.replica]
 
 
 class FolderContents(msgspec.Struct, frozen=True):
@@ -68,27 +68,27 @@ class FolderContents(msgspec.Struct, frozen=True):
     """What the folder remembers of the lab of its usable servers."""
 
     @property
-    def identities(self) -> list[Birth]:
-        return [server.birth for server in self.usable]
+    def identities(self) -> list[BootstrapRecord]:
+        return [server.bootstrap_record for server in self.usable]
 
     @property
-    def relative(self) -> Birth:
+    def relative(self) -> BootstrapRecord:
         """A server of the folder's cluster. `coreto recover` may have moved a single server to another one."""
-        cluster = Counter(birth.cluster for birth in self.identities).most_common(1)[0][0]
-        return next(birth for birth in self.identities if birth.cluster == cluster)
+        cluster = Counter(bootstrap_record.cluster for bootstrap_record in self.identities).most_common(1)[0][0]
+        return next(bootstrap_record for bootstrap_record in self.identities if bootstrap_record.cluster == cluster)
 
     @property
     def config(self) -> Config:
         """The latest voters that a server of the folder's cluster has stored."""
-        ours = [server for server in self.usable if server.birth.cluster == self.relative.cluster]
+        ours = [server for server in self.usable if server.bootstrap_record.cluster == self.relative.cluster]
         return max(ours, key=lambda server: server.config_index).config
 
     @property
     def own_names(self) -> set[str]:
         """The servers that belong in this folder. The first voters do, even if their folders are lost."""
-        founders = () if self.lab and self.lab.has_joined else self.relative.genesis.voters
+        founders = () if self.lab and self.lab.has_joined else self.relative.initial_config.voters
         voters = {voter.name for voter in self.config.voters} & {voter.name for voter in founders}
-        return voters | {birth.name for birth in self.identities} | {*self.unusable, *self.blank}
+        return voters | {bootstrap_record.name for bootstrap_record in self.identities} | {*self.unusable, *self.blank}
 
     @property
     def voters_elsewhere(self) -> list[Voter]:
@@ -116,7 +116,9 @@ class FolderContents(msgspec.Struct, frozen=True):
     @property
     def replicas_with_data(self) -> set[str]:
         """The ids of the usable servers, and of the voters in other folders, which probably have their data."""
-        return {birth.replica for birth in self.identities} | {voter.replica for voter in self.voters_elsewhere}
+        return {bootstrap_record.replica for bootstrap_record in self.identities} | {
+            voter.replica for voter in self.voters_elsewhere
+        }
 
     @property
     def has_majority(self) -> bool:
@@ -172,7 +174,11 @@ def decide_up(contents: FolderContents, flags: UpFlags) -> Found | FoundFromCopy
     has_run = any(server.was_started or server.has_log for server in contents.usable)
     if flags.wants_stream and not contents.has_stream and (has_run or contents.unusable):
         return Refuse(_keeps_log_on_disks(contents.path))
-    lost = sorted(contents.own_names - {birth.name for birth in contents.identities} - contents.unusable.keys())
+    lost = sorted(
+        contents.own_names
+        - {bootstrap_record.name for bootstrap_record in contents.identities}
+        - contents.unusable.keys()
+    )
     warnings = tuple(_advice(contents, name) for name in contents.unusable)
     # Voters in other folders may know of later changes. Without them, what is here is all that there is.
     is_certain = bool(lost or warnings) or not (contents.voters_elsewhere or contents.lab)
@@ -188,17 +194,17 @@ def decide_server(contents: FolderContents, name: str, genesis: int) -> Found | 
         return Found() if genesis else Join()
     if isinstance(server, StoreError):
         return Refuse(server.advising(Sentence("wipe_joined_server", {"folder": str(contents.path)})))
-    if server.birth.name != name:
+    if server.bootstrap_record.name != name:
         return Refuse(
             _(
                 "The folder {folder} belongs to the server {name}: start it with --name {name}, or choose "
                 "another folder with --data.",
                 folder=contents.path,
-                name=server.birth.name,
+                name=server.bootstrap_record.name,
             )
         )
-    founders = [voter.replica for voter in server.birth.genesis.voters]
-    if genesis and (len(founders) != genesis or server.birth.replica not in founders):
+    founders = [voter.replica for voter in server.bootstrap_record.initial_config.voters]
+    if genesis and (len(founders) != genesis or server.bootstrap_record.replica not in founders):
         return Refuse(
             _(
                 "The folder {folder} has the data of another cluster, but --genesis starts a new one: leave out "
@@ -248,7 +254,7 @@ def _decide_up_on_single(
             '--data "{folder}" --host HOST`. If the rest of its cluster is lost for good, run `coreto recover '
             '--new-cluster --data "{folder}"`, and start again.',
             folder=folder,
-            name=server.birth.name,
+            name=server.bootstrap_record.name,
         )
     )
 
@@ -258,8 +264,10 @@ def _new_servers(contents: FolderContents, lost: list[str], count: int) -> tuple
     own = contents.own_names
     taken = own | {voter.name for voter in contents.config.voters}
     unused = (name for number in itertools.count(1) if (name := f"s{number}") not in taken)
-    ranks = {voter.name: rank for rank, voter in enumerate(contents.relative.genesis.voters, 1)}
-    higher = itertools.count(1 + max(*ranks.values(), *(birth.rank for birth in contents.identities)))
+    ranks = {voter.name: rank for rank, voter in enumerate(contents.relative.initial_config.voters, 1)}
+    higher = itertools.count(
+        1 + max(*ranks.values(), *(bootstrap_record.rank for bootstrap_record in contents.identities))
+    )
     names = [*lost, *itertools.islice(unused, max(0, count - len(own)))]
     return tuple((name, ranks.get(name) or next(higher)) for name in names)
 

@@ -72,8 +72,12 @@ class RestingServers:
         assert cluster.data is not None
         contents = read_contents(DataFolder(cluster.data))
         self._had_voters_elsewhere = contents.needs_other_machines
-        own = [server.birth.name for server in sorted(contents.usable, key=lambda server: -server.config_index)]
-        blank = {server.birth.name for server in contents.usable if not server.has_log}  # these first copy the log
+        own = [
+            server.bootstrap_record.name for server in sorted(contents.usable, key=lambda server: -server.config_index)
+        ]
+        blank = {
+            server.bootstrap_record.name for server in contents.usable if not server.has_log
+        }  # these first copy the log
         return _with_voters(cluster, own, [voter.name for voter in contents.config.voters], blank)
 
     def on_event(self, event: Event) -> None:
@@ -109,7 +113,7 @@ class RestingServers:
 def _with_voters(
     cluster: ClusterDescription, own: Sequence[str], voters: Collection[str], awake: set[str]
 ) -> ClusterDescription:
-    founders = [voter.name for voter in cluster.identities[0].genesis.voters]
+    founders = [voter.name for voter in cluster.identities[0].initial_config.voters]
     return replace(cluster, resting=tuple(sorted(resting_among(own, founders, voters) - awake)))
 
 

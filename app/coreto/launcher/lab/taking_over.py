@@ -10,7 +10,7 @@ from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, UnreachableError
 from coreto.client.reference_list import Listed
 from coreto.core.broker.rate_limit import CLIENT_RATE
-from coreto.core.consensus.bootstrap import Newcomer
+from coreto.core.consensus.bootstrap import ClusterDiscovery
 from coreto.core.take_over import FirstMachine, Survey, next_with_key, next_without_key
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.folder import DataFolder, FolderError
@@ -22,7 +22,7 @@ from coreto.launcher.lab.first_machine import ask_whom_they_follow, new_tie_brea
 from coreto.net.own_address import host_of
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
-from coreto.store.server import Birth, opened
+from coreto.store.server import BootstrapRecord, opened
 from coreto.texts import ExplainedError, Sentence, _
 
 
@@ -44,7 +44,7 @@ def take_over(
     newcomer = _ask_members(context, live, key)
     contents = read_contents(folder)
     identities = contents.identities
-    if any(birth.cluster != newcomer.cluster for birth in identities):
+    if any(bootstrap_record.cluster != newcomer.cluster for bootstrap_record in identities):
         raise FolderError(
             _(
                 "The folder {folder} already contains a cluster and was left unchanged: choose another folder with "
@@ -67,7 +67,7 @@ def take_over(
     return live, teacher is not None
 
 
-def _ask_members(context: Context, live: list[Listed], key: ClusterKey) -> Newcomer:
+def _ask_members(context: Context, live: list[Listed], key: ClusterKey) -> ClusterDiscovery:
     coordinator = next((server for server in live if server.coordinator), None)
     if coordinator is None:
         raise ExplainedError(
@@ -79,14 +79,14 @@ def _ask_members(context: Context, live: list[Listed], key: ClusterKey) -> Newco
                 names=", ".join(server.name for server in live),
             )
         )
-    newcomer = Newcomer(0.0)
+    newcomer = ClusterDiscovery(0.0)
     try:
         newcomer.on_members(ask_direct(context, coordinator.address, "members", key=key).data)
     except ClientError:
         raise ExplainedError(
             _("{name} does not accept the code in --join: use the join code of this lab.", name=coordinator.name)
         ) from None
-    if newcomer.genesis is None:
+    if newcomer.initial_config is None:
         raise ExplainedError(str(Sentence("other_version")))
     return newcomer
 
@@ -104,16 +104,23 @@ def _claim(
 
 
 def _add_learner(
-    folder: DataFolder, contents: FolderContents, cluster: Newcomer, live: list[Listed], names: set[str], base_port: int
+    folder: DataFolder,
+    contents: FolderContents,
+    cluster: ClusterDiscovery,
+    live: list[Listed],
+    names: set[str],
+    base_port: int,
 ) -> None:
     """Create a server with a name and a rank that no other has, not even one of the lost machine. A server that was
     wiped in this folder returns under its name instead, and so regains its vote (replication.md M5)."""
-    assert cluster.genesis is not None
-    names |= {voter.name for voter in cluster.genesis.voters} | contents.unusable.keys()
+    assert cluster.initial_config is not None
+    names |= {voter.name for voter in cluster.initial_config.voters} | contents.unusable.keys()
     ranks = {server.rank for server in live}
     wiped = [int(name[1:]) for name in set(contents.blank) - {server.name for server in live} if name[1:].isdigit()]
     unused = (rank for rank in itertools.count(1) if rank not in ranks and f"s{rank}" not in names)
     choices = itertools.chain(sorted(wiped), unused)
     rank = next(rank for rank in choices if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
     with opened(folder.server(f"s{rank}")) as store:
-        store.store_birth(Birth(f"s{rank}", secrets.token_hex(16), cluster.cluster, cluster.genesis, rank))
+        store.store_bootstrap_record(
+            BootstrapRecord(f"s{rank}", secrets.token_hex(16), cluster.cluster, cluster.initial_config, rank)
+        )

@@ -35,7 +35,7 @@ from coreto.launcher.offline.locked_folder import (
 from coreto.launcher.offline.new_cluster import part_of, populate
 from coreto.store.copies import Progress, Survey, copy_file
 from coreto.store.files import make_folder, move, sync_directory, write_whole
-from coreto.store.server import FILE_NAME, Birth, inspected
+from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
 from coreto.texts import _
 from coreto.wire.codec import MALFORMED
 from coreto.wire.log import Epoch
@@ -112,10 +112,16 @@ def write_backup(found: Sequence[Survey], target: Path, progress: Progress, *, s
     """Copy these servers, each in the format that it has, to the new folder `target`."""
     made = datetime.now(UTC).isoformat(timespec="seconds")
     servers = tuple(
-        Copied(each.folder.name, each.birth.name, each.last.epoch.counter, each.last.epoch.replica, each.last.index)
+        Copied(
+            each.folder.name,
+            each.bootstrap_record.name,
+            each.last.epoch.counter,
+            each.last.epoch.replica,
+            each.last.index,
+        )
         for each in found
     )
-    manifest = Manifest(FORMAT, made, found[0].birth.cluster, single, servers)
+    manifest = Manifest(FORMAT, made, found[0].bootstrap_record.cluster, single, servers)
     with _Made(target) as staging:
         for number, each in enumerate(found):
             copy = staging / _SERVERS / each.folder.name / FILE_NAME
@@ -124,7 +130,7 @@ def write_backup(found: Sequence[Survey], target: Path, progress: Progress, *, s
     return manifest
 
 
-def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Birth], int]:
+def restore(source: Path, data: Path, progress: Progress) -> tuple[list[BootstrapRecord], int]:
     """Create a new cluster in the empty folder `data` from a backup; return its servers and the length of their log.
 
     If this raises `FolderError` or `StoreError`, `data` is unchanged.

@@ -27,7 +27,7 @@ from coreto.launcher.offline.new_cluster import part_of, populate
 from coreto.store.copies import Progress, Survey, has_wal
 from coreto.store.erasure import Selects, write_without
 from coreto.store.files import move, sync_directory, write_whole
-from coreto.store.server import FILE_NAME, Birth, inspected
+from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
 from coreto.texts import _
 from coreto.wire.log import majority
 
@@ -71,7 +71,9 @@ def _refuse_lab(contents: FolderContents) -> None:
     )
 
 
-def erase(offline: OfflineFolder, best: Survey, selects: Selects, progress: Progress) -> tuple[list[Birth], int]:
+def erase(
+    offline: OfflineFolder, best: Survey, selects: Selects, progress: Progress
+) -> tuple[list[BootstrapRecord], int]:
     """Replace the cluster with a new one that lacks the selected texts; return its servers and the length of their log.
 
     Raise `FolderError` or `StoreError` if that fails. The old cluster is intact until the new one is complete.
@@ -85,7 +87,7 @@ def erase(offline: OfflineFolder, best: Survey, selects: Selects, progress: Prog
         if offline.is_single:
             _replace_single(offline, staging)
         else:
-            write_whole(staging / ERASED, best.birth.cluster.encode())
+            write_whole(staging / ERASED, best.bootstrap_record.cluster.encode())
             offline.cluster.replace_servers()
             offline.cluster.finish_erasing()
     except OSError as error:

@@ -127,7 +127,7 @@ def surveys(offline: OfflineFolder) -> tuple[list[Survey], dict[str, str]]:
         try:
             one = survey(folder)
             if one is not None:
-                offline.cluster.refuse_retired(one.birth)
+                offline.cluster.refuse_retired(one.bootstrap_record)
         except StoreError as error:
             problems[folder.name] = error.advising(remedy)
             if not isinstance(error, DamagedFileError):
@@ -168,11 +168,11 @@ def refuse_minority(data: Path, found: list[Survey], problems: dict[str, str], *
     if not found:
         raise nothing_usable(data, problems)
     config = found[0].config
-    if not single and not majority({each.birth.replica for each in found}, config):
+    if not single and not majority({each.bootstrap_record.replica for each in found}, config):
         refusal = _(
             "Only {count} of the {voters} servers in {folder} can be used, so acknowledged messages may be missing: "
             'bring the others back, or go on without them with `coreto recover --new-cluster --data "{folder}"`.',
-            count=len({each.birth.replica for each in found} & {voter.replica for voter in config.voters}),
+            count=len({each.bootstrap_record.replica for each in found} & {voter.replica for voter in config.voters}),
             voters=len(config.voters),
             folder=data,
         )

@@ -21,7 +21,7 @@ from coreto.launcher.offline.upgrade import upgrade
 from coreto.net.own_address import LOOPBACK
 from coreto.store.copies import Progress
 from coreto.store.log import StoredLog
-from coreto.store.server import FILE_NAME, Birth, ServerStore, opened
+from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, opened
 from coreto.texts import ExplainedError, Sentence, _
 from coreto.wire.log import Batch, is_intact
 
@@ -32,7 +32,9 @@ MESSAGE_BYTES = 256 * 1024
 """Batches are combined into messages of up to this many bytes."""
 
 
-def move_to_stream(offline: OfflineFolder, place: Sequence[str], progress: Progress) -> tuple[list[Birth], int]:
+def move_to_stream(
+    offline: OfflineFolder, place: Sequence[str], progress: Progress
+) -> tuple[list[BootstrapRecord], int]:
     """Move the log to a new stream; return the servers and the length of the log.
 
     `place`: the addresses of the NATS servers, or `OWN` to run them on this computer.
@@ -47,8 +49,8 @@ def move_to_stream(offline: OfflineFolder, place: Sequence[str], progress: Progr
     except ExplainedError:
         offline.cluster.clear_staging()
         raise
-    for birth in identities:
-        with opened(staging / birth.name) as store:
+    for bootstrap_record in identities:
+        with opened(staging / bootstrap_record.name) as store:
             store.store_place(end, last + 1)  # the last entry has the voters of the new cluster
     offline.cluster.replace_servers()
     return identities, last
@@ -56,7 +58,7 @@ def move_to_stream(offline: OfflineFolder, place: Sequence[str], progress: Progr
 
 def move_to_disk(
     offline: OfflineFolder, progress: Progress, say: Callable[[str], None] = lambda sentence: None
-) -> tuple[list[Birth], int]:
+) -> tuple[list[BootstrapRecord], int]:
     """Move the log back to the disks of the servers; return the servers and the length of the log.
 
     If the stream is gone or older than the servers' files, those files have all that is left, and `say` reports that.
@@ -67,12 +69,12 @@ def move_to_disk(
     best = found[0]
     upgrade(offline.path, say)  # the rest of the stream is written to these files
     with _opened_stream(offline.cluster.stream, ()) as nats, opened(best.folder) as store:
-        if not _read_on(store, nats.stream(best.birth.cluster), offline.path):
+        if not _read_on(store, nats.stream(best.bootstrap_record.cluster), offline.path):
             say(
                 _(
                     "The NATS stream is gone, or older than the files of {name}. The log is taken from these files, "
                     "up to entry {last}; later messages are lost, if there were any.",
-                    name=best.birth.name,
+                    name=best.bootstrap_record.name,
                     last=store.place()[1],
                 )
             )

@@ -11,23 +11,25 @@ from coreto.launcher.data.folder import (
 )
 from coreto.store.copies import Progress, Survey, copy_file, enter_new_cluster, epoch_above, survey
 from coreto.store.database import DamagedFileError
-from coreto.store.server import FILE_NAME, Birth
+from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import _
 from coreto.wire.log import Config, Voter
 
 
-def successors(of: Survey, *, single: bool) -> list[Birth]:
+def successors(of: Survey, *, single: bool) -> list[BootstrapRecord]:
     """Return the servers of a new cluster that continues this log: one for each voter, or only one if `single` is
     true."""
     if not single:
         return new_identities(len(of.config.voters))
-    voter = Voter(secrets.token_hex(16), of.birth.name)
-    return [Birth(voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), of.birth.rank)]
+    voter = Voter(secrets.token_hex(16), of.bootstrap_record.name)
+    return [
+        BootstrapRecord(voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), of.bootstrap_record.rank)
+    ]
 
 
 def populate(
     staging: Path, source: Path, progress: Progress, *, single: bool, count: int = 0
-) -> tuple[list[Birth], int]:
+) -> tuple[list[BootstrapRecord], int]:
     """Create the servers of a new cluster in the folder `staging`, with the log from the file `source`. Return the
     servers and the length of the log. `count`: the number of servers, if not one for each voter of that log."""
     first = staging if single else staging / "s1"
@@ -39,12 +41,12 @@ def populate(
     if held is None:
         raise FolderError(_("The file {file} does not contain the data of a server: choose another file.", file=source))
     identities = new_identities(count) if count else successors(held, single=single)
-    for number, birth in enumerate(identities[1:], 1):
-        target = staging / birth.name / FILE_NAME
+    for number, bootstrap_record in enumerate(identities[1:], 1):
+        target = staging / bootstrap_record.name / FILE_NAME
         copy_file(source, target, part_of(progress, number, len(identities)))
     epoch = epoch_above(first, identities[0].cluster)
-    for birth in identities:
-        enter_new_cluster(first if single else staging / birth.name, birth, epoch)
+    for bootstrap_record in identities:
+        enter_new_cluster(first if single else staging / bootstrap_record.name, bootstrap_record, epoch)
     return identities, held.last.index
 
 

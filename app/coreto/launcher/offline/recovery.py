@@ -28,7 +28,7 @@ from coreto.launcher.offline.locked_folder import (
 from coreto.launcher.offline.new_cluster import populate
 from coreto.store.copies import Progress, Survey, copy_file, has_wal
 from coreto.store.files import move, sync_directory
-from coreto.store.server import FILE_NAME, Birth
+from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import _
 from coreto.wire.log import majority
 
@@ -48,8 +48,10 @@ def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
     no such server."""
     found, problems = surveys(offline)
     for each in found:
-        if name in (None, each.birth.name):
-            needless = not offline.has_stream and majority({one.birth.replica for one in found}, found[0].config)
+        if name in (None, each.bootstrap_record.name):
+            needless = not offline.has_stream and majority(
+                {one.bootstrap_record.replica for one in found}, found[0].config
+            )
             return Survivor(each, tuple(problems.values()), needless)
     if name in problems:
         raise FolderError(problems[name])
@@ -59,13 +61,13 @@ def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
                 "No usable server in {folder} is called {name}. Choose one of these with --from: {names}.",
                 folder=offline.path,
                 name=name,
-                names=", ".join(sorted(each.birth.name for each in found)),
+                names=", ".join(sorted(each.bootstrap_record.name for each in found)),
             )
         )
     raise nothing_usable(offline.path, problems)
 
 
-def recover(offline: OfflineFolder, chosen: Survey, progress: Progress) -> tuple[list[Birth], int]:
+def recover(offline: OfflineFolder, chosen: Survey, progress: Progress) -> tuple[list[BootstrapRecord], int]:
     """Replace the cluster in a folder with a new one that continues the log of the server `chosen`. Return the new
     servers and the length of their log."""
     source = chosen.folder / FILE_NAME
@@ -81,7 +83,7 @@ def recover(offline: OfflineFolder, chosen: Survey, progress: Progress) -> tuple
         offline.cluster.clear_staging()
 
 
-def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[list[Birth], int]:
+def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[list[BootstrapRecord], int]:
     staging = folder / SINGLE_NEW
     shutil.rmtree(staging, ignore_errors=True)
     made = populate(staging, source, progress, single=True)

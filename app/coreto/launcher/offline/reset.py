@@ -21,7 +21,7 @@ from coreto.launcher.offline.locked_folder import (
 )
 from coreto.store.database import StoreError, delete_database
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
-from coreto.store.server import FILE_NAME, read_birth
+from coreto.store.server import FILE_NAME, read_bootstrap_record
 from coreto.texts import _
 from coreto.wire.log import majority
 
@@ -89,7 +89,7 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
         _refuse_furthest(offline, wiped)
     config = found[0].config
     here = contents.own_names
-    left = {each.birth.replica for each in found if each.folder.name not in wiped}
+    left = {each.bootstrap_record.replica for each in found if each.folder.name not in wiped}
     left |= {voter.replica for voter in config.voters if voter.name not in here}  # on other machines, probably intact
     if wiped & {voter.name for voter in config.voters} and not majority(left, config):
         raise FolderError(
@@ -124,7 +124,7 @@ def _refuse_furthest(offline: OfflineFolder, wiped: set[str]) -> None:
 def _name_in(folder: Path) -> str:
     """Return the name of the server in a folder, or an empty string if its file does not tell."""
     try:
-        birth = read_birth(folder)
+        bootstrap_record = read_bootstrap_record(folder)
     except StoreError:
-        birth = None
-    return birth.name if birth is not None else ""
+        bootstrap_record = None
+    return bootstrap_record.name if bootstrap_record is not None else ""

@@ -51,7 +51,7 @@ def _formats(folders: list[Path]) -> dict[Path, int]:
         with suppress(StoreError, OSError):
             if (folder / FILE_NAME).stat().st_size:
                 with inspected(folder) as store:
-                    if store.birth() is not None:
+                    if store.bootstrap_record() is not None:
                         found[folder] = store.format()
     return found
 
@@ -75,7 +75,7 @@ def _keep_way_back(offline: OfflineFolder, formats: dict[Path, int]) -> str:
     except OSError as error:
         raise change_failed(offline.path, error) from None
     write_backup([best], target, lambda share: None, single=offline.is_single)
-    if offline.is_single and [voter.replica for voter in best.config.voters] != [best.birth.replica]:
+    if offline.is_single and [voter.replica for voter in best.config.voters] != [best.bootstrap_record.replica]:
         # Its backup would begin a rival of the cluster that still runs.
         return _(
             "{folder} is upgraded to format {new}, which older versions cannot open. Upgrade the other machines of the "

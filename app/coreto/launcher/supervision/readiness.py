@@ -30,7 +30,7 @@ def wait_until_ready(
     deadline = time.monotonic() + READY_SECONDS
     while not events.ready.wait(HALT_CHECK_SECONDS):
         check()
-        servers = [birth.name for birth in supervisor.description.running]
+        servers = [bootstrap_record.name for bootstrap_record in supervisor.description.running]
         halted = [name for name in servers if name in supervisor.snapshot.down_for_good]
         if 2 * len(halted) > len(servers):
             sentence = N_("The cluster cannot start: {count} of {total} servers have stopped, as explained above.")

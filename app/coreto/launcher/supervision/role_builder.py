@@ -72,6 +72,6 @@ def _construct(config: RoleConfig, context: Context, sink: Sink) -> Worker:
         case ServerConfig():
             settings = replace(config.settings, votes_by_hand=config.votes_by_hand)
             shared = Shared(context, Catalogue(config.language), sink, settings)
-            server = ServerRole(config.name, shared, config.addresses, config.folder, genesis=config.genesis)
+            server = ServerRole(config.name, shared, config.addresses, config.folder, cluster_size=config.genesis)
             server.expects_higher = config.expects_higher
             return server

@@ -244,7 +244,11 @@ class Supervisor:
 
     def _config_of(self, name: str, together: Collection[str]) -> RoleConfig:
         """Of the servers that start together, all wait for the one of the highest rank (replication.md E8)."""
-        ranks = {birth.name: birth.rank for birth in self.description.identities if birth.name in together}
+        ranks = {
+            bootstrap_record.name: bootstrap_record.rank
+            for bootstrap_record in self.description.identities
+            if bootstrap_record.name in together
+        }
         config = self._configs[name]
         return replace(config, expects_higher=True) if name in ranks and ranks[name] < max(ranks.values()) else config
 
@@ -292,7 +296,9 @@ class Supervisor:
         M5)."""
         assert self.description.data is not None
         folder = DataFolder(self.description.data)
-        old = next(birth for birth in self.description.identities if birth.name == name)
+        old = next(
+            bootstrap_record for bootstrap_record in self.description.identities if bootstrap_record.name == name
+        )
         folder.wipe_role(folder.server(name))
         folder.create_identity(name, old.rank, old)
 

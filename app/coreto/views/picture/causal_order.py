@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from coreto.journal.event import Event, life_of
+from coreto.journal.event import Event, incarnation_of
 from coreto.journal.traffic_events import Message, Received, Sent
 
 
@@ -76,9 +76,9 @@ def without_decreasing_clocks(events: Sequence[Event]) -> list[Event]:
     last: dict[str, int] = {}
     kept = []
     for event in events:
-        falls = event.clock < last.get(life_of(event), 0)
+        falls = event.clock < last.get(incarnation_of(event), 0)
         kept.append(msgspec.structs.replace(event, clock=0) if falls else event)
-        last[life_of(event)] = max(event.clock, last.get(life_of(event), 0))
+        last[incarnation_of(event)] = max(event.clock, last.get(incarnation_of(event), 0))
     return kept
 
 

@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple
 import msgspec
 
 from coreto.journal import events as ev
-from coreto.journal.event import Event, life_of
+from coreto.journal.event import Event, incarnation_of
 from coreto.journal.events_on_disk import state_events, time_span
 from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Applied, Received, Sent, Traffic
@@ -256,8 +256,8 @@ def _lamport(events: Sequence[Event], begun: float, _seconds: float) -> Panel:
     pieces: dict[str, list[list[Point]]] = defaultdict(lambda: [[]])
     for event in events:
         if event.clock and isinstance(event, Sent) and event.pattern:
-            if runs.setdefault(event.lane, life_of(event)) != life_of(event):
-                runs[event.lane] = life_of(event)
+            if runs.setdefault(event.lane, incarnation_of(event)) != incarnation_of(event):
+                runs[event.lane] = incarnation_of(event)
                 pieces[event.lane].append([])
             pieces[event.lane][-1].append((event.time - begun, float(event.clock)))
         elif event.role == "server" and event.clock:
