@@ -9,7 +9,7 @@ from coreto.client.chat import NetworkChat
 from coreto.client.cluster_state import ClusterStatus, best_status, survey
 from coreto.client.coordinator_search import coordinator_contacts
 from coreto.client.errors import GivenUpError
-from coreto.client.reference_list import Listed
+from coreto.client.reference_list import ListedServer
 from tests.support.waiting import wait_until
 
 NOWHERE = "inproc://nobody"
@@ -28,12 +28,13 @@ def test_look_method_returns_the_state_of_the_cluster(chat):
     assert look.servers is not None
     wait_until(lambda: (offset := chat.poll_cluster().offset) is not None and abs(offset) < 5.0, "the clock is read")
     wait_until(
-        lambda: chat.poll_cluster().hearing == dict.fromkeys(("s1", "s2", "s3"), True), "each hears the coordinator"
+        lambda: chat.poll_cluster().coordinator_contacts == dict.fromkeys(("s1", "s2", "s3"), True),
+        "each hears the coordinator",
     )
 
 
 def test_clock_offset_is_unknown_if_the_answer_was_slow(chat, monkeypatch):
-    monkeypatch.setattr("coreto.client.chat.OFFSET_TRIP_MAX", 0.0)
+    monkeypatch.setattr("coreto.client.chat.OFFSET_ROUND_TRIP_MAX", 0.0)
     assert chat.poll_cluster().offset is None
 
 
@@ -54,7 +55,7 @@ def test_survey_contains_the_state_of_every_server(chat):
 @pytest.mark.parametrize("house", ["inproc"], indirect=True)
 def test_survey_gives_the_reason_for_a_missing_answer(context, house, monkeypatch):
     monkeypatch.setattr("coreto.client.direct_requests.CONNECT_MS", 50)
-    (report,) = survey(context, [Listed("s9", 9, "tcp://127.0.0.1:9", coordinator=False)])
+    (report,) = survey(context, [ListedServer("s9", 9, "tcp://127.0.0.1:9", coordinator=False)])
     assert (report.name, report.status) == ("s9", {})
     assert "127.0.0.1:9" in report.error
 
@@ -72,7 +73,9 @@ def test_cluster_status_contains_no_server_list_if_there_is_no_reference(house, 
 
 @pytest.mark.parametrize("house", ["inproc"], indirect=True)
 def test_servers_that_do_not_answer_are_omitted_from_the_cluster_state(context, house):
-    nowhere = [Listed(address, 1, address, coordinator=False) for address in ("tcp://127.0.0.1:9", "nonsense", "")]
+    nowhere = [
+        ListedServer(address, 1, address, coordinator=False) for address in ("tcp://127.0.0.1:9", "nonsense", "")
+    ]
     assert coordinator_contacts(context, nowhere, 50) == {}
 
 
@@ -118,7 +121,7 @@ class Answers:
 def test_status_is_taken_from_a_server_in_the_majority():
     answer = best_status(Answers(False, True, True))  # type: ignore[arg-type]  # as much of a client as it needs
     assert (answer.data["quorum"], answer.data["left"]) == (True, 1)
-    assert answer.ahead("timestamp") == pytest.approx(5, abs=1)
+    assert answer.clock_offset("timestamp") == pytest.approx(5, abs=1)
 
 
 def test_status_of_a_minority_is_used_if_no_other_status_is_available():

@@ -35,7 +35,7 @@ def test_chat_that_subscribes_after_the_first_machine_is_gone_still_receives():
             chat.follow("ana", direct=True, after=0)
             chat.message("ana", "ana", "oi")
             wait_until(chat.received, "the message arrives")
-            assert chat.poll_cluster().entrance
+            assert chat.poll_cluster().entry_server
 
 
 def test_one_server_yields_the_others():

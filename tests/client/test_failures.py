@@ -221,7 +221,7 @@ def test_which_listed_servers_a_client_connects_to(context, monkeypatch, address
     with closing(Connections(context, config, QUICK, Lamport())) as connections:
         connections.open(0.0)
         listed = {"cluster": "ours", "coordinator": "s1", "servers": {"s1": address}}
-        connections.entrances.on_reply("broker", {"server": "s1", "entrances": listed}, 0.0)
+        connections.endpoint_choice.on_reply("broker", {"server": "s1", "entrances": listed}, 0.0)
         before = len(connections.sockets)
         connections.update_endpoint(1.0, is_idle=True)
         assert (len(connections.sockets) > before) == is_entered

@@ -10,7 +10,7 @@ import zmq
 from coreto.client import membership
 from coreto.client.errors import RefusedError, UnreachableError
 from coreto.client.membership import Membership
-from coreto.client.reference_list import Listed
+from coreto.client.reference_list import ListedServer
 from coreto.wire.codec import encode
 
 NOWHERE = "tcp://127.0.0.1:9"
@@ -21,7 +21,7 @@ MEMBERS = {"status": "OK", "cluster": "c", "coordinator": "s2", "voters": ["s1",
 @pytest.fixture(autouse=True)
 def soon(monkeypatch):
     """Use short waits."""
-    monkeypatch.setattr(membership, "LOOK_AGAIN_SECONDS", 0.0)
+    monkeypatch.setattr(membership, "RETRY_SECONDS", 0.0)
     monkeypatch.setattr("coreto.client.direct_requests.CONNECT_MS", 100)
 
 
@@ -59,7 +59,7 @@ def _answer_all(socket, answer, asked, over):
 
 
 def listed(name, rank, address, *, coordinator=False):
-    return Listed(name, rank, address, coordinator)
+    return ListedServer(name, rank, address, coordinator)
 
 
 def test_request_about_members_is_sent_only_to_the_coordinator(context, serve):
@@ -88,7 +88,7 @@ def test_missing_coordinator_gives_a_clear_error(context):
         Membership(context, look).members()
     assert caught.value.code == "no_coordinator"
     assert "no coordinator" in str(caught.value)
-    assert len(looks) == membership.LOOKS_MAX
+    assert len(looks) == membership.LOOKUPS_MAX
 
 
 def test_unreachable_coordinator_is_named_in_the_error(context):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.client.refusals import sentence_of
+from coreto.client.refusals import error_text_of
 from coreto.core.chat.replies import error_data
 from coreto.texts import Catalogue
 
@@ -10,7 +10,7 @@ from coreto.texts import Catalogue
 def test_refusal_from_a_server_set_to_portuguese_is_shown_in_english():
     told = error_data("bad_request", "text_long", Catalogue("pt"), limit=4096)
     assert told["message"].startswith("A mensagem é longa demais")
-    assert sentence_of(told) == "The message is too long: use at most 4096 bytes of UTF-8."
+    assert error_text_of(told) == "The message is too long: use at most 4096 bytes of UTF-8."
 
 
 @pytest.mark.parametrize(
@@ -24,4 +24,4 @@ def test_refusal_from_a_server_set_to_portuguese_is_shown_in_english():
     ],
 )
 def test_refusal_with_an_unknown_rule_is_shown_in_the_servers_own_words(told):
-    assert sentence_of(told) == "não"
+    assert error_text_of(told) == "não"

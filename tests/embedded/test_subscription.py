@@ -20,7 +20,7 @@ def idle(messages, seconds=0.05):
 
 
 def test_client_finds_the_proxy_and_needs_no_polls(local, room, monkeypatch):
-    monkeypatch.setattr("coreto.core.client.inbox.POLL", 1e12)
+    monkeypatch.setattr("coreto.core.client.inbox.POLL_INTERVAL", 1e12)
     monkeypatch.setattr("coreto.client.topic_reader.TAIL_POLL", 1e12)
     with Client(local.broker, settings=Settings(tail_poll=1e12)) as client:
         messages, got = client.subscribe(channel=f" {room} "), []

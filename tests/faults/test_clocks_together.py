@@ -69,6 +69,6 @@ def test_measured_clock_errors_match_the_faults_and_corrections(skewed: Skewed):
     skewed.wait_rounds(1)
     for name, address in skewed.broken.servers.items():
         answer = ask_direct(skewed.broken.cluster.context, address, "clock")
-        shown, known = answer.ahead("time"), skewed.truth().clocks[name].error(time.time())
+        shown, known = answer.clock_offset("time"), skewed.truth().clocks[name].error(time.time())
         assert shown is not None
         assert abs(shown - known) <= TOGETHER + min(answer.round_trip, ROUND_TRIP_MAX)

@@ -175,6 +175,6 @@ def test_proof_is_shown_to_no_other_computer(monkeypatch, broker, address, with_
             ConnectionConfig(broker, "tcp://reference:9", "either", "float", Directory(), name),
             DEFAULTS,
             Lamport(),
-        )._may_enter
+        )._may_connect_to
 
     assert (may_enter(OWNER.new_routing_id)(address), may_enter(bytes)(address)) == (with_proof, without)

@@ -45,8 +45,8 @@ def test_terminal_phone_and_client_chat(room, network):
         assert terminal.type(f"question {number}", "(Published)|ot sent|may not have been sent")[1]
         room.acknowledged.append(f"question {number}")
     look = room.first.hosts.inside(room.student.name, lambda: chat_by_library(room))
-    assert (len(look.servers), look.entrance, look.has_proxy) == (3, "", True)
-    assert look.hearing == {"s1": True, "s2": True, "s3": True}
+    assert (len(look.servers), look.entry_server, look.has_proxy) == (3, "", True)
+    assert look.coordinator_contacts == {"s1": True, "s2": True, "s3": True}
     room.write_by_phone("bia", terminal)
 
     assert "does not answer" not in terminal.text

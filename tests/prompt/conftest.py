@@ -15,7 +15,7 @@ from coreto.client.conversations import ActiveUser, PlacesState, PlaceState
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.client.membership import Members
 from coreto.client.name_codes import Codes
-from coreto.client.reference_list import Listed
+from coreto.client.reference_list import ListedServer
 from coreto.faults.active import FaultsInForce, RoleState
 from coreto.faults.fault import Request
 from coreto.journal.event import Event
@@ -307,7 +307,8 @@ class FakeChat:
 
     def _members(self, *voters):
         listed = [
-            Listed(name, rank, f"tcp://127.0.0.1:560{rank}", name == "s3") for rank, name in enumerate(self.alive, 1)
+            ListedServer(name, rank, f"tcp://127.0.0.1:560{rank}", name == "s3")
+            for rank, name in enumerate(self.alive, 1)
         ]
         learners = tuple(name for name in ("s1", "s2", "s3", "s4") if name not in voters)
         return Members("c", "s3", voters, learners, tuple(listed))

@@ -97,7 +97,7 @@ def believe_the_last_mark(original, chat, index, command):
 
 @instead("a retry keeps its id at another entrance", Session, "on_disconnected")
 def begin_anew(original, session, now):
-    for call in session._calls.values():
+    for call in session._requests.values():
         if call.was_direct and "id" in call.data:
             call.data = call.data | {"id": call.data["id"] + "'"}
     original(session, now)

@@ -8,12 +8,12 @@ from collections.abc import Sequence
 
 from coreto.client.client import Client
 from coreto.client.errors import ClientError, RefusedError
-from coreto.client.refusals import explained
+from coreto.client.refusals import translated_refusal
 from coreto.texts import _
 
 CHANNELS = ("geral", "redes", "lab")
 """Channels to which a bot publishes messages."""
-_THERE = ("channel_exists", "")
+_CHANNEL_EXISTS_RULES = ("channel_exists", "")
 """Rules of refusals that may mean that a channel already exists. External servers do not send a rule."""
 
 
@@ -33,11 +33,11 @@ class Bot:
     ) -> None:
         self._client = client
         self.name = name
-        self._pause = 1.0 / rate
-        self._messages = messages
+        self._interval = 1.0 / rate
+        self._max_messages = messages
         self._stop = threading.Event()
         self._random = random.Random(name)
-        self._wanted = channels
+        self._requested_channels = channels
         self._texts = texts
         self._channels: list[str] = []
         self.sent = 0
@@ -46,8 +46,8 @@ class Bot:
     def run(self) -> None:
         """Publish messages until `stop` is called or all messages are sent. If a message fails, count it and continue
         with the next one."""
-        self._enter()
-        while not self._stop.is_set() and (self._messages is None or self.sent + self.failed < self._messages):
+        self._log_in_and_create_channels()
+        while not self._stop.is_set() and (self._max_messages is None or self.sent + self.failed < self._max_messages):
             channel = self._random.choice(self._channels)
             text = self._random.choice(self._texts) if self._texts else f"{self.name} {self.sent + 1}"
             try:
@@ -55,20 +55,20 @@ class Bot:
                 self.sent += 1
             except ClientError:
                 self.failed += 1
-            self._stop.wait(self._pause)
+            self._stop.wait(self._interval)
 
     def stop(self) -> None:
         """Stop after the current message; may be called from any thread."""
         self._stop.set()
 
-    def _enter(self) -> None:
+    def _log_in_and_create_channels(self) -> None:
         try:
             self._client.login(self.name)
         except RefusedError as error:
-            raise explained(error, self.name) from None
-        self._channels = [channel for channel in self._wanted if self._open(channel)]
+            raise translated_refusal(error, self.name) from None
+        self._channels = [channel for channel in self._requested_channels if self._ensure_channel(channel)]
         if not self._channels:
-            names = ", ".join(self._wanted)
+            names = ", ".join(self._requested_channels)
             raise RefusedError(
                 _(
                     "Users have taken all the channel names that the bots need ({names}): use another cluster.",
@@ -76,13 +76,13 @@ class Bot:
                 )
             )
 
-    def _open(self, channel: str) -> bool:
+    def _ensure_channel(self, channel: str) -> bool:
         """Create a channel unless it exists; return False if a user already has this name."""
         try:
             self._client.create_channel(channel)
         except RefusedError as error:
             if error.code == "refused" and error.rule == "name_is_user":
                 return False
-            if error.code != "refused" or error.rule not in _THERE:
-                raise explained(error, channel) from None
+            if error.code != "refused" or error.rule not in _CHANNEL_EXISTS_RULES:
+                raise translated_refusal(error, channel) from None
         return True

@@ -14,17 +14,17 @@ import zmq
 
 from coreto.client.client import Client
 from coreto.client.clocks import read_clocks, set_clock_of
-from coreto.client.cluster_state import SHOWN, SURVEY_MS, ClusterStatus, SurveyedServer, best_status, survey
+from coreto.client.cluster_state import SURVEY_MS, TIMESTAMP_KEY, ClusterStatus, SurveyedServer, best_status, survey
 from coreto.client.coordinator_search import coordinator_contacts
 from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, RefusedError, UnreachableError
 from coreto.client.inbox import ChannelChange, InboxWorker, Received
 from coreto.client.membership import Members, Membership
-from coreto.client.reference_list import Listed, read_list
+from coreto.client.reference_list import ListedServer, read_list
 from coreto.client.session_driver import SLICE_SECONDS, SessionDriver
 from coreto.core.client.inbox import LATEST
-from coreto.core.client.session import Ended
+from coreto.core.client.session import RequestResult
 from coreto.core.settings import DEFAULTS
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, is_open
@@ -46,13 +46,13 @@ POLL_SETTINGS = msgspec.structs.replace(DEFAULTS, client_deadline=DEFAULTS.broke
 
 REFERENCE_FIRST_MS = 2000
 """Maximum wait for the reference if the servers can be asked instead, in milliseconds."""
-REFERENCE_AGAIN = 5.0
+REFERENCE_RETRY_SECONDS = 5.0
 """Seconds for which commands do not ask a reference that has not answered."""
 PERSON_SECONDS, QUEUED_SECONDS = 7.5, 1.0
 """Time limits for a person's request, and for one that has already waited behind a request that timed out."""
 ADMIN_SETTINGS = msgspec.structs.replace(DEFAULTS, client_deadline=DEFAULTS.broker_budget + 2.0)
 """Settings of questions about the cluster: time enough to give up on the broker, and to ask a server."""
-OFFSET_TRIP_MAX = 1.0
+OFFSET_ROUND_TRIP_MAX = 1.0
 """Maximum round trip for measuring a clock, in seconds."""
 
 
@@ -86,49 +86,55 @@ class NetworkChat(Client):
         `is_reference_guessed`: whether the reference may belong to another cluster than the broker. If so, the client
         does not enter at its servers.
         """
-        self._mine = context is None
-        shared = context or make_context()
-        trusted = "" if is_reference_guessed else reference
+        self._owns_context = context is None
+        shared_context = context or make_context()
+        trusted_reference = "" if is_reference_guessed else reference
         self.directory = inbox.directory if inbox else directory or Directory()
-        common: dict[str, Any] = {"timestamp": timestamp, "reference": trusted, "directory": self.directory}
-        super().__init__(broker, context=shared, name=name, **common)
-        self._new_client = partial(Client, broker, context=shared, settings=POLL_SETTINGS, **common)
-        self._context = shared
+        client_options: dict[str, Any] = {
+            "timestamp": timestamp,
+            "reference": trusted_reference,
+            "directory": self.directory,
+        }
+        super().__init__(broker, context=shared_context, name=name, **client_options)
+        self._new_client = partial(Client, broker, context=shared_context, settings=POLL_SETTINGS, **client_options)
+        self._context = shared_context
         self._reference = reference
-        self._had_reference = True
+        self._reference_was_up = True
         """False if the reference did not answer in the previous `poll_cluster`."""
         self._poll_client = self._new_client()
         self.background = self._new_client(name=name)
         self.background.codes = self.codes
         self._has_own_inbox = inbox is None
-        self._inbox = inbox or InboxWorker(shared, proxy, broker, timestamp, trusted, self.directory, name)
-        self._reader = self._inbox.new_reader(self.codes)
+        self._inbox = inbox or InboxWorker(
+            shared_context, proxy, broker, timestamp, trusted_reference, self.directory, name
+        )
+        self._reader_id = self._inbox.new_reader(self.codes)
         if self._has_own_inbox:
             self._inbox.start()
         self._key = key
-        self._admin = Client(broker, context=shared, settings=ADMIN_SETTINGS, name=name, **common)
+        self._admin = Client(broker, context=shared_context, settings=ADMIN_SETTINGS, name=name, **client_options)
         """For questions about the cluster, which must not wait behind a message."""
         self._admin_lock = threading.Lock()
-        self._membership = Membership(shared, self._listed, timestamp, self._ask_as_admin)
+        self._membership = Membership(shared_context, self._live_servers, timestamp, self._ask_as_admin)
         self._skips_reference_until = -math.inf
-        self._is_for_person = False
-        self._gave_up_at = -math.inf
+        self._is_interactive = False
+        self._timed_out_at = -math.inf
 
     def serve_person(self) -> None:
         """From now on, give up on a request before a person would take the prompt for frozen. The prompt itself
         reports a move to another cluster."""
         self.directory.on_other_cluster = lambda sentence: None
-        self._is_for_person = True
+        self._is_interactive = True
 
-    def _time_limit(self, now: float) -> float:
-        if not self._is_for_person:
-            return super()._time_limit(now)
-        return QUEUED_SECONDS if now < self._gave_up_at + SLICE_SECONDS else PERSON_SECONDS
+    def _request_timeout(self, now: float) -> float:
+        if not self._is_interactive:
+            return super()._request_timeout(now)
+        return QUEUED_SECONDS if now < self._timed_out_at + SLICE_SECONDS else PERSON_SECONDS
 
-    def _result(self, driver: SessionDriver, ended: Ended, *, is_write: bool) -> dict[str, Any]:
-        if ended.code in ("silence", "unknown", "no_coordinator"):
-            self._gave_up_at = time.monotonic()
-        return super()._result(driver, ended, is_write=is_write)
+    def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
+        if result.code in ("silence", "unknown", "no_coordinator"):
+            self._timed_out_at = time.monotonic()
+        return super()._data_or_raise(driver, result, is_write=is_write)
 
     def _ask_as_admin(self, service: str, **data: str) -> dict[str, Any]:
         with self._admin_lock:
@@ -142,25 +148,25 @@ class NetworkChat(Client):
         """Return the live servers: the reference's list or, while the reference is down, the servers that answer."""
         if time.monotonic() >= self._skips_reference_until:
             try:
-                return self._ask_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
+                return self._request_server_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
             except UnreachableError:
-                if not (live := self.directory.ask_servers(self._context, [self._broker_now])):
+                if not (live_servers := self.directory.ask_servers(self._context, [self._current_broker])):
                     raise
-                self._skips_reference_until = time.monotonic() + REFERENCE_AGAIN
+                self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
         else:
-            live = self.directory.ask_servers(self._context)
-        return [msgspec.structs.asdict(server) for server in live]
+            live_servers = self.directory.ask_servers(self._context)
+        return [msgspec.structs.asdict(server) for server in live_servers]
 
     @property
-    def _broker_now(self) -> str:
+    def _current_broker(self) -> str:
         return self.directory.address_of("broker", self.address)
 
-    def _ask_list(self, patience_ms: int) -> list[dict[str, Any]]:
+    def _request_server_list(self, timeout_ms: int) -> list[dict[str, Any]]:
         reference = self.directory.address_of("reference", self._reference)
-        patience_ms = self.directory.patience_ms(patience_ms)
-        return list(ask_reference(self._context, reference, "list", self._timestamp, patience_ms).get("list", []))
+        timeout_ms = self.directory.extended_timeout_ms(timeout_ms)
+        return list(ask_reference(self._context, reference, "list", self._timestamp, timeout_ms).get("list", []))
 
-    def _listed(self) -> list[Listed]:
+    def _live_servers(self) -> list[ListedServer]:
         return read_list(self.servers())
 
     def is_protected(self, user: str) -> bool:
@@ -189,51 +195,60 @@ class NetworkChat(Client):
 
     def clocks(self) -> list[dict[str, Any]]:
         """Return a table row for the clock of each live server."""
-        return read_clocks(self._context, self._listed())
+        return read_clocks(self._context, self._live_servers())
 
-    def set_clock(self, wanted: str, moment: float) -> tuple[str, float]:
-        """Set the clock of a server, given by name or rank, to `moment` in Unix seconds. Return the server's name and
+    def set_clock(self, name_or_rank: str, unix_time: float) -> tuple[str, float]:
+        """Set the clock of a server, given by name or rank, to `unix_time` in Unix seconds. Return the server's name and
         its new time."""
-        server, reads = set_clock_of(self._context, self._listed(), wanted, moment, self._key())
-        return server.name, reads
+        server, new_time = set_clock_of(self._context, self._live_servers(), name_or_rank, unix_time, self._key())
+        return server.name, new_time
 
     def poll_cluster(self, is_doubtful: Callable[[ClusterStatus], bool] = lambda _cluster: True) -> ClusterStatus:
         """Return the state of the cluster; raise `ClientError` if no server answers.
 
-        Each voter is asked too, for `ClusterStatus.hearing`, if `is_doubtful` is true of what one server has said.
+        Each voter is asked too, for `ClusterStatus.coordinator_contacts`, if `is_doubtful` is true of what one server has said.
         """
         answer = best_status(self._poll_client)
-        status, offset = answer.data, answer.ahead(SHOWN) if answer.round_trip <= OFFSET_TRIP_MAX else None
-        entrance = self._poll_client.replied_at
-        if entrance and self._has_broker():
-            entrance = ""
+        status, offset = (
+            answer.data,
+            answer.clock_offset(TIMESTAMP_KEY) if answer.round_trip <= OFFSET_ROUND_TRIP_MAX else None,
+        )
+        entry_server = self._poll_client.replied_at
+        if entry_server and self._broker_answers():
+            entry_server = ""
         # One lost packet can cost a second. So wait longer before the reference of a live machine counts as down.
-        is_likely_up = self._had_reference and not entrance and is_open(self._reference)
+        is_likely_up = self._reference_was_up and not entry_server and is_open(self._reference)
         try:
-            listed: list[dict[str, Any]] | None = self._ask_list(REFERENCE_MS if is_likely_up else POLL_MS)
+            server_rows: list[dict[str, Any]] | None = self._request_server_list(
+                REFERENCE_MS if is_likely_up else POLL_MS
+            )
         except ClientError:
-            listed = None
-        self._had_reference = listed is not None
-        cluster = ClusterStatus(status, listed, offset, entrance=entrance, has_proxy=self._inbox.has_proxy)
+            server_rows = None
+        self._reference_was_up = server_rows is not None
+        cluster = ClusterStatus(status, server_rows, offset, entry_server=entry_server, has_proxy=self._inbox.has_proxy)
         if not is_doubtful(cluster):
             return cluster
-        return msgspec.structs.replace(cluster, hearing=self._coordinator_contacts(status.get("voters"), listed))
+        return msgspec.structs.replace(
+            cluster, coordinator_contacts=self._coordinator_contacts(status.get("voters"), server_rows)
+        )
 
-    def _has_broker(self) -> bool:
+    def _broker_answers(self) -> bool:
         """Whether the broker answers now. A client takes a moment to notice that it is back."""
-        patience_ms = self.directory.patience_ms(POLL_MS)
+        timeout_ms = self.directory.extended_timeout_ms(POLL_MS)
         try:
-            ask_direct(self._context, self._broker_now, "status", timestamp=self._timestamp, patience_ms=patience_ms)
+            ask_direct(self._context, self._current_broker, "status", timestamp=self._timestamp, timeout_ms=timeout_ms)
         except ClientError:
             return False
         return True
 
-    def _coordinator_contacts(self, voters: object, listed: object) -> dict[str, bool]:
-        wanted = voters if isinstance(voters, list) else []
-        if listed is None:
-            listed = [{"name": name, "address": address} for name, address in self.directory.servers.items()]
-        asked = [server for server in read_list(listed) if server.name in wanted]
-        return coordinator_contacts(self._context, asked, self.directory.patience_ms(POLL_MS), self._timestamp)
+    def _coordinator_contacts(self, voters: object, server_rows: object) -> dict[str, bool]:
+        voter_names = voters if isinstance(voters, list) else []
+        if server_rows is None:
+            server_rows = [{"name": name, "address": address} for name, address in self.directory.servers.items()]
+        voter_servers = [server for server in read_list(server_rows) if server.name in voter_names]
+        return coordinator_contacts(
+            self._context, voter_servers, self.directory.extended_timeout_ms(POLL_MS), self._timestamp
+        )
 
     def cancel_background(self) -> None:
         """Cancel the current requests of `poll_cluster`, `names` and `background`. Later requests fail immediately."""
@@ -247,23 +262,23 @@ class NetworkChat(Client):
 
     def survey(self) -> list[SurveyedServer]:
         """Return the state of every live server."""
-        return survey(self._context, self._listed(), self.directory.patience_ms(SURVEY_MS))
+        return survey(self._context, self._live_servers(), self.directory.extended_timeout_ms(SURVEY_MS))
 
     def members(self) -> Members:
         """Return the voters and learners."""
         return self._membership.members()
 
-    def find_member(self, wanted: str) -> tuple[str, Members]:
+    def find_member(self, name_or_rank: str) -> tuple[str, Members]:
         """Look up a member by name or rank; return its name and the list of all members."""
-        return self._membership.find(wanted)
+        return self._membership.find(name_or_rank)
 
-    def promote(self, wanted: str) -> tuple[str, Members]:
+    def promote(self, name_or_rank: str) -> tuple[str, Members]:
         """Promote a learner, given by name or rank, to voter. Return its name and the updated list of members."""
-        return self._membership.promote(wanted)
+        return self._membership.promote(name_or_rank)
 
-    def remove(self, wanted: str) -> tuple[str, Members]:
+    def remove(self, name_or_rank: str) -> tuple[str, Members]:
         """Demote a voter, given by name or rank, to learner. Return its name and the updated list of members."""
-        return self._membership.remove(wanted)
+        return self._membership.remove(name_or_rank)
 
     def moderate(self, action: str, *, user: str = "", number: int = 0) -> dict[str, Any]:
         """Limit what users can write, or hide messages (see `wire.services.Moderate`); return the data of the reply."""
@@ -286,30 +301,30 @@ class NetworkChat(Client):
         `after` is the number of the latest message that the caller already has; all later messages are received.
         Without `after`, only new messages are received.
         """
-        self._inbox.follow(topic, direct=direct, after=LATEST if after is None else after, reader=self._reader)
+        self._inbox.follow(topic, direct=direct, after=LATEST if after is None else after, reader=self._reader_id)
 
     def unfollow(self, topic: str) -> None:
-        self._inbox.leave(topic, self._reader)
+        self._inbox.leave(topic, self._reader_id)
 
     def arrivals(self) -> list[Received | ChannelChange]:
         """Return the messages and the changes of subscribed channels since the previous call, without waiting.
 
         A subscription follows a renamed channel to its new name, and ends with the removal of its channel.
         """
-        return self._inbox.arrivals(self._reader)
+        return self._inbox.arrivals(self._reader_id)
 
     def call_on_arrival(self, wake: Callable[[], None]) -> None:
         """From now on, call `wake` in another thread whenever `arrivals` has something new."""
-        self._inbox.on_arrival[self._reader] = wake
+        self._inbox.on_arrival[self._reader_id] = wake
 
     def received(self) -> list[Received]:
         """Return the messages that have arrived since the previous call, without waiting."""
-        return self._inbox.received(self._reader)
+        return self._inbox.received(self._reader_id)
 
     def close(self) -> None:
         """Stop all subscriptions and close every socket."""
-        self._inbox.on_arrival.pop(self._reader, None)
-        self._inbox.leave(reader=self._reader)
+        self._inbox.on_arrival.pop(self._reader_id, None)
+        self._inbox.leave(reader=self._reader_id)
         if self._has_own_inbox:
             self._inbox.stop()
             self._inbox.join()
@@ -317,7 +332,7 @@ class NetworkChat(Client):
         self.background.close()
         self._admin.close()
         super().close()
-        if self._mine:
+        if self._owns_context:
             end_context(self._context)
 
 
@@ -326,16 +341,16 @@ def ask_reference(
     address: str,
     service: str,
     timestamp: TimestampKind = "float",
-    patience_ms: int = 0,
+    timeout_ms: int = 0,
 ) -> dict[str, Any]:
     """Send the reference a request without data; raise `UnreachableError` if it does not answer.
 
-    `patience_ms` is the maximum wait in milliseconds. If it is 0, the maximum is `REFERENCE_MS`.
+    `timeout_ms` is the maximum wait in milliseconds. If it is 0, the maximum is `REFERENCE_MS`.
     """
     socket = connected_socket(context, zmq.DEALER, address, patient=True)
     try:
         socket.send_multipart((DELIMITER, write_request(service, {}, 1, time.time(), timestamp)))
-        if not socket.poll(patience_ms or REFERENCE_MS):
+        if not socket.poll(timeout_ms or REFERENCE_MS):
             raise UnreachableError(
                 _(
                     "The reference does not answer at {address}: give its address with --reference.",

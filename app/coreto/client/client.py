@@ -27,14 +27,14 @@ from coreto.client.errors import (
     UnreachableError,
 )
 from coreto.client.name_codes import Codes, stored_name
-from coreto.client.refusals import in_own_language, invalid_history, read_page, refusal_of, sentence_of
+from coreto.client.refusals import error_text_of, invalid_history, read_page, refusal_of, with_translated_note
 from coreto.client.session_driver import SessionDriver
 from coreto.client.socket_guard import SocketGuard
 from coreto.client.subscription import Subscription
 from coreto.client.topic_reader import Cursor, TopicReader
 from coreto.core.client.endpoint_choice import Through
 from coreto.core.client.inbox import LATEST, Fetch
-from coreto.core.client.session import Ended, Session
+from coreto.core.client.session import RequestResult, Session
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.net.sockets import Context
@@ -56,16 +56,16 @@ PAGES_MAX = 1_000
 """Maximum pages of a list of names."""
 TOPICS_LIMIT = 250
 """Channels in a request for channel topics. All their topics fit into one reply."""
-_MOMENT_SHIFT = 20
+_TIME_SHIFT = 20
 """Shifting nanoseconds by this many bits gives approximately milliseconds."""
-_MOMENT_MASK = 2**48 - 1
+_TIME_MASK = 2**48 - 1
 
 
 def new_request_id() -> str:
     """Return a new id of 22 characters: the time, and 80 random bits."""
     # With the time first, ids are stored roughly in order.
-    moment = (time.time_ns() >> _MOMENT_SHIFT) & _MOMENT_MASK
-    return base64.urlsafe_b64encode(moment.to_bytes(6, "big") + secrets.token_bytes(10)).decode().rstrip("=")
+    coarse_time = (time.time_ns() >> _TIME_SHIFT) & _TIME_MASK
+    return base64.urlsafe_b64encode(coarse_time.to_bytes(6, "big") + secrets.token_bytes(10)).decode().rstrip("=")
 
 
 class Client:
@@ -112,7 +112,7 @@ class Client:
         self._lamport = Lamport()
         self._config = config = ConnectionConfig(address, reference, through, timestamp, directory or Directory(), name)
         self._directory = config.directory
-        self._session = Session(new_request_id, settings, config.directory.trips)
+        self._session = Session(new_request_id, settings, config.directory.round_trips)
         driver = partial(SessionDriver, config=config, settings=settings, lamport=self._lamport, session=self._session)
         self._guard = SocketGuard(self, context, driver)
         self._subscriptions: weakref.WeakValueDictionary[int, Subscription] = weakref.WeakValueDictionary()
@@ -124,7 +124,7 @@ class Client:
         self._ending = False
         self.codes = Codes()
         """The codes of protected names. Each request carries the code of its user."""
-        self._unconfirmed = Codes()
+        self._unconfirmed_codes = Codes()
 
     # Services.
 
@@ -139,10 +139,10 @@ class Client:
     def protect(self, user: str, code: str = "") -> str:
         """Log a user in, and protect the name; return its code. Without `code`, a new one is made if this client knows
         none. After an error it is safe to call this again."""
-        code = code or self.codes.of(user) or self._unconfirmed.of(user) or new_code()
-        self._unconfirmed.keep(user, code)  # the request may succeed although its reply is lost
+        code = code or self.codes.of(user) or self._unconfirmed_codes.of(user) or new_code()
+        self._unconfirmed_codes.keep(user, code)  # the request may succeed although its reply is lost
         self.ask("protect", user=user, name_code=code)
-        self._unconfirmed.forget(user)
+        self._unconfirmed_codes.forget(user)
         self.codes.keep(user, code)
         return code
 
@@ -157,7 +157,7 @@ class Client:
 
     def users(self) -> list[str]:
         """Return the names of all users, sorted."""
-        return self._names("users")
+        return self._all_names("users")
 
     def create_channel(self, channel: str, user: str = "") -> dict[str, Any]:
         """Create a channel that only `user` can change later; return the data of the reply."""
@@ -175,7 +175,7 @@ class Client:
 
     def channel_topics(self) -> dict[str, str]:
         """Return the topic of each channel that has one."""
-        return self._texts("topics")
+        return self._channel_texts("topics")
 
     def topic_authors(self) -> dict[str, str]:
         """Return the user who set the topic of each channel that has one."""
@@ -184,11 +184,11 @@ class Client:
 
     def renamed_channels(self) -> dict[str, str]:
         """Return a dictionary from the former name of each renamed channel to its new name."""
-        return self._texts("renamed")
+        return self._channel_texts("renamed")
 
     def channels(self) -> list[str]:
         """Return the names of all channels, sorted."""
-        return self._names("channels")
+        return self._all_names("channels")
 
     def publish(self, user: str, channel: str, text: str) -> dict[str, Any]:
         """Publish a message to a channel; return the `seq`, `index` and `id` of the message."""
@@ -211,11 +211,11 @@ class Client:
     ) -> list[Publication]:
         """Return a page of messages, the oldest first: those in a channel, those sent to one user, or those between two
         users (`user` and `peer`)."""
-        asked = {"channel": channel, "user": user, "peer": peer, "after": after, "before": before}
+        query = {"channel": channel, "user": user, "peer": peer, "after": after, "before": before}
         data = self.ask(
-            "history", limit=limit, **{key: value for key, value in asked.items() if value not in ("", None)}
+            "history", limit=limit, **{key: value for key, value in query.items() if value not in ("", None)}
         )
-        return self._messages(data, channel)
+        return self._parse_messages(data, channel)
 
     def subscribe(self, *, channel: str = "", user: str = "", after: int | None = None) -> Subscription:
         """Return the messages that are stored from now on in a channel, or sent to a user: each once, and in order.
@@ -263,26 +263,26 @@ class Client:
         `places` are channels, and user names with @ in front. Without them, all channels and all direct messages from
         and to `user` are searched. `progress` receives the share of the log that has been searched, from 0 to 1.
         """
-        found: list[Publication] = []
+        matches: list[Publication] = []
         before = 0
-        while len(found) < limit:
+        while len(matches) < limit:
             data = self.ask(
-                "search", user=user, text=text, places=list(places), before=before, limit=limit - len(found)
+                "search", user=user, text=text, places=list(places), before=before, limit=limit - len(matches)
             )
-            found[:0] = self._messages(data, "")
-            reached = read_index(data.get("before"))
-            if data.get("more") is not True or not 0 < reached < (before or math.inf):
+            matches[:0] = self._parse_messages(data, "")
+            oldest_searched = read_index(data.get("before"))
+            if data.get("more") is not True or not 0 < oldest_searched < (before or math.inf):
                 break
-            before = reached
+            before = oldest_searched
             if progress is not None:
                 progress(1 - before / max(before, read_index(data.get("index"))))
-        return found
+        return matches
 
-    def _messages(self, data: dict[str, Any], channel: str) -> list[Publication]:
+    def _parse_messages(self, data: dict[str, Any], channel: str) -> list[Publication]:
         try:
             return [
                 read_history_row(
-                    row.get("dst") or row.get("channel", channel), in_own_language(row), direct="dst" in row
+                    row.get("dst") or row.get("channel", channel), with_translated_note(row), direct="dst" in row
                 )
                 for row in data.get("messages", [])
             ]
@@ -310,8 +310,8 @@ class Client:
         `place` is a channel, or a user name with @ in front. An empty string means all conversations. `read` is the log
         index of the latest message that the user has read.
         """
-        moved = {} if joined is None else {"joined": joined}
-        return self.ask("place", user=user, place=place, read=read, **moved)
+        membership = {} if joined is None else {"joined": joined}
+        return self.ask("place", user=user, place=place, read=read, **membership)
 
     def status(self) -> dict[str, Any]:
         """Return the status of the server that answers."""
@@ -343,31 +343,31 @@ class Client:
         connections.open(started)
         if not self._ending:
             self._given_up = False
-        number = self._session.submit(service, data, started, self._time_limit(started))
+        request_number = self._session.submit(service, data, started, self._request_timeout(started))
         while not is_cancelled():
             now = time.monotonic()
-            for ended in driver.turn(now):
-                if ended.number == number:
+            for result in driver.turn(now):
+                if result.number == request_number:
                     self.replied_at = driver.replied_at or ""
-                    return self._result(driver, ended, is_write=service in WRITES)
-            connect_by = math.inf if connections.was_connected else started + self._connect_limit(connections)
-            if now > connect_by:
+                    return self._data_or_raise(driver, result, is_write=service in WRITES)
+            connect_deadline = math.inf if connections.was_connected else started + self._connect_timeout(connections)
+            if now > connect_deadline:
                 driver.close()
-                raise UnreachableError(self._unreachable_sentence(), "silence")
+                raise UnreachableError(self._unreachable_text(), "silence")
             if self._given_up:
                 break
             self._guard.check_open()
-            driver.wait(connect_by)
+            driver.wait(connect_deadline)
         driver.close()
         raise GivenUpError(
             _("You stopped waiting for the reply. The servers may still carry out your request."), "unknown"
         )
 
-    def _connect_limit(self, connections: Connections) -> float:
+    def _connect_timeout(self, connections: Connections) -> float:
         seconds = max(self._connect_seconds, SILENT_SECONDS if connections.is_broker_far_and_silent else 0.0)
-        return seconds + self._directory.trips.allowance
+        return seconds + self._directory.round_trips.allowance
 
-    def _time_limit(self, now: float) -> float:
+    def _request_timeout(self, now: float) -> float:
         """Return the seconds that a request which begins now may take."""
         return self._settings.client_deadline
 
@@ -384,7 +384,7 @@ class Client:
     def entrance(self) -> str:
         """The name of the server at which this client enters the cluster, or an empty string for the broker."""
         driver = self._guard.sockets
-        return driver.connections.entrances.server if driver else ""
+        return driver.connections.endpoint_choice.server if driver else ""
 
     @property
     def lamport(self) -> int:
@@ -411,11 +411,11 @@ class Client:
 
     # Results.
 
-    def _texts(self, key: str) -> dict[str, str]:
+    def _channel_texts(self, key: str) -> dict[str, str]:
         pages = [page.get(key) for page in self._pages("channels", limit=TOPICS_LIMIT)]
         return {str(name): str(text) for page in pages if isinstance(page, dict) for name, text in page.items()}
 
-    def _names(self, service: str) -> list[str]:
+    def _all_names(self, service: str) -> list[str]:
         return [name for page in self._pages(service) for name in names_in(service, page)]
 
     def _pages(self, service: str, **query: object) -> Iterator[dict[str, Any]]:
@@ -428,42 +428,42 @@ class Client:
                 return
             query["after"] = names[-1]
 
-    def _result(self, driver: SessionDriver, ended: Ended, *, is_write: bool) -> dict[str, Any]:
-        if ended.code == "ok":
-            return ended.data
-        data = ended.data
-        if ended.code == "unknown" and data.get("code") != "unknown":
+    def _data_or_raise(self, driver: SessionDriver, result: RequestResult, *, is_write: bool) -> dict[str, Any]:
+        if result.code == "ok":
+            return result.data
+        data = result.data
+        if result.code == "unknown" and data.get("code") != "unknown":
             data = {"rule": "unknown"}  # the last attempt was refused, but an earlier one may have succeeded
-        sentence = sentence_of(data)
-        if ended.code == "silence":
+        error_text = error_text_of(data)
+        if result.code == "silence":
             driver.close()
-            raise self._no_reply(driver, is_write=is_write)
-        if ended.code == "unknown" and not sentence:
-            raise TimedOutError(self._unreachable_sentence(), "unknown")
-        raise refusal_of(ended.code, data, self._unreachable_sentence())
+            raise self._no_reply_error(driver, is_write=is_write)
+        if result.code == "unknown" and not error_text:
+            raise TimedOutError(self._unreachable_text(), "unknown")
+        raise refusal_of(result.code, data, self._unreachable_text())
 
-    def _no_reply(self, driver: SessionDriver, *, is_write: bool) -> ClientError:
+    def _no_reply_error(self, driver: SessionDriver, *, is_write: bool) -> ClientError:
         if driver.replied_at is None:
             return UnreachableError(
-                self._no_reply_sentence() if driver.connections.was_connected else self._unreachable_sentence(),
+                self._no_reply_text() if driver.connections.was_connected else self._unreachable_text(),
                 "silence",
             )
-        sentence = N_("The broker at {address} did not answer in time: try again.")
+        error_text = N_("The broker at {address} did not answer in time: try again.")
         if is_write:  # a suspended broker may have received it
-            sentence = N_(
+            error_text = N_(
                 "The broker at {address} did not answer in time. The command may have been carried out: check before "
                 "you try again."
             )
-        return TimedOutError(_(sentence, address=self.address), "unknown")
+        return TimedOutError(_(error_text, address=self.address), "unknown")
 
-    def _no_reply_sentence(self) -> str:
+    def _no_reply_text(self) -> str:
         return _(
             "A program is listening on {address}, but does not answer: it may be a cluster that is starting or "
             "paused, or a program other than Coreto. Try again in a moment.",
             address=self.address,
         )
 
-    def _unreachable_sentence(self) -> str:
+    def _unreachable_text(self) -> str:
         return _(
             "No answer from {address}: is the cluster running there? Choose another address with --host or --broker.",
             address=self.address,

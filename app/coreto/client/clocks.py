@@ -7,7 +7,7 @@ from typing import Any
 
 from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import RefusedError
-from coreto.client.reference_list import Listed, ServerAnswer, ask_each, find
+from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each, find
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context
 from coreto.texts import _
@@ -26,34 +26,34 @@ SYNCHRONIZATION_KEYS = {
 servers."""
 
 
-def read_clocks(context: Context, servers: Sequence[Listed]) -> list[dict[str, Any]]:
+def read_clocks(context: Context, servers: Sequence[ListedServer]) -> list[dict[str, Any]]:
     """Read the clocks of the given servers; return a table row for each."""
     return [clock_row(reply) for reply in ask_each(context, servers, "clock")]
 
 
 def set_clock_of(
     context: Context,
-    servers: Sequence[Listed],
-    wanted: str,
-    moment: float,
+    servers: Sequence[ListedServer],
+    name_or_rank: str,
+    unix_time: float,
     key: ClusterKey | None = None,
     timestamp: TimestampKind = "float",
-) -> tuple[Listed, float]:
-    """Set the clock of a server, given by name or rank, to `moment` in Unix seconds. Return the server and its new
+) -> tuple[ListedServer, float]:
+    """Set the clock of a server, given by name or rank, to `unix_time` in Unix seconds. Return the server and its new
     time.
 
     Without the cluster's `key`, servers on other computers refuse a time far from the true one, and any time
     in a closed class.
     """
-    server = find(servers, wanted)
+    server = find(servers, name_or_rank)
     try:
-        answer = ask_direct(context, server.address, "clock", timestamp=timestamp, time=moment)
+        answer = ask_direct(context, server.address, "clock", timestamp=timestamp, time=unix_time)
     except RefusedError as error:
         if error.rule not in ("clock_far", "class_closed", "muted") or key is None:
             raise
-        answer = ask_direct(context, server.address, "clock", timestamp=timestamp, key=key, time=moment)
-    reads = answer.number("time")
-    return server, moment if reads is None else reads
+        answer = ask_direct(context, server.address, "clock", timestamp=timestamp, key=key, time=unix_time)
+    new_time = answer.number("time")
+    return server, unix_time if new_time is None else new_time
 
 
 def clock_row(reply: ServerAnswer) -> dict[str, Any]:
@@ -63,6 +63,10 @@ def clock_row(reply: ServerAnswer) -> dict[str, Any]:
     answer = reply.answer
     if answer is None or answer.number("time") is None:
         return {**row, "error": str(reply.error) if reply.error else _("The reply does not include the time.")}
-    known = {key: answer.number(theirs) for key, theirs in SYNCHRONIZATION_KEYS.items()}
-    shown = {"time": answer.number("time"), "offset": answer.ahead("time"), "round_trip": answer.round_trip}
-    return {**row, **known, **shown, "error": None}
+    synchronization = {key: answer.number(reply_key) for key, reply_key in SYNCHRONIZATION_KEYS.items()}
+    measurement = {
+        "time": answer.number("time"),
+        "offset": answer.clock_offset("time"),
+        "round_trip": answer.round_trip,
+    }
+    return {**row, **synchronization, **measurement, "error": None}

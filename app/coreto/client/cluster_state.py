@@ -10,14 +10,14 @@ import msgspec
 
 from coreto.client.client import Client
 from coreto.client.direct_requests import Answer
-from coreto.client.reference_list import Listed, ServerAnswer, ask_each
+from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
 from coreto.net.sockets import Context
 
-SHOWN = "timestamp"
+TIMESTAMP_KEY = "timestamp"
 """The key of the sender's clock in every reply."""
 SURVEY_MS = 3000
 """Maximum wait for the status of one server, in milliseconds."""
-ASKED_MAX = 3
+STATUS_ATTEMPTS_MAX = 3
 """Maximum servers to ask until one of them is in contact with the coordinator."""
 
 
@@ -29,10 +29,10 @@ class ClusterStatus(msgspec.Struct, frozen=True):
     """The reference's list of live servers, or None if the reference does not answer."""
     offset: float | None
     """Seconds by which the server's clock is ahead of this computer's clock, or None if the reply contains no time."""
-    hearing: dict[str, bool] = {}
+    coordinator_contacts: dict[str, bool] = {}
     """For each voter that replied: whether it is in contact with the coordinator. For the coordinator itself, this is
     true."""
-    entrance: str = ""
+    entry_server: str = ""
     """The server at which the client entered because the broker failed, or an empty string."""
     has_proxy: bool = True
 
@@ -46,34 +46,36 @@ class SurveyedServer(msgspec.Struct, frozen=True):
     offset: float | None = None
     round_trip: float | None = None
     """Seconds from the request to the reply."""
-    answered: float = 0.0
+    received_at: float = 0.0
     """Time of the reply, in seconds of `time.perf_counter`."""
     error: str = ""
 
 
 def best_status(client: Client) -> Answer:
     """Return the status of one server, preferably one that is in contact with the coordinator."""
-    best: Answer | None = None
-    for _attempt in range(ASKED_MAX):
-        asked = time.perf_counter()
-        answer = Answer(client.status(), asked, time.perf_counter())
-        best = best or answer
+    first_answer: Answer | None = None
+    for _attempt in range(STATUS_ATTEMPTS_MAX):
+        sent_at = time.perf_counter()
+        answer = Answer(client.status(), sent_at, time.perf_counter())
+        first_answer = first_answer or answer
         if answer.data.get("quorum") is not False:
             return answer
-    assert best is not None
-    return best
+    assert first_answer is not None
+    return first_answer
 
 
-def survey(context: Context, servers: Sequence[Listed], patience_ms: int = SURVEY_MS) -> list[SurveyedServer]:
+def survey(context: Context, servers: Sequence[ListedServer], timeout_ms: int = SURVEY_MS) -> list[SurveyedServer]:
     """Return the state of each of the given servers."""
-    return [_report(reply) for reply in ask_each(context, servers, "status", patience_ms=patience_ms)]
+    return [_surveyed_server(reply) for reply in ask_each(context, servers, "status", timeout_ms=timeout_ms)]
 
 
-def _report(reply: ServerAnswer) -> SurveyedServer:
+def _surveyed_server(reply: ServerAnswer) -> SurveyedServer:
     name, rank, answer = reply.server.name, reply.server.rank, reply.answer
     if answer is None:
         return SurveyedServer(name, rank, error=str(reply.error))
-    return SurveyedServer(name, rank, answer.data, answer.ahead(SHOWN), answer.round_trip, answer.came)
+    return SurveyedServer(
+        name, rank, answer.data, answer.clock_offset(TIMESTAMP_KEY), answer.round_trip, answer.received_at
+    )
 
 
 Look = ClusterStatus

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import zmq
 
 from coreto.client.directory import Directory
-from coreto.core.client.endpoint_choice import EndpointChoice, Entrance, Through
+from coreto.core.client.endpoint_choice import Endpoint, EndpointChoice, Through
 from coreto.core.client.round_trips import RoundTrips
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
@@ -30,9 +30,9 @@ DRAIN_MAX = 256
 """Maximum messages read from one socket at a time."""
 REOPEN_SECONDS = 0.05
 """Pause before a broken connection to the broker is opened again."""
-TIMED_MAX = 64
+TIMED_REQUESTS_MAX = 64
 """Maximum requests of one connection whose round trip is being measured."""
-_GREETING = b"hello"
+_PROBE_TOKEN = b"hello"
 """The token of a greeting."""
 _EVENT_BYTES = 2
 _CONNECTED, _HANDSHAKE = int(zmq.EVENT_CONNECTED), int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
@@ -50,7 +50,7 @@ class ConnectionConfig(NamedTuple):
     name: Callable[[], bytes] = bytes
 
     @property
-    def has_proof(self) -> bool:
+    def proves_identity(self) -> bool:
         """Whether the client's routing id proves who it is to the cluster on this computer."""
         return self.name is not bytes and not self.directory.successor()
 
@@ -67,15 +67,22 @@ class Connection:
     """A socket with one connection, and the monitor that reports on it."""
 
     def __init__(
-        self, context: Context, kind: int, address: str, events: int, name: bytes = b"", *, ping_timeout_ms: int = 0
+        self,
+        context: Context,
+        socket_type: int,
+        address: str,
+        events: int,
+        routing_id: bytes = b"",
+        *,
+        ping_timeout_ms: int = 0,
     ) -> None:
         """Raise `AddressError` if the address cannot be used."""
         self.address = address
-        self._process = os.getpid()
+        self._pid = os.getpid()
         self.ping_timeout_ms = ping_timeout_ms
         self.is_remote = is_open(address)
         self.socket = connected_socket(
-            context, kind, address, patient=True, watch=events, name=name, ping_timeout_ms=ping_timeout_ms
+            context, socket_type, address, patient=True, watch=events, name=routing_id, ping_timeout_ms=ping_timeout_ms
         )
         self.monitor = self.socket.get_monitor_socket()
         # Nobody reads the monitor of an idle client. A forwarded port whose cluster is down accepts and closes every
@@ -86,43 +93,43 @@ class Connection:
         return [int.from_bytes(frames[0][:_EVENT_BYTES], "little") for frames in receive_all(self.monitor, DRAIN_MAX)]
 
     def close(self) -> None:
-        if self._process == os.getpid() and not self.socket.closed:  # a forked process must not touch it
+        if self._pid == os.getpid() and not self.socket.closed:  # a forked process must not touch it
             self.socket.disable_monitor()
         self.socket.close(linger=0)  # in a user's context, a closed socket would go on sending
         self.monitor.close()
 
 
-class Stopwatch:
+class RoundTripTimer:
     """Measures the round trips of one connection to another computer."""
 
-    def __init__(self, trips: RoundTrips, now: float) -> None:
-        self._trips = trips
+    def __init__(self, round_trips: RoundTrips, now: float) -> None:
+        self._round_trips = round_trips
         self._connecting_since: float | None = now
-        self._is_ready = False
-        self._sent: dict[bytes, tuple[float, bool]] = {}
+        self._has_handshake = False
+        self._pending: dict[bytes, tuple[float, bool]] = {}
         """When each request was sent, and whether it is a write."""
 
     def on_event(self, event: int, now: float) -> None:
         if event == _CONNECTED and self._connecting_since is not None:
-            self._trips.add(now - self._connecting_since)
+            self._round_trips.add(now - self._connecting_since)
         self._connecting_since = None
         if event == _HANDSHAKE:  # the requests have waited for it
-            self._is_ready = True
-            self._sent = {token: (now, is_write) for token, (_sent, is_write) in self._sent.items()}
+            self._has_handshake = True
+            self._pending = {token: (now, is_write) for token, (_sent, is_write) in self._pending.items()}
 
     def on_sent(self, token: bytes, now: float, *, is_write: bool) -> None:
-        if len(self._sent) >= TIMED_MAX:
-            self._sent.clear()
-        self._sent[token] = now, is_write
+        if len(self._pending) >= TIMED_REQUESTS_MAX:
+            self._pending.clear()
+        self._pending[token] = now, is_write
 
     def on_reply(self, token: bytes, now: float) -> None:
-        if (sent := self._sent.pop(token, None)) and self._is_ready:
-            (self._trips.add_upper_bound if sent[1] else self._trips.add)(now - sent[0])
+        if (sent := self._pending.pop(token, None)) and self._has_handshake:
+            (self._round_trips.add_upper_bound if sent[1] else self._round_trips.add)(now - sent[0])
 
     def reset(self) -> None:
         """Forget what is being measured, because nobody has read the connection for a while."""
         self._connecting_since = None
-        self._sent.clear()
+        self._pending.clear()
 
 
 class Connections:
@@ -132,17 +139,19 @@ class Connections:
         self._context = context
         self._config = config
         self._lamport = lamport
-        self._trips = config.directory.trips
+        self._round_trips = config.directory.round_trips
         # A server that has joined on the teacher's computer does not recognise the teacher.
-        own = config.directory.own_servers if config.has_proof else None
-        self.entrances = EndpointChoice(settings, config.through, config.reference, self._may_enter, self._trips, own)
-        self._stopwatches: dict[Entrance, Stopwatch] = {}
-        self._shared = self.entrances.known
-        self._connections: dict[Entrance, Connection] = {}
-        self._server_connections = 0
-        self._used: Connection | None = None
+        allowed_servers = config.directory.own_servers if config.proves_identity else None
+        self.endpoint_choice = EndpointChoice(
+            settings, config.through, config.reference, self._may_connect_to, self._round_trips, allowed_servers
+        )
+        self._timers: dict[Endpoint, RoundTripTimer] = {}
+        self._shared_server_list = self.endpoint_choice.server_list
+        self._connections: dict[Endpoint, Connection] = {}
+        self._server_generation = 0
+        self._active: Connection | None = None
         self._reopen_at = inf
-        self._followed: tuple[ServerList, Mapping[str, str]] | None = None
+        self._last_checked: tuple[ServerList, Mapping[str, str]] | None = None
         """The list of servers and the successor that the connection to the broker was last compared with."""
         self.is_broker_far_and_silent = False
         """Whether the broker is on another computer, which has neither accepted nor refused our connection."""
@@ -160,135 +169,138 @@ class Connections:
 
     @property
     def can_send(self) -> bool:
-        return self._used is not None
+        return self._active is not None
 
     def open(self, now: float) -> None:
         """Connect to the broker, unless that has been done; raise `AddressError` if its address cannot be used."""
-        for stopwatch in self._stopwatches.values():
-            stopwatch.reset()
+        for timer in self._timers.values():
+            timer.reset()
         if "broker" not in self._connections and self._reopen_at == inf:
-            self.entrances.on_opening(now)
+            self.endpoint_choice.on_opening(now)
             self.was_connected = False
             self._open_broker()
 
     def close(self) -> None:
         """Close all connections, and drop the requests that have not left yet."""
-        for entrance in list(self._connections):
-            self._close(entrance)
-        self._used, self._reopen_at = None, inf
+        for endpoint in list(self._connections):
+            self._close(endpoint)
+        self._active, self._reopen_at = None, inf
 
     def replies(self, now: float) -> Iterator[Reply]:
         """Yield the replies that have arrived, and take note of connections that were made or broken."""
-        for entrance, connection in list(self._connections.items()):
+        for endpoint, connection in list(self._connections.items()):
             events = connection.events()  # first, so that no reply is closed together with its connection
             for event in events:
-                self._on_event(entrance, event, now)
+                self._on_event(endpoint, event, now)
             for frames in receive_all(connection.socket, DRAIN_MAX):
-                yield from self._read(entrance, frames, now)
+                yield from self._parse_reply(endpoint, frames, now)
             if _DISCONNECTED in events:
-                self._lose(entrance, now, is_back=events[-1] == _HANDSHAKE)
+                self._on_connection_lost(endpoint, now, has_reconnected=events[-1] == _HANDSHAKE)
             elif connection.address.startswith("inproc:") and not connection.socket.poll(0, zmq.POLLOUT):
-                self._lose(entrance, now, is_back=False)  # inside one process there are no events
+                self._on_connection_lost(endpoint, now, has_reconnected=False)  # inside one process there are no events
 
     def update_endpoint(self, now: float, *, is_idle: bool) -> bool:
         """Follow the choice of the entrance. Return whether it has changed; then open requests must be sent again."""
-        entrances, directory = self.entrances, self._config.directory
-        if entrances.known is not self._shared:
-            directory.learn(entrances.known, self._broker_address())
-        cluster = self._shared.cluster
-        self._shared = entrances.known = directory.latest or entrances.known
-        if cluster not in ("", entrances.known.cluster):
-            entrances.on_other_cluster(now)
-        if (entrances.known, directory.successor()) != self._followed and (is_idle or not entrances.has_broker):
-            self._follow_broker(now)
+        choice, directory = self.endpoint_choice, self._config.directory
+        if choice.server_list is not self._shared_server_list:
+            directory.learn(choice.server_list, self._broker_address())
+        previous_cluster = self._shared_server_list.cluster
+        self._shared_server_list = choice.server_list = directory.latest or choice.server_list
+        if previous_cluster not in ("", choice.server_list.cluster):
+            choice.on_other_cluster(now)
+        if (choice.server_list, directory.successor()) != self._last_checked and (is_idle or not choice.has_broker):
+            self._reconnect_if_broker_moved(now)
         if now >= self._reopen_at:
-            self._open_broker(is_again=True)
-        entrances.tick(now, is_idle=is_idle)
-        if entrances.connections != self._server_connections:
-            self._server_connections = entrances.connections
+            self._open_broker(is_reopening=True)
+        choice.tick(now, is_idle=is_idle)
+        if choice.generation != self._server_generation:
+            self._server_generation = choice.generation
             self._close("server")
-            if self._may_enter(entrances.address):
+            if self._may_connect_to(choice.address):
                 with suppress(AddressError):  # like a server that does not answer
-                    self._open("server", entrances.address)
-        for entrance, service in entrances.greetings():
-            if entrance in self._connections:
-                self._send(entrance, _GREETING, service, {ENTRANCES: True}, now)
-        before, self._used = self._used, self._connections.get(entrances.current) if entrances.current else None
+                    self._open("server", choice.address)
+        for endpoint, service in choice.take_probes():
+            if endpoint in self._connections:
+                self._send(endpoint, _PROBE_TOKEN, service, {ENTRANCES: True}, now)
+        previous_connection, self._active = (
+            self._active,
+            self._connections.get(choice.current) if choice.current else None,
+        )
         self.was_connected |= self.can_send
-        return self._used is not before
+        return self._active is not previous_connection
 
     def send(self, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
         """Send a request, if `can_send` is true."""
-        if self._used is not None and (entrance := self.entrances.current):
-            added = self.entrances.on_request(now, is_remote=self._used.is_remote)
-            self._send(entrance, token, service, data | added, now)
+        if self._active is not None and (endpoint := self.endpoint_choice.current):
+            extra_fields = self.endpoint_choice.on_request(now, is_remote=self._active.is_remote)
+            self._send(endpoint, token, service, data | extra_fields, now)
 
     def deadline(self) -> float:
-        return min(self.entrances.deadline(), self._reopen_at)
+        return min(self.endpoint_choice.deadline(), self._reopen_at)
 
-    def _on_event(self, entrance: Entrance, event: int, now: float) -> None:
-        if stopwatch := self._stopwatches.get(entrance):
-            stopwatch.on_event(event, now)
-        if entrance == "broker":
+    def _on_event(self, endpoint: Endpoint, event: int, now: float) -> None:
+        if timer := self._timers.get(endpoint):
+            timer.on_event(event, now)
+        if endpoint == "broker":
             self.is_broker_far_and_silent = False
             if event != _RETRIED:
                 self.was_connected = True
-                self.entrances.on_handshake() if event == _HANDSHAKE else self.entrances.on_connected()
+                self.endpoint_choice.on_handshake() if event == _HANDSHAKE else self.endpoint_choice.on_connected()
 
-    def _follow_broker(self, now: float) -> None:
+    def _reconnect_if_broker_moved(self, now: float) -> None:
         """Connect to the broker anew if it has moved."""
-        config, entrances = self._config, self.entrances
-        self._followed = entrances.known, config.directory.successor()
-        roles = entrances.known.roles
-        if "broker" in roles and entrances.address and not entrances.has_broker:
-            stays_here = is_here(host_of(config.broker)) and is_here(host_of(roles["broker"]))
-            config.directory.moved = {} if stays_here else roles
+        config, choice = self._config, self.endpoint_choice
+        self._last_checked = choice.server_list, config.directory.successor()
+        roles = choice.server_list.roles
+        if "broker" in roles and choice.address and not choice.has_broker:
+            stays_on_this_host = is_here(host_of(config.broker)) and is_here(host_of(roles["broker"]))
+            config.directory.moved_roles = {} if stays_on_this_host else roles
         connection = self._connections.get("broker")
         if connection and connection.address != self._broker_address():
-            self._lose("broker", now, is_back=True)
+            self._on_connection_lost("broker", now, has_reconnected=True)
 
     def _broker_address(self) -> str:
         address = self._config.directory.address_of("broker", self._config.broker)
-        return address if self._may_enter(address) else self._config.broker
+        return address if self._may_connect_to(address) else self._config.broker
 
-    def _may_enter(self, address: str) -> bool:
+    def _may_connect_to(self, address: str) -> bool:
         """Whether to connect to an address from a list of servers. The proof in a routing id counts only on this
         computer, so a client that has one shows it to no other than the broker's."""
         config, transport, host = self._config, address.partition(":")[0], host_of(address)
         if transport != config.broker.partition(":")[0]:
             return False
-        is_proof_hidden = not config.has_proof or address == config.reference
+        is_proof_hidden = not config.proves_identity or address == config.reference
         return is_proof_hidden or transport != "tcp" or host == host_of(config.broker) or is_here(host)
 
-    def _send(self, entrance: Entrance, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
-        if stopwatch := self._stopwatches.get(entrance):
-            stopwatch.on_sent(token, now, is_write=service in WRITES)
+    def _send(self, endpoint: Endpoint, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
+        if timer := self._timers.get(endpoint):
+            timer.on_sent(token, now, is_write=service in WRITES)
         raw = write_request(service, data, self._lamport.send(), time.time(), self._config.timestamp)
-        send(self._connections[entrance].socket, (token, DELIMITER, raw))
+        send(self._connections[endpoint].socket, (token, DELIMITER, raw))
 
-    def _read(self, entrance: Entrance, frames: list[bytes], now: float) -> Iterator[Reply]:
+    def _parse_reply(self, endpoint: Endpoint, frames: list[bytes], now: float) -> Iterator[Reply]:
         try:
             _service, data = read_reply(frames[-1])
         except UndecodableError:
             return
         self._lamport.receive(as_clock(data.get("clock")))
-        if stopwatch := self._stopwatches.get(entrance):
-            stopwatch.on_reply(frames[0], now)
-        if frames[0] == _GREETING:
-            self.entrances.on_greeting(entrance, data, now)
+        if timer := self._timers.get(endpoint):
+            timer.on_reply(frames[0], now)
+        if frames[0] == _PROBE_TOKEN:
+            self.endpoint_choice.on_probe_reply(endpoint, data, now)
         else:
-            self.entrances.on_reply(entrance, data, now)
-            yield Reply(frames[0], data, entrance == "server")
+            self.endpoint_choice.on_reply(endpoint, data, now)
+            yield Reply(frames[0], data, endpoint == "server")
 
-    def _lose(self, entrance: Entrance, now: float, *, is_back: bool) -> None:
+    def _on_connection_lost(self, endpoint: Endpoint, now: float, *, has_reconnected: bool) -> None:
         # A socket that connects again by itself would deliver its old requests, however late. And the broker ignores a
         # routing id that it still knows from the lost connection.
-        self._close(entrance)
-        self.entrances.on_lost(entrance, now, is_back=is_back)
-        if entrance == "broker":
-            self._reopen_at = now if is_back else now + REOPEN_SECONDS
+        self._close(endpoint)
+        self.endpoint_choice.on_lost(endpoint, now, has_reconnected=has_reconnected)
+        if endpoint == "broker":
+            self._reopen_at = now if has_reconnected else now + REOPEN_SECONDS
 
-    def _open_broker(self, *, is_again: bool = False) -> None:
+    def _open_broker(self, *, is_reopening: bool = False) -> None:
         self._reopen_at = inf
         try:
             self._open("broker", self._broker_address())
@@ -296,21 +308,21 @@ class Connections:
             self._open("broker", self._config.broker)
         self.is_broker_far_and_silent = self._connections["broker"].is_remote
         if self._connections["broker"].address.startswith("inproc:"):  # only a reply shows that such a broker is back
-            self.entrances.on_connected() if is_again else self.entrances.on_handshake()
+            self.endpoint_choice.on_connected() if is_reopening else self.endpoint_choice.on_handshake()
 
-    def _open(self, entrance: Entrance, address: str) -> None:
-        events = _DISCONNECTED | (_CONNECTED | _HANDSHAKE if entrance == "broker" else 0)
+    def _open(self, endpoint: Endpoint, address: str) -> None:
+        events = _DISCONNECTED | (_CONNECTED | _HANDSHAKE if endpoint == "broker" else 0)
         if is_open(address):
             events |= _CONNECTED | _HANDSHAKE | _RETRIED
-        name = self._config.name() if self._config.has_proof and address != self._config.reference else b""
-        self._connections[entrance] = Connection(self._context, zmq.DEALER, address, events, name)
+        routing_id = self._config.name() if self._config.proves_identity and address != self._config.reference else b""
+        self._connections[endpoint] = Connection(self._context, zmq.DEALER, address, events, routing_id)
         if is_open(address):
-            self._stopwatches[entrance] = Stopwatch(self._trips, time.monotonic())
-        self.on_opened(self._connections[entrance])
+            self._timers[endpoint] = RoundTripTimer(self._round_trips, time.monotonic())
+        self.on_opened(self._connections[endpoint])
 
-    def _close(self, entrance: Entrance) -> None:
-        self._stopwatches.pop(entrance, None)
-        if connection := self._connections.pop(entrance, None):
+    def _close(self, endpoint: Endpoint) -> None:
+        self._timers.pop(endpoint, None)
+        if connection := self._connections.pop(endpoint, None):
             self.on_closing(connection)
             connection.close()
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Self
 
-from coreto.client.reference_list import Listed, ServerAnswer, ask_each
+from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
 from coreto.core.client.round_trips import RoundTrips
 from coreto.net.own_address import host_of
 from coreto.net.security import is_open
@@ -19,7 +19,7 @@ from coreto.net.threads import ThreadGroup
 from coreto.texts import _
 from coreto.wire.server_list import ENTRANCES, ServerList, take_server_list
 
-PATIENCE_MS = 1000
+SERVER_TIMEOUT_MS = 1000
 """Maximum wait for a server to accept a connection, and then to answer, in milliseconds."""
 SILENT_SECONDS = 3.5
 """Maximum wait for a connection while no address has accepted or refused one, because the network may be slow."""
@@ -32,14 +32,14 @@ class Directory:
 
     def __init__(self, latest: ServerList | None = None) -> None:
         self.latest = latest
-        self.moved: Mapping[str, str] = {}
+        self.moved_roles: Mapping[str, str] = {}
         """The new addresses of `broker`, `proxy`, `reference` and `journal`, once their machine has been replaced."""
         self.successor: Callable[[], Mapping[str, str]] = dict
         """In a window of `coreto up`: returns those addresses once this machine has been replaced. Its clients are
         ordinary ones from then on."""
         self.own_servers: Mapping[str, str] = {}
         """The servers with which this directory began."""
-        self.trips = RoundTrips()
+        self.round_trips = RoundTrips()
         self.on_other_cluster: Callable[[str], None] = log_warning
         """Called with a sentence when the clients have moved to another cluster."""
 
@@ -50,10 +50,10 @@ class Directory:
         directory.own_servers = servers
         return directory
 
-    def learn(self, listed: ServerList, broker: str) -> None:
+    def learn(self, server_list: ServerList, broker: str) -> None:
         """Keep a list that a client has received. `broker`: the address at which that client enters."""
-        before, self.latest = self.latest, listed
-        if before and before.cluster not in ("", listed.cluster):
+        previous, self.latest = self.latest, server_list
+        if previous and previous.cluster not in ("", server_list.cluster):
             self.on_other_cluster(
                 _(
                     "Another cluster answers at {address} now, for example a restored copy. New messages go only to "
@@ -62,101 +62,105 @@ class Directory:
                 )
             )
 
-    def patience_ms(self, usual_ms: int) -> int:
+    def extended_timeout_ms(self, base_ms: int) -> int:
         """Prolong a wait that suits a fast network."""
-        return usual_ms + round(1000 * self.trips.allowance)
+        return base_ms + round(1000 * self.round_trips.allowance)
 
-    def address_of(self, role: str, given: str) -> str:
-        """Return where a role is now. `given`: where it was when this process started."""
-        return (self.successor() or self.moved).get(role, given)
+    def address_of(self, role: str, original_address: str) -> str:
+        """Return where a role is now. `original_address`: where it was when this process started."""
+        return (self.successor() or self.moved_roles).get(role, original_address)
 
     @property
     def servers(self) -> dict[str, str]:
         """The address of each known server, by name."""
         return self.latest.servers | self.latest.learners if self.latest else {}
 
-    def ask_servers(self, context: Context, seeds: Sequence[str] = ()) -> list[Listed]:
+    def ask_servers(self, context: Context, seeds: Sequence[str] = ()) -> list[ListedServer]:
         """Return the servers that answer, in order of rank, without the help of the reference.
 
         `seeds`: further addresses at which a server or a broker of the cluster may listen.
         """
         for reply in self._ask_status(context, seeds):
-            self._learn(reply)
-        asked: set[str] = set()
-        live: dict[str, Listed] = {}
+            self._store_server_list(reply)
+        asked_addresses: set[str] = set()
+        live_servers: dict[str, ListedServer] = {}
         for _round in range(ROUNDS_MAX):
-            addresses = sorted(set(self.servers.values()) - asked)
-            asked.update(addresses)
+            addresses = sorted(set(self.servers.values()) - asked_addresses)
+            asked_addresses.update(addresses)
             for reply in self._ask_status(context, addresses):
-                if self._learn(reply) and isinstance(rank := reply.get("rank"), int):
+                if self._store_server_list(reply) and isinstance(rank := reply.get("rank"), int):
                     name = str(reply.get("name"))
-                    live[name] = Listed(name, rank, reply.server.address, _coordinates(reply))
-        return sorted(live.values(), key=lambda server: (server.rank, server.name))
+                    live_servers[name] = ListedServer(name, rank, reply.server.address, _is_coordinator(reply))
+        return sorted(live_servers.values(), key=lambda server: (server.rank, server.name))
 
-    def _learn(self, reply: ServerAnswer) -> bool:
+    def _store_server_list(self, reply: ServerAnswer) -> bool:
         """Keep the list in a reply, and return True, unless it is missing or from another cluster."""
-        listed = take_server_list(reply.answer.data) if reply.answer else None
-        if listed is None or (self.latest and self.latest.cluster not in ("", listed.cluster)):
+        server_list = take_server_list(reply.answer.data) if reply.answer else None
+        if server_list is None or (self.latest and self.latest.cluster not in ("", server_list.cluster)):
             return False
-        self.latest = listed
+        self.latest = server_list
         return True
 
     def _ask_status(self, context: Context, addresses: Sequence[str]) -> list[ServerAnswer]:
         """Return the replies of these servers. The coordinator's comes last, because its list is the best."""
-        up = _time_connections(addresses, self.patience_ms(PATIENCE_MS), is_patient=not self.trips.worst)
-        if remote := [seconds for address, seconds in up.items() if is_open(address)]:
-            self.trips.add(min(remote))
-        servers = [Listed("", 0, address, coordinator=False) for address in up]
-        patience_ms = self.patience_ms(PATIENCE_MS)
-        replies = ask_each(context, servers, "status", patience_ms=patience_ms, data={ENTRANCES: True})
-        return sorted(replies, key=_coordinates)
+        connect_times = _time_connections(
+            addresses, self.extended_timeout_ms(SERVER_TIMEOUT_MS), allow_slow_network=not self.round_trips.worst
+        )
+        if remote_times := [seconds for address, seconds in connect_times.items() if is_open(address)]:
+            self.round_trips.add(min(remote_times))
+        servers = [ListedServer("", 0, address, coordinator=False) for address in connect_times]
+        timeout_ms = self.extended_timeout_ms(SERVER_TIMEOUT_MS)
+        replies = ask_each(context, servers, "status", timeout_ms=timeout_ms, data={ENTRANCES: True})
+        return sorted(replies, key=_is_coordinator)
 
 
-def log_warning(sentence: str) -> None:
+def log_warning(text: str) -> None:
     import logging  # few programs ever get here
 
-    logging.getLogger("coreto").warning(sentence)
+    logging.getLogger("coreto").warning(text)
 
 
-def listening(addresses: Sequence[str], patience_ms: int = PATIENCE_MS, *, is_patient: bool = False) -> list[str]:
+def listening(
+    addresses: Sequence[str], timeout_ms: int = SERVER_TIMEOUT_MS, *, allow_slow_network: bool = False
+) -> list[str]:
     """Return the addresses that accept a connection. ZeroMQ does not report a refusal: it would keep trying.
 
-    With `is_patient`, the wait only begins with the first answer, which may take `SILENT_SECONDS`. So a dead computer
+    With `allow_slow_network`, the wait only begins with the first answer, which may take `SILENT_SECONDS`. So a dead computer
     is judged against the others, and a slow network is not taken for many dead computers.
     """
-    return list(_time_connections(addresses, patience_ms, is_patient=is_patient))
+    return list(_time_connections(addresses, timeout_ms, allow_slow_network=allow_slow_network))
 
 
-def _time_connections(addresses: Sequence[str], patience_ms: int, *, is_patient: bool) -> dict[str, float]:
+def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_network: bool) -> dict[str, float]:
     """Return the seconds that each address of `listening` took to accept the connection."""
-    patience = patience_ms / 1000
-    longest = patience + (SILENT_SECONDS if is_patient else 0.0)
+    timeout = timeout_ms / 1000
+    probe_timeout = timeout + (SILENT_SECONDS if allow_slow_network else 0.0)
     results: queue.SimpleQueue[tuple[str, float | None]] = queue.SimpleQueue()
     probes = ThreadGroup()
     for address in addresses:
-        probes.start("probe", partial(_probe, address, longest, results))
-    deadline = time.monotonic() + (max(patience, SILENT_SECONDS) if is_patient else patience)
-    found: list[tuple[str, float | None]] = []
+        probes.start("probe", partial(_probe, address, probe_timeout, results))
+    deadline = time.monotonic() + (max(timeout, SILENT_SECONDS) if allow_slow_network else timeout)
+    probe_results: list[tuple[str, float | None]] = []
     with suppress(queue.Empty):
-        while len(found) < len(addresses):
-            found.append(results.get(timeout=max(0.0, deadline - time.monotonic())))
-            if is_patient and len(found) == 1:
-                deadline = time.monotonic() + patience
-    probes.close(0)  # a lookup of a name cannot be cancelled, and the others end within `longest`
-    times = dict(found)
-    return {address: seconds for address in addresses if (seconds := times.get(address)) is not None}
+        while len(probe_results) < len(addresses):
+            probe_results.append(results.get(timeout=max(0.0, deadline - time.monotonic())))
+            if allow_slow_network and len(probe_results) == 1:
+                deadline = time.monotonic() + timeout
+    probes.close(0)  # a lookup of a name cannot be cancelled, and the others end within `probe_timeout`
+    connect_times = dict(probe_results)
+    return {address: seconds for address in addresses if (seconds := connect_times.get(address)) is not None}
 
 
-def _probe(address: str, seconds: float, results: queue.SimpleQueue[tuple[str, float | None]]) -> None:
-    began = time.monotonic()
+def _probe(address: str, timeout: float, results: queue.SimpleQueue[tuple[str, float | None]]) -> None:
+    started_at = time.monotonic()
     try:
         if address.startswith("tcp:"):
-            socket.create_connection((host_of(address), int(address.rpartition(":")[2])), seconds).close()
+            socket.create_connection((host_of(address), int(address.rpartition(":")[2])), timeout).close()
     except (OSError, ValueError, OverflowError):
         results.put((address, None))
     else:
-        results.put((address, time.monotonic() - began))
+        results.put((address, time.monotonic() - started_at))
 
 
-def _coordinates(reply: ServerAnswer) -> bool:
+def _is_coordinator(reply: ServerAnswer) -> bool:
     return bool(reply.get("role") == "coordinator")

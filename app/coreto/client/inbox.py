@@ -35,12 +35,12 @@ __all__ = ["ChannelChange", "InboxWorker", "Received"]
 RECEIVED_MAX = 100_000
 """While this many messages wait for `received`, further ones stay in the history."""
 DRAIN_MAX = 256
-READERS_EACH = 8
+READERS_PER_CONNECTION = 8
 """Maximum readers that share a connection, because the broker limits the requests of each connection."""
 PING_TIMEOUT_MS = 1_200
 """On a fast network, a proxy on another computer counts as lost after this many milliseconds without an answer. Then
 the history takes its place, so a false alarm loses no message."""
-ASKED_MAX = 10_000
+PENDING_FETCHES_MAX = 10_000
 """Maximum requests that wait for a reply; replies to older ones are ignored."""
 
 
@@ -111,16 +111,16 @@ class InboxWorker(Worker):
         self._proxy_address = proxy
         self.directory = directory or Directory()
         self._config = ConnectionConfig(broker, reference, "either", timestamp, self.directory, name)
-        self._numbers = itertools.count(1)
+        self._reader_ids = itertools.count(1)
         self._readers: defaultdict[int, _Reader] = defaultdict(_Reader)
-        self._codes: dict[int, Codes] = {}
+        self._new_reader_codes: dict[int, Codes] = {}
         """The codes of new readers, until the thread takes them over."""
-        self._followers: defaultdict[str, list[_Reader]] = defaultdict(list)
+        self._subscribers: defaultdict[str, list[_Reader]] = defaultdict(list)
         """The readers that have subscribed to each topic."""
         self._lamport = Lamport()
-        self._asked: dict[bytes, tuple[Fetch, list[_Reader]]] = {}
+        self._pending_fetches: dict[bytes, tuple[Fetch, list[_Reader]]] = {}
         """The readers that wait for the reply to each request."""
-        self._count = 0
+        self._fetch_count = 0
         self._connections: list[Connections] = []
         """The connections for requests."""
         self._proxy: Connection | None = None
@@ -133,8 +133,8 @@ class InboxWorker(Worker):
 
     def new_reader(self, codes: Codes | None = None) -> int:
         """Return an id for a new reader, whose direct messages are fetched with these codes."""
-        reader = next(self._numbers)
-        self._codes[reader] = codes or Codes()
+        reader = next(self._reader_ids)
+        self._new_reader_codes[reader] = codes or Codes()
         return reader
 
     def follow(self, topic: str, *, direct: bool, after: int = LATEST, reader: int = 0) -> None:
@@ -149,19 +149,19 @@ class InboxWorker(Worker):
     def received(self, reader: int = 0) -> list[Received]:
         """Return the messages that have arrived since the previous call, in order, without waiting. If a channel is
         removed, those of the next channel with its name follow."""
-        return [item for item in self._take(reader) if isinstance(item, Received)]
+        return [item for item in self._take_arrivals(reader) if isinstance(item, Received)]
 
     def arrivals(self, reader: int = 0) -> list[Received | ChannelChange]:
         """Like `received`, with the changes of channels. The removal of a channel ends its subscription."""
-        items = self._take(reader)
+        items = self._take_arrivals(reader)
         for item in items:
             if isinstance(item, ChannelChange) and item.change == "remove":
                 self.send_command(msgspec.msgpack.encode(_Command(reader, False, item.channel, was_removed=True)))
         return items
 
-    def _take(self, reader: int) -> list[Received | ChannelChange]:
-        known = self._readers.get(reader)
-        return [known.received.popleft() for _number in range(len(known.received))] if known else []
+    def _take_arrivals(self, reader: int) -> list[Received | ChannelChange]:
+        state = self._readers.get(reader)
+        return [state.received.popleft() for _number in range(len(state.received))] if state else []
 
     @property
     def lamport(self) -> int:
@@ -171,7 +171,7 @@ class InboxWorker(Worker):
     @property
     def has_proxy(self) -> bool:
         """False if the proxy cannot be reached, although the network has had time enough for a new connection."""
-        return self._has_proxy or time.monotonic() < self._proxy_lost_at + self.directory.trips.allowance
+        return self._has_proxy or time.monotonic() < self._proxy_lost_at + self.directory.round_trips.allowance
 
     # The thread.
 
@@ -180,17 +180,17 @@ class InboxWorker(Worker):
 
     def _connect_proxy(self, address: str) -> None:
         events = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CONNECT_RETRIED
-        former, self._proxy = (
+        previous, self._proxy = (
             self._proxy,
             Connection(self._context, zmq.SUB, address, events, ping_timeout_ms=self._ping_timeout_ms(address)),
         )
-        if former is not None:
-            self._stop_waiting_on(former)
-            former.close()
-        self._sub = self._proxy.socket
-        for topic, readers in self._followers.items():
+        if previous is not None:
+            self._stop_waiting_on(previous)
+            previous.close()
+        self._sub_socket = self._proxy.socket
+        for topic, readers in self._subscribers.items():
             for _reader in readers:
-                self._sub.subscribe(topic)
+                self._sub_socket.subscribe(topic)
         self._wait_on(self._proxy)
 
     def close(self) -> None:
@@ -210,7 +210,7 @@ class InboxWorker(Worker):
     def on_message(self, message: bytes) -> None:
         command = msgspec.msgpack.decode(message, type=_Command)
         reader = self._readers[command.reader]
-        reader.codes = self._codes.pop(command.reader, reader.codes)
+        reader.codes = self._new_reader_codes.pop(command.reader, reader.codes)
         if command.follow:
             reader.inbox.on_proxy(time.monotonic(), is_up=self._has_proxy)
             reader.inbox.follow(command.topic, direct=command.direct, now=time.monotonic(), after=command.after)
@@ -225,38 +225,38 @@ class InboxWorker(Worker):
 
     def _update_subscriptions(self, reader: _Reader) -> None:
         """Subscribe to exactly the topics that the reader's inbox follows."""
-        wanted = reader.inbox.names()
-        for topic in wanted - reader.subscribed:
-            self._followers[topic].append(reader)
-            self._sub.subscribe(topic)  # ZeroMQ counts subscriptions
-        for topic in reader.subscribed - wanted:
-            self._sub.unsubscribe(topic)
-            self._followers[topic].remove(reader)
-            if not self._followers[topic]:
-                del self._followers[topic]
-        reader.subscribed = wanted
+        topics = reader.inbox.names()
+        for topic in topics - reader.subscribed:
+            self._subscribers[topic].append(reader)
+            self._sub_socket.subscribe(topic)  # ZeroMQ counts subscriptions
+        for topic in reader.subscribed - topics:
+            self._sub_socket.unsubscribe(topic)
+            self._subscribers[topic].remove(reader)
+            if not self._subscribers[topic]:
+                del self._subscribers[topic]
+        reader.subscribed = topics
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        for frames in receive_all(self._sub, DRAIN_MAX):
+        for frames in receive_all(self._sub_socket, DRAIN_MAX):
             self._on_publication(frames, now)
         self._check_proxy(now)
         self._poll_connections(ready, now)
         # Readers share a request only if they have the same code: the reply may hold private messages.
         fetches: defaultdict[tuple[Fetch, str], list[_Reader]] = defaultdict(list)
-        for number, reader in self._readers.items():
+        for reader_id, reader in self._readers.items():
             if reader.dropped and not reader.is_full:
                 log_warning(_("Messages skipped because they were read too slowly: {count}.", count=reader.dropped))
                 reader.dropped = 0
             reader.inbox.tick(now)
-            if arrived := reader.inbox.take():
-                reader.received.extend(map(_received, arrived))
-                if wake := self.on_arrival.get(number):
+            if arrivals := reader.inbox.take():
+                reader.received.extend(map(_as_received, arrivals))
+                if wake := self.on_arrival.get(reader_id):
                     wake()
             for fetch in reader.inbox.fetches():
                 if not reader.is_full:  # the inbox repeats an unanswered fetch
                     fetches[fetch, reader.codes.of(fetch.topic)].append(reader)
         for (fetch, code), readers in fetches.items():
-            self._ask(fetch, code, readers, now)
+            self._send_fetch(fetch, code, readers, now)
 
     def deadline(self, now: float) -> float:
         inboxes = (reader.inbox.deadline() for reader in self._readers.values())
@@ -268,15 +268,17 @@ class InboxWorker(Worker):
         if self.directory.latest is None or not is_open(address):
             return 0
         timeout_ms = PING_TIMEOUT_MS
-        while timeout_ms < 3000 * self.directory.trips.worst:
+        while timeout_ms < 3000 * self.directory.round_trips.worst:
             timeout_ms *= 2
         return timeout_ms
 
     def _check_proxy(self, now: float) -> None:
         assert self._proxy is not None
         address = self.directory.address_of("proxy", self._proxy_address)
-        needed, has = self._ping_timeout_ms(address), self._proxy.ping_timeout_ms
-        if self._proxy.address != address or not needed <= has <= 4 * needed:  # a socket's timeout cannot change
+        needed_timeout_ms, current_timeout_ms = self._ping_timeout_ms(address), self._proxy.ping_timeout_ms
+        if (
+            self._proxy.address != address or not needed_timeout_ms <= current_timeout_ms <= 4 * needed_timeout_ms
+        ):  # a socket's timeout cannot change
             with suppress(AddressError):  # like a proxy that does not answer
                 self._connect_proxy(address)
             for reader in self._readers.values():  # the history has what is published in between
@@ -288,49 +290,49 @@ class InboxWorker(Worker):
                 reader.inbox.on_proxy(now, is_up=self._has_proxy)
 
     def _poll_connections(self, ready: set[Socket], now: float) -> None:
-        if len(self._readers) > READERS_EACH * len(self._connections):
-            added = Connections(self._context, self._config, DEFAULTS, self._lamport)
-            added.on_opened, added.on_closing = self._wait_on, self._stop_waiting_on
-            self._connections.append(added)
-            added.open(now)
-        has_moved = False
+        if len(self._readers) > READERS_PER_CONNECTION * len(self._connections):
+            new_connections = Connections(self._context, self._config, DEFAULTS, self._lamport)
+            new_connections.on_opened, new_connections.on_closing = self._wait_on, self._stop_waiting_on
+            self._connections.append(new_connections)
+            new_connections.open(now)
+        has_new_endpoint = False
         for connections in self._connections:
             for reply in () if ready.isdisjoint(connections.sockets) else connections.replies(now):
                 self._on_history(reply, now)
-            has_moved |= connections.update_endpoint(now, is_idle=True)  # a fetch can always be repeated
-        for reader in self._readers.values() if has_moved else ():
+            has_new_endpoint |= connections.update_endpoint(now, is_idle=True)  # a fetch can always be repeated
+        for reader in self._readers.values() if has_new_endpoint else ():
             reader.inbox.on_reconnected(now)
 
     def _on_publication(self, frames: list[bytes], now: float) -> None:
         try:
-            item = read_publication(*topic_and_body(frames))
+            publication = read_publication(*topic_and_body(frames))
         except UndecodableError:
             return
-        self._lamport.receive_external(item.clock)
-        for reader in self._followers.get(item.topic, ()):
-            if reader.is_full and not (item.seq or item.change):
+        self._lamport.receive_external(publication.clock)
+        for reader in self._subscribers.get(publication.topic, ()):
+            if reader.is_full and not (publication.seq or publication.change):
                 reader.dropped += 1
             else:
-                reader.inbox.on_publication(item, now)
+                reader.inbox.on_publication(publication, now)
 
-    def _ask(self, fetch: Fetch, code: str, readers: list[_Reader], now: float) -> None:
-        self._count += 1
-        token = str(self._count).encode()
-        self._asked[token] = fetch, readers
-        if len(self._asked) > ASKED_MAX:
-            del self._asked[next(iter(self._asked))]
+    def _send_fetch(self, fetch: Fetch, code: str, readers: list[_Reader], now: float) -> None:
+        self._fetch_count += 1
+        token = str(self._fetch_count).encode()
+        self._pending_fetches[token] = fetch, readers
+        if len(self._pending_fetches) > PENDING_FETCHES_MAX:
+            del self._pending_fetches[next(iter(self._pending_fetches))]
         usable = [connections for connections in self._connections if connections.can_send]
         if usable:  # if not, the inboxes ask again when there is an entrance
             query = fetch.query() | ({NAME_CODE: code} if code else {})
-            usable[self._count % len(usable)].send(token, "history", query, now)
+            usable[self._fetch_count % len(usable)].send(token, "history", query, now)
 
     def _on_history(self, reply: Reply, now: float) -> None:
         """Pass a page of history to the state machines. Errors are ignored, because the state machines retry their
         requests."""
-        asked = self._asked.pop(reply.token, None)
-        if asked is None:
+        pending = self._pending_fetches.pop(reply.token, None)
+        if pending is None:
             return
-        fetch, readers = asked
+        fetch, readers = pending
         try:
             page = read_history_page(fetch.topic, reply.data, direct=fetch.direct)
         except UndecodableError:
@@ -341,7 +343,7 @@ class InboxWorker(Worker):
                 self._update_subscriptions(reader)
 
 
-def _received(item: Publication | ChannelChange) -> Received | ChannelChange:
+def _as_received(item: Publication | ChannelChange) -> Received | ChannelChange:
     if isinstance(item, ChannelChange):
         return item
     return Received(

@@ -14,11 +14,11 @@ from coreto.texts import _
 from coreto.wire.services import read_address
 from coreto.wire.timestamps import TimestampKind
 
-AT_ONCE_MAX = 16
+PARALLEL_REQUESTS_MAX = 16
 """Maximum servers that are asked at the same time."""
 
 
-class Listed(msgspec.Struct, frozen=True):
+class ListedServer(msgspec.Struct, frozen=True):
     """A server on the reference's list."""
 
     name: str
@@ -30,7 +30,7 @@ class Listed(msgspec.Struct, frozen=True):
 class ServerAnswer(msgspec.Struct, frozen=True):
     """The reply of one server, or the reason why there is none."""
 
-    server: Listed
+    server: ListedServer
     answer: Answer | None
     error: ClientError | None = None
 
@@ -39,29 +39,29 @@ class ServerAnswer(msgspec.Struct, frozen=True):
         return None if self.answer is None else self.answer.data.get(key)
 
 
-def read_list(rows: object) -> list[Listed]:
+def read_list(rows: object) -> list[ListedServer]:
     """Parse the list that a reference sent; return the servers in order of rank."""
-    servers = [_listed(row) for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
+    servers = [_parse_server(row) for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
     return sorted(servers, key=lambda server: (server.rank, server.name))
 
 
-def ask_list(context: Context, reference: str, timestamp: TimestampKind = "float") -> list[Listed]:
+def ask_list(context: Context, reference: str, timestamp: TimestampKind = "float") -> list[ListedServer]:
     """Return the list of live servers from the reference at this address; raise `ClientError` if the reference does not
     answer."""
     return read_list(ask_direct(context, reference, "list", timestamp=timestamp).data.get("list"))
 
 
-def find(servers: Iterable[Listed], wanted: str) -> Listed:
+def find(servers: Iterable[ListedServer], name_or_rank: str) -> ListedServer:
     """Look up a server by name or rank; raise `RefusedError` if the list contains no such server."""
-    known = list(servers)
-    for server in known:
-        if wanted in (server.name, str(server.rank)):
+    live_servers = list(servers)
+    for server in live_servers:
+        if name_or_rank in (server.name, str(server.rank)):
             return server
-    names = ", ".join(f"{server.name} ({server.rank})" for server in known)
+    names = ", ".join(f"{server.name} ({server.rank})" for server in live_servers)
     raise RefusedError(
         _(
             "No live server has the name or rank {name}. Live servers: {names}.",
-            name=wanted,
+            name=name_or_rank,
             names=names or _("none"),
         ),
         "refused",
@@ -70,18 +70,18 @@ def find(servers: Iterable[Listed], wanted: str) -> Listed:
 
 def ask_each(
     context: Context,
-    servers: Sequence[Listed],
+    servers: Sequence[ListedServer],
     service: str,
     timestamp: TimestampKind = "float",
-    patience_ms: int = 0,
+    timeout_ms: int = 0,
     data: dict[str, Any] | None = None,
 ) -> list[ServerAnswer]:
     """Send a request to several servers at the same time; return a reply or an error for each."""
 
-    def ask_one(server: Listed) -> ServerAnswer:
+    def ask_one(server: ListedServer) -> ServerAnswer:
         try:
             answer = ask_direct(
-                context, server.address, service, timestamp=timestamp, patience_ms=patience_ms, **(data or {})
+                context, server.address, service, timestamp=timestamp, timeout_ms=timeout_ms, **(data or {})
             )
             return ServerAnswer(server, answer)
         except ClientError as error:
@@ -89,13 +89,13 @@ def ask_each(
 
     from concurrent.futures import ThreadPoolExecutor  # it loads `logging`, which would slow down every start
 
-    with ThreadPoolExecutor(AT_ONCE_MAX, "coreto-ask") as pool:
+    with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-ask") as pool:
         return list(pool.map(ask_one, servers))
 
 
-def _listed(row: dict[str, Any]) -> Listed:
+def _parse_server(row: dict[str, Any]) -> ListedServer:
     rank = row.get("rank")
-    return Listed(
+    return ListedServer(
         str(row.get("name", "")),
         rank if isinstance(rank, int) else 0,
         read_address(row),

@@ -13,24 +13,24 @@ from coreto.wire.codec import UndecodableError
 from coreto.wire.publication import HistoryPage, read_history_page
 
 
-def sentence_of(data: Mapping[str, Any]) -> str:
+def error_text_of(data: Mapping[str, Any]) -> str:
     """Return the reason for a refusal in the user's language. If there is no translation, return the server's own error
     message."""
-    said, fields = str(data.get("description") or data.get("message") or ""), data.get("fields") or {}
+    server_text, fields = str(data.get("description") or data.get("message") or ""), data.get("fields") or {}
     try:
         return _(SENTENCES[str(data["rule"])], **fields)
     except (KeyError, TypeError):
-        return said
+        return server_text
 
 
-def in_own_language(row: dict[str, Any]) -> dict[str, Any]:
+def with_translated_note(row: dict[str, Any]) -> dict[str, Any]:
     """Return a message of a history. If a note stands in place of its text, the note is in the user's language."""
-    return row | {"message": sentence_of(row)} if "rule" in row else row
+    return row | {"message": error_text_of(row)} if "rule" in row else row
 
 
 def refusal_of(code: str, data: Mapping[str, Any], fallback: str = "") -> RefusedError:
     """Return the error for a failed reply. `fallback`: its sentence if the reply has none."""
-    refusal = RefusedError(sentence_of(data) or fallback or code, code, str(data.get("rule", "")))
+    refusal = RefusedError(error_text_of(data) or fallback or code, code, str(data.get("rule", "")))
     refusal.name = str(fields.get("name", "")) if isinstance(fields := data.get("fields"), dict) else ""
     return refusal
 
@@ -38,7 +38,7 @@ def refusal_of(code: str, data: Mapping[str, Any], fallback: str = "") -> Refuse
 def read_page(address: str, fetch: Fetch, data: dict[str, Any]) -> HistoryPage:
     """Parse the history that `address` has sent, with its notes in the user's language."""
     try:
-        rows = [in_own_language(row) for row in data["messages"]]
+        rows = [with_translated_note(row) for row in data["messages"]]
         return read_history_page(fetch.topic, data | {"messages": rows}, direct=fetch.direct)
     except (UndecodableError, AttributeError, KeyError, TypeError) as error:
         raise invalid_history(address, error) from None
@@ -56,10 +56,10 @@ def conflict_of(status: Mapping[str, Any]) -> str:
     return _(SENTENCES["announced_other"], **names) if status.get("conflict") else ""
 
 
-def explained(error: RefusedError, name: str) -> RefusedError:
+def translated_refusal(error: RefusedError, name: str) -> RefusedError:
     """Return the refusal in the user's language, if possible."""
-    message = SENTENCES.get(error.rule) or SENTENCES.get(error.code, "")
+    template = SENTENCES.get(error.rule) or SENTENCES.get(error.code, "")
     # The error does not carry the values for other placeholders.
-    fields = {field for _text, field, _spec, _kind in Formatter().parse(message) if field}
-    known = bool(message) and fields <= ({"name"} if name else set())
-    return RefusedError(_(message, name=name) if known else str(error), error.code, error.rule)
+    fields = {field for _text, field, _spec, _kind in Formatter().parse(template) if field}
+    can_translate = bool(template) and fields <= ({"name"} if name else set())
+    return RefusedError(_(template, name=name) if can_translate else str(error), error.code, error.rule)

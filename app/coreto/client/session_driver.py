@@ -9,7 +9,7 @@ from collections.abc import Sequence
 import zmq
 
 from coreto.client.connections import ConnectionConfig, Connections
-from coreto.core.client.session import Ended, Session
+from coreto.core.client.session import RequestResult, Session
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.net.sockets import Context, Socket
@@ -31,11 +31,13 @@ class SessionDriver:
         """The server at whose own port the latest reply arrived, an empty string for the broker, or None before the
         first reply."""
 
-    def turn(self, now: float) -> list[Ended]:
+    def turn(self, now: float) -> list[RequestResult]:
         """Read the replies, send what is due, and return the requests that have ended."""
         for token, data, is_direct in self.connections.replies(now):
             if token.isdigit() and len(token) <= _TOKEN_DIGITS:
-                self.replied_at = (self.connections.entrances.server or str(data.get("server"))) if is_direct else ""
+                self.replied_at = (
+                    (self.connections.endpoint_choice.server or str(data.get("server"))) if is_direct else ""
+                )
                 self._session.on_answer(int(token), data, now, is_direct=is_direct)
         self.send(now)
         return self._session.ended()
@@ -45,14 +47,14 @@ class SessionDriver:
         if connections.update_endpoint(now, is_idle=session.is_idle):
             session.on_disconnected(now)
         session.tick(now)
-        for attempt in session.take(is_direct=bool(connections.entrances.server)) if connections.can_send else ():
+        for attempt in session.take(is_direct=bool(connections.endpoint_choice.server)) if connections.can_send else ():
             connections.send(str(attempt.token).encode(), attempt.service, attempt.data, now)
 
-    def wait(self, until: float, others: Sequence[Socket] = ()) -> None:
-        """Wait until a turn is due or one of the `others` has a message, but no longer than `SLICE_SECONDS`."""
+    def wait(self, until: float, other_sockets: Sequence[Socket] = ()) -> None:
+        """Wait until a turn is due or one of the `other_sockets` has a message, but no longer than `SLICE_SECONDS`."""
         until = min(until, self._session.deadline(), self.connections.deadline())
         seconds = min(max(0.0, until - time.monotonic()), SLICE_SECONDS)
-        if sockets := [*self.connections.sockets, *others]:
+        if sockets := [*self.connections.sockets, *other_sockets]:
             zmq.zmq_poll([(socket, zmq.POLLIN) for socket in sockets], math.ceil(seconds * 1000))
         else:
             time.sleep(seconds)

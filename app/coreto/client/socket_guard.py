@@ -42,9 +42,9 @@ class SocketGuard(Generic[Sockets]):
         self._given_context = context
         self._own_context: Context | None = None
         self._open_sockets = open_sockets
-        self._process = os.getpid()
+        self._pid = os.getpid()
         self._lock = threading.RLock()
-        self._user: int | None = None
+        self._using_thread: int | None = None
         """The thread that is inside `use`."""
         self._is_damaged = False
         self.sockets: Sockets | None = None
@@ -55,24 +55,24 @@ class SocketGuard(Generic[Sockets]):
     @property
     def given_context(self) -> Context | None:
         """The context that was given, unless it belongs to the parent of this process."""
-        self._notice_fork()
+        self._reset_after_fork()
         return self._given_context
 
     def use(self, work: Callable[[Sockets], Result], wait_seconds: float = -1) -> Result:
         """Call `work` as the only user of the sockets. If it takes long, it must call `check_open` now and then."""
-        self._notice_fork()
+        self._reset_after_fork()
         thread = threading.get_ident()
-        if self._user == thread:
+        if self._using_thread == thread:
             raise ClientError(_("A signal handler cannot use the client that it has interrupted: use another client."))
         try:
             if not self._lock.acquire(timeout=wait_seconds):
                 raise InUseError
-            self._user = thread
+            self._using_thread = thread
             return self._run(work)
         finally:
             # Ctrl-C strikes at a call. So none comes before the release, not even that of `suppress`.
-            if self._user == thread:
-                self._user = None
+            if self._using_thread == thread:
+                self._using_thread = None
             try:  # noqa: SIM105 -- see above
                 self._lock.release()
             except RuntimeError:  # it was not acquired
@@ -84,17 +84,17 @@ class SocketGuard(Generic[Sockets]):
 
     def close(self) -> None:
         """Close the sockets, once their current user has noticed. May be called from any thread, and again."""
-        self._notice_fork()
+        self._reset_after_fork()
         self.is_closed = True
-        if self._user != threading.get_ident():  # if not, we are in a signal handler, and `_run` closes them
+        if self._using_thread != threading.get_ident():  # if not, we are in a signal handler, and `_run` closes them
             with self._lock:
-                self._release()
+                self._close_sockets()
 
     def _run(self, work: Callable[[Sockets], Result]) -> Result:
         try:
             self.check_open()
             if self._is_damaged:  # a second Ctrl-C has interrupted the release
-                self._release()
+                self._close_sockets()
             return work(self.sockets or self._open())
         except ClientError:
             raise
@@ -104,7 +104,7 @@ class SocketGuard(Generic[Sockets]):
             raise
         finally:
             if self._is_damaged or self.is_closed:
-                self._release()
+                self._close_sockets()
 
     def _open(self) -> Sockets:
         self._finalizer = weakref.finalize(self._owner(), self.close)
@@ -115,7 +115,7 @@ class SocketGuard(Generic[Sockets]):
         self.sockets = self._open_sockets(context)
         return self.sockets
 
-    def _release(self) -> None:
+    def _close_sockets(self) -> None:
         try:
             if self.sockets is not None:
                 self.sockets.close()
@@ -129,11 +129,11 @@ class SocketGuard(Generic[Sockets]):
             self._finalizer.detach()
         self._own_context, self._is_damaged = None, False
 
-    def _notice_fork(self) -> None:
-        if self._process != os.getpid():
+    def _reset_after_fork(self) -> None:
+        if self._pid != os.getpid():
             # The lock's holder does not exist here. Closing is safe: pyzmq leaves the parent's sockets alone.
-            self._lock, self._user, self._given_context, self._is_damaged = threading.RLock(), None, None, True
-            self._process = os.getpid()
+            self._lock, self._using_thread, self._given_context, self._is_damaged = threading.RLock(), None, None, True
+            self._pid = os.getpid()
 
 
 def _drop_locals(error: BaseException) -> None:

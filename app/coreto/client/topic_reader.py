@@ -20,7 +20,7 @@ from coreto.client.name_codes import Codes
 from coreto.client.refusals import read_page, refusal_of
 from coreto.client.session_driver import SessionDriver
 from coreto.core.client.inbox import FETCH_PACE, Fetch, Inbox
-from coreto.core.client.session import Ended, Session
+from coreto.core.client.session import RequestResult, Session
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
 from coreto.net.own_address import host_of, is_loopback, with_host
@@ -73,7 +73,7 @@ class TopicReader:
         self._cursor = cursor
         self._config = config
         self._codes = codes
-        self._session = Session(str, settings, config.directory.trips)
+        self._session = Session(str, settings, config.directory.round_trips)
         self._driver = SessionDriver(context, config, settings, lamport, self._session)
         known = config.directory.latest
         is_local = known is not None and "broker" not in known.roles and not is_open(config.broker)
@@ -121,7 +121,7 @@ class TopicReader:
             self._session.submit("history", self._codes.added_to("history", query), now)
             self._driver.send(now)
 
-    def _on_result(self, ended: Ended, now: float) -> None:
+    def _on_result(self, ended: RequestResult, now: float) -> None:
         assert self._asked is not None
         (fetch, code), self._asked = self._asked, None
         if ended.code == "ok":
@@ -138,7 +138,7 @@ class TopicReader:
             )
             log_warning(self._cursor.outage)
 
-    def _on_page(self, fetch: Fetch, ended: Ended, now: float) -> None:
+    def _on_page(self, fetch: Fetch, ended: RequestResult, now: float) -> None:
         cursor = self._cursor
         page = read_page(self._config.broker, fetch, ended.data)
         cursor.index, cursor.outage = max(cursor.index, page.index), ""

@@ -52,7 +52,7 @@ class ClusterThread:
         self._language = language()
         self.owner = OwnerSecret(secrets.token_bytes(SECRET_BYTES))
         """Not the secret that the user's programs share, which would leave a file in their home."""
-        self._process = os.getpid()
+        self._pid = os.getpid()
         self._thread = ThreadGroup(self._fail)
         self._jobs: SimpleQueue[tuple[Callable[[Cluster], None], Callable[[], None]] | None] = SimpleQueue()
         """What to run in a new thread, and what cancels it; or None to stop."""
@@ -97,7 +97,7 @@ class ClusterThread:
         return outcome
 
     def check_process(self) -> None:
-        if self._process != os.getpid():
+        if self._pid != os.getpid():
             raise ClientError(_("After a fork, the cluster stays in the parent process: use Client(cluster.broker)."))
 
     def check_running(self) -> None:
@@ -113,7 +113,7 @@ class ClusterThread:
 
     def close(self) -> None:
         """Stop the cluster, and wait for that. A forked process leaves it alone."""
-        if self._process == os.getpid():
+        if self._pid == os.getpid():
             self.request_stop()
             self._thread.join(CLOSE_SECONDS)
 
@@ -123,9 +123,9 @@ class ClusterThread:
         self._failure = self._failure or failure
         self.request_stop()
 
-    def _say(self, sentence: str) -> None:
-        self._notices.append(sentence)
-        logging.getLogger("coreto").info("%s", sentence)
+    def _on_notice(self, notice: str) -> None:
+        self._notices.append(notice)
+        logging.getLogger("coreto").info("%s", notice)
 
     def _run(self) -> None:
         with ExitStack() as stack:
@@ -151,7 +151,7 @@ class ClusterThread:
         )
         try:
             with ExitStack() as attempt:
-                cluster = Cluster(description, Outputs(self._say, on_failure=self._fail))
+                cluster = Cluster(description, Outputs(self._on_notice, on_failure=self._fail))
                 attempt.callback(cluster.stop)
                 _take_folder(cluster)
                 cluster.start(check=self.check_running)

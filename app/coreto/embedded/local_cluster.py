@@ -88,13 +88,13 @@ class LocalCluster:
         return f"<LocalCluster broker={self.broker} proxy={self.proxy} reference={self.reference}>"
 
 
-def _check_range(name: str, value: object, most: int) -> None:
-    if not isinstance(value, int) or not 1 <= value <= most:
+def _check_range(name: str, value: object, maximum: int) -> None:
+    if not isinstance(value, int) or not 1 <= value <= maximum:
         raise ValueError(
             _(
                 "`{name}` must be a whole number from 1 to {most}; it is {value}.",
                 name=name,
-                most=most,
+                most=maximum,
                 value=repr(value),
             )
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from coreto.core.client.endpoint_choice import EndpointChoice, Entrance, Through
+from coreto.core.client.endpoint_choice import Endpoint, EndpointChoice, Through
 from coreto.core.effects import Route
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.cluster import BROKER, HINT_DELAY, Cluster
@@ -50,7 +50,7 @@ class Lines:
     def steer(self, *, is_idle: bool) -> bool:
         """Return whether the entrance has changed."""
         self.entrances.tick(self._cluster.world.now, is_idle=is_idle)
-        for entrance, service in self.entrances.greetings():
+        for entrance, service in self.entrances.take_probes():
             self._send(entrance, _GREETING, service, {ENTRANCES: True})
         before, self._used = self._used, self._connection()
         return self._used != before
@@ -61,11 +61,11 @@ class Lines:
 
     def on_answer(self, route: Route, body: bytes) -> None:
         is_direct, data, now = len(route) > 2, read_reply(body)[1], self._cluster.world.now
-        if is_direct and int(route[2]) != self.entrances.connections:
+        if is_direct and int(route[2]) != self.entrances.generation:
             return  # that connection is closed
-        entrance: Entrance = "server" if is_direct else "broker"
+        entrance: Endpoint = "server" if is_direct else "broker"
         if route[1] == _GREETING:
-            self.entrances.on_greeting(entrance, data, now)
+            self.entrances.on_probe_reply(entrance, data, now)
         else:
             self.entrances.on_reply(entrance, data, now)
             self._on_reply(route[1], data, is_direct)
@@ -95,13 +95,13 @@ class Lines:
             self.entrances.on_handshake()
             self._step()
 
-    def _connection(self) -> tuple[Entrance | None, int]:
-        return self.entrances.current, self.entrances.connections if self.is_direct else self._breaks
+    def _connection(self) -> tuple[Endpoint | None, int]:
+        return self.entrances.current, self.entrances.generation if self.is_direct else self._breaks
 
-    def _send(self, entrance: Entrance, token: bytes, service: str, data: dict[str, Any]) -> None:
+    def _send(self, entrance: Endpoint, token: bytes, service: str, data: dict[str, Any]) -> None:
         raw = write_request(service, data, 1, self._cluster.world.now)
         if entrance == "broker":
             self._cluster.request((self._name, token), raw)
         else:
-            route = self._name, token, str(self.entrances.connections).encode()
+            route = self._name, token, str(self.entrances.generation).encode()
             self._cluster.request_at(self.entrances.address, route, raw)

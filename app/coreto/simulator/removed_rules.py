@@ -342,7 +342,7 @@ def _forget_lost_forwards(_original: Any, requests: Requests, now: float) -> Non
 def _never_ask_for_the_tail(original: Any, inbox: Inbox, now: float) -> None:
     """Fetch missing messages only when a later one arrives."""
     for topic in inbox._topics.values():
-        topic.heard_at = now
+        topic.last_activity_at = now
     original(inbox, now)
 
 

@@ -3,16 +3,16 @@
 import pytest
 
 from coreto.core.client.endpoint_choice import (
-    ASK_AGAIN,
-    GRACE,
-    GREET_BROKER,
-    LATE,
-    PATIENCE,
-    PATIENCE_MAX,
+    BROKER_PROBE_INTERVAL,
+    CONNECT_GRACE,
+    LIST_REFRESH_INTERVAL,
     PROBE_AFTER,
-    PROBE_PATIENCE,
+    PROBE_TIMEOUT,
+    REPLY_MARGIN,
+    SEARCH_TIMEOUT,
+    SEARCH_TIMEOUT_MAX,
     EndpointChoice,
-    Greeting,
+    Probe,
 )
 from coreto.core.client.round_trips import RoundTrips
 from coreto.core.settings import DEFAULTS
@@ -20,7 +20,7 @@ from coreto.core.settings import DEFAULTS
 NOW = 100.0
 SERVERS = {"s1": "tcp://a:1", "s2": "tcp://b:2", "s3": "tcp://c:3"}
 REFERENCE = "tcp://r:5"
-SILENT = DEFAULTS.broker_budget + LATE
+SILENT = DEFAULTS.broker_budget + REPLY_MARGIN
 
 
 def listed(coordinator="s3", cluster="ours", servers=SERVERS, **more):
@@ -44,11 +44,11 @@ def informed(through="either", **more):
 def tries(entrances, now=NOW, *, is_idle=True):
     """Return the address that is greeted now, or None."""
     entrances.tick(now, is_idle=is_idle)
-    return entrances.address if any(one.entrance == "server" for one in entrances.greetings()) else None
+    return entrances.address if any(one.endpoint == "server" for one in entrances.take_probes()) else None
 
 
 def answers(entrances, now=NOW, *, quorum=True, is_idle=True, **more):
-    entrances.on_greeting("server", listed(quorum=quorum, **more), now)
+    entrances.on_probe_reply("server", listed(quorum=quorum, **more), now)
     return tries(entrances, now, is_idle=is_idle)
 
 
@@ -76,8 +76,8 @@ def test_list_is_asked_for_until_it_is_told_and_again_later():
     reply = listed(seq=7)
     entrances.on_reply("broker", reply, NOW)
     assert reply == {"server": "s1", "seq": 7}, "the caller gets the reply as without the question"
-    assert entrances.on_request(NOW + ASK_AGAIN - 0.1) == {}
-    assert entrances.on_request(NOW + ASK_AGAIN) == {"entrances": True}
+    assert entrances.on_request(NOW + LIST_REFRESH_INTERVAL - 0.1) == {}
+    assert entrances.on_request(NOW + LIST_REFRESH_INTERVAL) == {"entrances": True}
 
 
 def test_client_that_must_use_the_broker_asks_nobody_else():
@@ -107,19 +107,19 @@ def test_client_of_another_system_does_not_disturb_its_reference():
 def test_reference_of_another_system_is_asked_once():
     entrances = EndpointChoice(DEFAULTS, reference=REFERENCE)
     entrances.on_opening(NOW)
-    assert tries(entrances, NOW + GRACE) == REFERENCE
-    entrances.on_greeting("server", {"list": [{"name": "theirs", "addr": "tcp://a:1"}]}, NOW + GRACE)
+    assert tries(entrances, NOW + CONNECT_GRACE) == REFERENCE
+    entrances.on_probe_reply("server", {"list": [{"name": "theirs", "addr": "tcp://a:1"}]}, NOW + CONNECT_GRACE)
     assert tries(entrances, NOW + 60) is None
 
 
 def test_client_that_starts_without_a_broker_gets_the_servers_from_the_reference():
     entrances = EndpointChoice(DEFAULTS, reference=REFERENCE)
     entrances.on_opening(NOW)
-    assert (tries(entrances), entrances.deadline()) == (None, NOW + GRACE)
-    entrances.tick(NOW + GRACE, is_idle=True)
-    assert (entrances.address, entrances.greetings()) == (REFERENCE, [Greeting("server", "list")])
-    assert answers(entrances, NOW + GRACE, coordinator="s2") == SERVERS["s2"]
-    answers(entrances, NOW + GRACE)
+    assert (tries(entrances), entrances.deadline()) == (None, NOW + CONNECT_GRACE)
+    entrances.tick(NOW + CONNECT_GRACE, is_idle=True)
+    assert (entrances.address, entrances.take_probes()) == (REFERENCE, [Probe("server", "list")])
+    assert answers(entrances, NOW + CONNECT_GRACE, coordinator="s2") == SERVERS["s2"]
+    answers(entrances, NOW + CONNECT_GRACE)
     assert entrances.server == "s2"
 
 
@@ -132,7 +132,14 @@ def test_silent_servers_are_tried_in_turn_with_growing_patience():
         waits.append(entrances.deadline() - now)
         now = entrances.deadline()
     assert tried == [SERVERS[name] for name in ("s3", "s1", "s2")] * 6
-    assert waits[::3] == [PATIENCE, 2 * PATIENCE, 4 * PATIENCE, 8 * PATIENCE, PATIENCE_MAX, PATIENCE_MAX]
+    assert waits[::3] == [
+        SEARCH_TIMEOUT,
+        2 * SEARCH_TIMEOUT,
+        4 * SEARCH_TIMEOUT,
+        8 * SEARCH_TIMEOUT,
+        SEARCH_TIMEOUT_MAX,
+        SEARCH_TIMEOUT_MAX,
+    ]
 
 
 def test_server_of_another_cluster_is_never_entered():
@@ -160,10 +167,10 @@ def test_without_any_coordinator_a_server_that_answers_is_entered():
     entrances = informed()
     entrances.on_lost("broker", NOW)
     tries(entrances)
-    assert tries(entrances, NOW + PATIENCE) == SERVERS["s1"]
-    assert answers(entrances, NOW + PATIENCE, quorum=False) == SERVERS["s2"]
-    assert tries(entrances, NOW + 2 * PATIENCE) == SERVERS["s1"]
-    answers(entrances, NOW + 2 * PATIENCE, quorum=False)
+    assert tries(entrances, NOW + SEARCH_TIMEOUT) == SERVERS["s1"]
+    assert answers(entrances, NOW + SEARCH_TIMEOUT, quorum=False) == SERVERS["s2"]
+    assert tries(entrances, NOW + 2 * SEARCH_TIMEOUT) == SERVERS["s1"]
+    answers(entrances, NOW + 2 * SEARCH_TIMEOUT, quorum=False)
     assert entrances.server == "s1"
 
 
@@ -186,8 +193,8 @@ def test_client_returns_to_the_broker_when_it_waits_for_no_reply(around):
 
 def test_broker_that_is_back_already_gets_time_to_accept_us():
     entrances = informed()
-    entrances.on_lost("broker", NOW, is_back=True)
-    assert (tries(entrances), entrances.deadline()) == (None, NOW + GRACE)
+    entrances.on_lost("broker", NOW, has_reconnected=True)
+    assert (tries(entrances), entrances.deadline()) == (None, NOW + CONNECT_GRACE)
 
 
 def test_silent_broker_is_left_and_greeted_until_it_answers():
@@ -197,14 +204,14 @@ def test_silent_broker_is_left_and_greeted_until_it_answers():
     now = entrances.deadline()
     assert (now, tries(entrances, now, is_idle=False)) == (NOW + SILENT, SERVERS["s3"])
     assert entrances.current == "broker", "until there is something better"
-    entrances.on_greeting("server", listed(quorum=True), now)
+    entrances.on_probe_reply("server", listed(quorum=True), now)
     entrances.tick(now, is_idle=False)
-    assert (entrances.current, entrances.greetings()) == ("server", [Greeting("broker", "status")])
-    assert entrances.deadline() == now + GREET_BROKER
-    entrances.on_greeting("broker", {"code": "no_coordinator"}, now)
+    assert (entrances.current, entrances.take_probes()) == ("server", [Probe("broker", "status")])
+    assert entrances.deadline() == now + BROKER_PROBE_INTERVAL
+    entrances.on_probe_reply("broker", {"code": "no_coordinator"}, now)
     entrances.tick(now, is_idle=True)
     assert entrances.current == "server", "it reaches no server"
-    entrances.on_greeting("broker", listed(), now)
+    entrances.on_probe_reply("broker", listed(), now)
     entrances.tick(now, is_idle=True)
     assert entrances.current == "broker"
 
@@ -234,10 +241,10 @@ def test_server_that_fails_is_left(around, fate):
         around.on_lost("server", NOW)
     elif fate != "silent":
         around.on_reply("server", {"code": fate}, NOW)
-    before = around.connections
+    before = around.generation
     assert tries(around, NOW + SILENT * (fate == "silent"), is_idle=fate != "silent")
     assert around.current is None
-    assert around.connections > before
+    assert around.generation > before
 
 
 def test_server_that_refuses_a_request_is_not_left(around):
@@ -264,9 +271,9 @@ def test_direct_client_leaves_a_working_broker_between_two_requests():
 
 def test_broker_that_only_accepts_connections_is_greeted_again_and_again(around):
     around.on_connected()
-    for now in (NOW, NOW + GREET_BROKER):
+    for now in (NOW, NOW + BROKER_PROBE_INTERVAL):
         around.tick(now, is_idle=True)
-        assert around.greetings() == [Greeting("broker", "status")]
+        assert around.take_probes() == [Probe("broker", "status")]
 
 
 def test_lost_broker_ends_the_wait_for_its_own_reply_only(around):
@@ -289,7 +296,7 @@ def probed(trip):
     entrances.on_request(NOW, is_remote=True)
     now = entrances.deadline()
     entrances.tick(now, is_idle=False)
-    assert entrances.greetings() == [Greeting("broker", "status")]
+    assert entrances.take_probes() == [Probe("broker", "status")]
     return entrances, now
 
 
@@ -297,7 +304,7 @@ def probed(trip):
 def test_unplugged_broker_is_left_after_a_wait_that_follows_the_network(trip):
     entrances, _now = probed(trip)
     now = entrances.deadline()
-    assert now == pytest.approx(NOW + PROBE_AFTER + PROBE_PATIENCE + 3 * trip)
+    assert now == pytest.approx(NOW + PROBE_AFTER + PROBE_TIMEOUT + 3 * trip)
     assert tries(entrances, now, is_idle=False) == SERVERS["s3"]
     assert entrances.current == "broker", "until a server has answered"
     answers(entrances, now, is_idle=False)
@@ -316,7 +323,7 @@ def test_broker_that_answers_probes_but_not_the_request_is_left_at_the_usual_lim
     entrances, now = probed(0.0)
     while now < NOW + SILENT:
         assert entrances.has_broker
-        entrances.on_greeting("broker", listed(), now)
+        entrances.on_probe_reply("broker", listed(), now)
         now = entrances.deadline()
         entrances.tick(now, is_idle=False)
     assert (now, entrances.has_broker) == (NOW + SILENT, False)
@@ -330,7 +337,7 @@ def test_teacher_enters_only_at_own_servers_although_another_one_coordinates():
 
 def test_server_of_another_cluster_does_not_replace_the_list(around):
     around.on_reply("server", listed(cluster="copy"), NOW)
-    assert around.known.cluster == "ours"
+    assert around.server_list.cluster == "ours"
     assert tries(around)
 
 
@@ -357,5 +364,5 @@ def test_second_round_begins_at_once_if_no_server_has_a_coordinator():
     entrances = informed()
     entrances.on_lost("broker", NOW)
     entrances.tick(NOW, is_idle=True)
-    assert entrances.greetings() == [Greeting("server", "status")]
+    assert entrances.take_probes() == [Probe("server", "status")]
     assert [answers(entrances, quorum=False) for _server in SERVERS] == [SERVERS[name] for name in ("s1", "s2", "s2")]

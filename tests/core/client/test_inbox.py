@@ -6,11 +6,11 @@ from hypothesis import strategies as st
 
 from coreto.core.client.inbox import (
     CONFIRM_TRIES,
-    FETCH_AGAIN,
     FETCH_PACE,
+    FETCH_TIMEOUT,
     LATEST,
-    POLL,
-    RECONNECT,
+    POLL_INTERVAL,
+    PROXY_RECONNECT_SECONDS,
     ChannelChange,
     Fetch,
     Inbox,
@@ -105,9 +105,9 @@ def test_fetches_for_all_topics_share_one_limit(inbox):
 def test_unanswered_fetch_is_repeated(inbox):
     hear(inbox, 3, 4, 5)
     assert len(inbox.fetches()) == 1
-    inbox.tick(NOW + FETCH_AGAIN - 0.1)
+    inbox.tick(NOW + FETCH_TIMEOUT - 0.1)
     assert inbox.fetches() == []
-    inbox.tick(NOW + FETCH_AGAIN)
+    inbox.tick(NOW + FETCH_TIMEOUT)
     assert len(inbox.fetches()) == 1
 
 
@@ -354,17 +354,17 @@ def test_new_topic_is_shown_once():
 
 def test_history_is_asked_often_until_the_servers_have_found_the_proxy_again(inbox):
     inbox.on_proxy(BEGAN, is_up=False)
-    assert inbox.deadline() == BEGAN + POLL
+    assert inbox.deadline() == BEGAN + POLL_INTERVAL
     inbox.tick(NOW + 0.1)
     answer(inbox, 1, 2, now=NOW + 0.1)
-    assert (shown(inbox), inbox.deadline()) == ([1, 2], NOW + POLL)
+    assert (shown(inbox), inbox.deadline()) == ([1, 2], NOW + POLL_INTERVAL)
     inbox.on_proxy(NOW + 0.2, is_up=True)
     asked = []
     while (now := inbox.deadline()) < NOW + DEFAULTS.tail_poll:
         inbox.tick(now)
         answer(inbox, now=now)
         asked.append(now)
-    assert RECONNECT <= asked[-1] - (NOW + 0.2) <= RECONNECT + POLL
+    assert PROXY_RECONNECT_SECONDS <= asked[-1] - (NOW + 0.2) <= PROXY_RECONNECT_SECONDS + POLL_INTERVAL
 
 
 def test_first_connection_to_the_proxy_causes_no_extra_fetches(inbox):

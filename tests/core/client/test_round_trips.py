@@ -12,7 +12,7 @@ def measured(*samples):
 
 def test_one_late_reply_prolongs_only_the_waits_before_giving_up():
     trips = measured(0.01, 0.01, 2.0)
-    assert (trips.usual, trips.worst) == (0.01, 2.0)
+    assert (trips.median, trips.worst) == (0.01, 2.0)
 
 
 def test_waits_get_short_again_when_the_network_has_recovered():

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from coreto.core.client.session import ATTEMPTS_MAX, RETRY_PAUSE, Ended, Session
+from coreto.core.client.session import ATTEMPTS_MAX, RETRY_PAUSE, RequestResult, Session
 from coreto.core.settings import DEFAULTS
 
 NOW = 50.0
@@ -270,7 +270,7 @@ def test_request_carries_its_service_and_ends_with_its_reply(session):
     (attempt,) = session.take()
     assert (attempt.service, session.deadline()) == ("publish", NOW + DEFAULTS.client_attempt)
     session.on_answer(attempt.token, OK, NOW)
-    assert session.ended() == [Ended(number, "ok", OK)]
+    assert session.ended() == [RequestResult(number, "ok", OK)]
 
 
 @pytest.mark.parametrize(("way", "level"), [({}, None), ({"is_direct": True}, "linear")])

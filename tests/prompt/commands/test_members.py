@@ -5,7 +5,7 @@ import pytest
 from coreto.client.cluster_state import ClusterStatus, SurveyedServer
 from coreto.client.errors import RefusedError
 from coreto.client.membership import Members
-from coreto.client.reference_list import Listed
+from coreto.client.reference_list import ListedServer
 from coreto.output.json_data import data_of
 from coreto.prompt.cluster.state import view_of
 from coreto.prompt.cluster.tables import member_rows, removed, risk_of, server_rows, status_facts
@@ -30,7 +30,7 @@ def test_members_are_listed_as_voters_or_learners(session):
 
 
 def test_external_servers_are_marked_in_the_list(session):
-    told = Members("c", "s1", ("s1",), (), (Listed("node", 7, "tcp://127.0.0.1:5700", coordinator=False),))
+    told = Members("c", "s1", ("s1",), (), (ListedServer("node", 7, "tcp://127.0.0.1:5700", coordinator=False),))
     parts = {row["name"]: row["part"] for row in member_rows(told)}
     assert parts == {"s1": "coordinator", "node": "foreign"}
 
@@ -45,7 +45,7 @@ def test_membership_change_shows_the_new_voters(session, line, words):
 
 def members(**hosts):
     """Return members whose voters run at these addresses."""
-    listed = tuple(Listed(name, 1, f"tcp://{host}:5601", coordinator=False) for name, host in hosts.items())
+    listed = tuple(ListedServer(name, 1, f"tcp://{host}:5601", coordinator=False) for name, host in hosts.items())
     return Members("c", "s1", tuple(hosts)[:-1], tuple(hosts)[-1:], listed)
 
 

@@ -426,7 +426,7 @@ def check_other(host: str, base: int) -> Iterator[Finding]:
         return
     context = make_context()
     try:
-        offset = ask_direct(context, f"tcp://{host}:{base + ports.REFERENCE}", "clock").ahead("time") or 0.0
+        offset = ask_direct(context, f"tcp://{host}:{base + ports.REFERENCE}", "clock").clock_offset("time") or 0.0
     except ClientError as error:
         yield Finding(
             "other", WARN, str(error), _("The reference may be running on another machine, or its port may be closed.")

@@ -265,7 +265,7 @@ def _begin(info: dict[str, Any]) -> str:
 def _neighbour(cluster: Cluster) -> list[str]:
     usual = f"tcp://{LOOPBACK}:{ports.BASE_PORT + ports.REFERENCE}"
     try:
-        ask_reference(cluster.context, usual, "list", patience_ms=NEIGHBOUR_MS)
+        ask_reference(cluster.context, usual, "list", timeout_ms=NEIGHBOUR_MS)
     except ClientError:
         return []
     return [

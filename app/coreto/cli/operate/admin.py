@@ -17,7 +17,7 @@ from coreto.cli.printing import show
 from coreto.cli.statuses import FAILED
 from coreto.client.clocks import clock_row, set_clock_of
 from coreto.client.direct_requests import Answer, ask_direct, publish_direct
-from coreto.client.reference_list import Listed, ServerAnswer, ask_each, find
+from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each, find
 from coreto.launcher.config import addresses as ports
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, end_context, make_context
@@ -60,26 +60,26 @@ class Admin:
         self.as_json = bool(options.json)
         self._timestamp: TimestampKind = options.timestamp
 
-    def listed(self) -> list[Listed]:
+    def listed(self) -> list[ListedServer]:
         """Return the live servers in order of rank; raise a `ClientError` if none can be found."""
         return live_servers(self.context, self.options, self._timestamp)
 
-    def find(self, wanted: str) -> Listed:
+    def find(self, wanted: str) -> ListedServer:
         """Look up a server by name or rank; raise `RefusedError` if the reference does not list it."""
         return find(self.listed(), wanted)
 
-    def chosen(self) -> list[Listed]:
+    def chosen(self) -> list[ListedServer]:
         """Return the server given by --server, else all servers that the reference lists."""
         return [self.find(self.options.server)] if self.options.server else self.listed()
 
     def ask_reference(self, service: str) -> Answer:
         return ask_direct(self.context, self.reference, service, timestamp=self._timestamp)
 
-    def ask(self, server: Listed, service: str, **data: Any) -> Answer:  # noqa: ANN401 -- the fields of any service
+    def ask(self, server: ListedServer, service: str, **data: Any) -> Answer:  # noqa: ANN401 -- the fields of any service
         """Send a request directly to one server; raise a `ClientError` if it fails."""
         return ask_direct(self.context, server.address, service, timestamp=self._timestamp, **data)
 
-    def ask_each(self, servers: Sequence[Listed], service: str) -> list[ServerAnswer]:
+    def ask_each(self, servers: Sequence[ListedServer], service: str) -> list[ServerAnswer]:
         """Send a request to several servers at the same time; return the reply or the error of each."""
         return ask_each(self.context, servers, service, self._timestamp)
 
@@ -203,7 +203,7 @@ def _agreed(told: Sequence[ServerAnswer]) -> Established | None:
     return view if view is not None and view[0] else None
 
 
-def _wait_agreed(admin: Admin, targets: Sequence[Listed]) -> Established | None:
+def _wait_agreed(admin: Admin, targets: Sequence[ListedServer]) -> Established | None:
     deadline = time.monotonic() + AGREE_SECONDS
     while True:
         view = _agreed(admin.ask_each(targets, "status"))

@@ -16,7 +16,7 @@ from coreto.cli.launch.role_options import Where, cluster_folder, own_routing_id
 from coreto.cli.statuses import CommandError
 from coreto.client.chat import NetworkChat
 from coreto.client.directory import Directory, listening
-from coreto.client.reference_list import Listed, ask_list
+from coreto.client.reference_list import ListedServer, ask_list
 from coreto.launcher.admin.control_client import ControlClient, find_running
 from coreto.launcher.admin.requests import Endpoints
 from coreto.launcher.config.addresses import BASE_PORT, BROKER, REFERENCE, SERVER_PORTS, is_free
@@ -79,7 +79,7 @@ def first_machine_host(where: Where, directory: Directory) -> str:
     broker, *servers = (there(where, None, port) for port in (BROKER, *SERVER_PORTS))
     if is_loopback(where.host) or runs_broker(where):
         return where.host
-    if broker in (up := listening([broker, *servers], is_patient=True)):  # the network is slow
+    if broker in (up := listening([broker, *servers], allow_slow_network=True)):  # the network is slow
         return where.host
     context = make_context()
     try:
@@ -91,7 +91,9 @@ def first_machine_host(where: Where, directory: Directory) -> str:
     return where.host
 
 
-def live_servers(context: Context, options: argparse.Namespace, timestamp: TimestampKind = "float") -> list[Listed]:
+def live_servers(
+    context: Context, options: argparse.Namespace, timestamp: TimestampKind = "float"
+) -> list[ListedServer]:
     """Return the reference's list. If the reference is down, and the user has not asked for a particular one, return
     the servers that answer. Raise `ClientError` if there are none."""
     reference = there(options, options.reference, REFERENCE)

@@ -28,7 +28,7 @@ from coreto.prompt.cluster.tables import member_rows, members_table, promoted, r
 def run_members(options: argparse.Namespace) -> int:
     context = make_context()
     membership = Membership(
-        context, partial(live_servers, context, options), broker=partial(_ask_broker, context, options)
+        context, partial(live_servers, context, options), ask_broker=partial(_ask_broker, context, options)
     )
     try:
         result, data = _do(membership, options)

@@ -30,19 +30,19 @@ from coreto.wire.server_list import ENTRANCES, ServerList, take_server_list
 
 Through = Literal["broker", "either", "server"]
 """Where a client enters: only at the broker; at the broker while it works; or at a server while one is known."""
-Entrance = Literal["broker", "server"]
+Endpoint = Literal["broker", "server"]
 
-ASK_AGAIN = 10.0
+LIST_REFRESH_INTERVAL = 10.0
 """Seconds until a client asks for the list of servers again."""
-GRACE = 0.25
+CONNECT_GRACE = 0.25
 """Seconds that a new connection to the broker may take before the client looks elsewhere."""
-PATIENCE, PATIENCE_MAX = 0.25, 4.0
+SEARCH_TIMEOUT, SEARCH_TIMEOUT_MAX = 0.25, 4.0
 """Seconds to answer a greeting: in the first round, and at most. Each round doubles the time."""
-LATE = 0.3
+REPLY_MARGIN = 0.3
 """Every entrance answers within `broker_budget`. One that takes this many seconds more has failed."""
-PROBE_AFTER, PROBE_PATIENCE = 0.4, 0.7
+PROBE_AFTER, PROBE_TIMEOUT = 0.4, 0.7
 """Seconds until an endpoint on another computer that owes a reply is probed, and seconds to answer the probe."""
-GREET_BROKER = 1.0
+BROKER_PROBE_INTERVAL = 1.0
 """Seconds between two greetings of a broker that has failed."""
 
 _NO_SERVICE = frozenset({"no_coordinator", "unknown"})
@@ -50,22 +50,22 @@ _CUT_OFF = _NO_SERVICE | {"no_quorum"}
 """Codes of a server that may be cut off from the others."""
 
 
-class Greeting(NamedTuple):
-    """A request to send now. Pass its reply to `on_greeting`."""
+class Probe(NamedTuple):
+    """A request to send now. Pass its reply to `on_probe_reply`."""
 
-    entrance: Entrance
+    endpoint: Endpoint
     service: str
 
 
-class _Broker(Enum):
+class _BrokerState(Enum):
     ABSENT = "not connected"
-    DOUBTED = "connected, without a sign that it works"
+    SUSPECTED = "connected, without a sign that it works"
     WORKING = "working"
 
 
 class EndpointChoice:
     """The driver holds a connection to the broker, and one to `address` unless that is empty. It opens the second one
-    anew whenever `connections` changes. It sends requests to `current`."""
+    anew whenever `generation` changes. It sends requests to `current`."""
 
     def __init__(
         self,
@@ -73,87 +73,87 @@ class EndpointChoice:
         through: Through = "either",
         reference: str = "",
         is_preferred: Callable[[str], bool] = bool,
-        trips: RoundTrips | None = None,
-        own: Mapping[str, str] | None = None,
+        round_trips: RoundTrips | None = None,
+        allowed_servers: Mapping[str, str] | None = None,
     ) -> None:
         """`reference`: the address of the cluster's reference, if it is known. `is_preferred` says which addresses to
-        try even before the coordinator's. `own`: the only servers to use, by name, with their first known addresses."""
-        self._trips = trips or RoundTrips()
-        self._own = own
-        self._silent_after = settings.broker_budget + LATE
+        try even before the coordinator's. `allowed_servers`: the only servers to use, by name, with their first known addresses."""
+        self._round_trips = round_trips or RoundTrips()
+        self._allowed_servers = allowed_servers
+        self._reply_timeout = settings.broker_budget + REPLY_MARGIN
         self._through = through
         self._reference = reference if through != "broker" else ""
         self._is_preferred = is_preferred
-        self.known = ServerList("", "", {})
+        self.server_list = ServerList("", "", {})
         """The latest list of servers. The driver may replace it with one that another client has learnt."""
-        self._ask_at = -inf
+        self._refresh_list_at = -inf
         self._is_broker_new = True
         """Whether the broker has sent no list on its current connection. It may belong to another cluster."""
-        self._broker = _Broker.ABSENT
-        self._greet_broker_at = -inf
-        self._silent_at = inf
+        self._broker_state = _BrokerState.ABSENT
+        self._probe_broker_at = -inf
+        self._reply_deadline = inf
         """When the current entrance counts as failed, unless it answers."""
-        self._probe_at = self._probe_fails_at = inf
+        self._probe_at = self._probe_deadline = inf
         self._search_at = inf
         """When to try the next address."""
-        self._awaits_greeting = False
+        self._awaits_candidate = False
         """Whether `_search_at` is the end of a wait for a server, which a slow network prolongs."""
-        self._untried: list[str] = []
-        self._rounds = 0
-        self._answered = ""
+        self._untried_addresses: list[str] = []
+        self._search_rounds = 0
+        self._fallback_address = ""
         """The latest server that has answered a greeting, but had no coordinator."""
-        self._is_greeted = self._is_used = self._is_misplaced = False
-        self._greetings: list[Greeting] = []
+        self._is_server_chosen = self._is_using_server = self._should_leave_server = False
+        self._probes: list[Probe] = []
         self.address = ""
-        self.connections = 0
+        self.generation = 0
 
     @property
-    def current(self) -> Entrance | None:
+    def current(self) -> Endpoint | None:
         """Where to send requests, or None if they must wait."""
-        if self._is_used:
+        if self._is_using_server:
             return "server"
-        return None if self._broker is _Broker.ABSENT else "broker"
+        return None if self._broker_state is _BrokerState.ABSENT else "broker"
 
     @property
     def server(self) -> str:
         """The name of the server to which requests go, or an empty string if they go to none."""
         names = [name for name, address in self._servers().items() if address == self.address]
-        return next(iter(names), self.address) if self._is_used else ""
+        return next(iter(names), self.address) if self._is_using_server else ""
 
     @property
     def has_broker(self) -> bool:
         """Whether the broker works, as far as we know."""
-        return self._broker is _Broker.WORKING
+        return self._broker_state is _BrokerState.WORKING
 
     # Connections.
 
     def on_opening(self, now: float) -> None:
         """Begin without connections. The list of servers is kept."""
-        self._broker, self._is_broker_new = _Broker.ABSENT, True
-        self._stop_waiting()
-        self._begin_search(now + GRACE)
+        self._broker_state, self._is_broker_new = _BrokerState.ABSENT, True
+        self._clear_timeouts()
+        self._begin_search(now + CONNECT_GRACE)
 
     def on_connected(self) -> None:
         """The broker's port has accepted our connection. A suspended process does that too."""
-        self._broker = _Broker.DOUBTED
+        self._broker_state = _BrokerState.SUSPECTED
 
     def on_handshake(self) -> None:
-        self._broker = _Broker.WORKING
+        self._broker_state = _BrokerState.WORKING
         if not self.address:
             self._search_at = -inf  # the grace is over
 
-    def on_lost(self, entrance: Entrance, now: float, *, is_back: bool = False) -> None:
-        """Handle a broken connection. `is_back`: whether the broker has been reached since."""
-        if entrance == "broker":
-            self._broker, self._is_broker_new = _Broker.ABSENT, True
-            if not self._is_used:
-                self._stop_waiting()
-            self._leave_broker(now + GRACE if is_back else now)
-        elif self._is_greeted:
+    def on_lost(self, endpoint: Endpoint, now: float, *, has_reconnected: bool = False) -> None:
+        """Handle a broken connection. `has_reconnected`: whether the broker has been reached since."""
+        if endpoint == "broker":
+            self._broker_state, self._is_broker_new = _BrokerState.ABSENT, True
+            if not self._is_using_server:
+                self._clear_timeouts()
+            self._leave_broker(now + CONNECT_GRACE if has_reconnected else now)
+        elif self._is_server_chosen:
             self._begin_search(now)
 
     def on_other_cluster(self, now: float) -> None:
-        """Leave the servers of the former cluster, because `known` is the list of another one now."""
+        """Leave the servers of the former cluster, because `server_list` is the list of another one now."""
         self._begin_search(now)
 
     # Requests.
@@ -161,63 +161,65 @@ class EndpointChoice:
     def on_request(self, now: float, *, is_remote: bool = False) -> dict[str, Any]:
         """Note that a request goes to `current`, and return the fields to add to it. `is_remote`: whether that endpoint
         is on another computer."""
-        self._silent_at = min(self._silent_at, now + self._silent_after + self._trips.allowance)
-        if is_remote and self.known.servers and self._probe_fails_at == inf:
-            self._probe_at = min(self._probe_at, now + PROBE_AFTER + self._trips.usual)
-        is_due = now >= self._ask_at or (self._is_broker_new and self.current == "broker")
-        return {ENTRANCES: True} if is_due and self._through != "broker" else {}
+        self._reply_deadline = min(self._reply_deadline, now + self._reply_timeout + self._round_trips.allowance)
+        if is_remote and self.server_list.servers and self._probe_deadline == inf:
+            self._probe_at = min(self._probe_at, now + PROBE_AFTER + self._round_trips.median)
+        needs_list = now >= self._refresh_list_at or (self._is_broker_new and self.current == "broker")
+        return {ENTRANCES: True} if needs_list and self._through != "broker" else {}
 
-    def on_reply(self, entrance: Entrance, data: dict[str, Any], now: float) -> None:
+    def on_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
         """Handle the reply to a request, and remove the list of servers from its `data`."""
-        if entrance == self.current:
-            self._stop_waiting()
-        self._read(entrance, data, now)
+        if endpoint == self.current:
+            self._clear_timeouts()
+        self._learn_from_reply(endpoint, data, now)
 
-    def _read(self, entrance: Entrance, data: dict[str, Any], now: float) -> None:
+    def _learn_from_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
         code = str(data.get("code"))
-        if entrance == "server":
-            self._is_misplaced |= code in _CUT_OFF
+        if endpoint == "server":
+            self._should_leave_server |= code in _CUT_OFF
         elif code in _NO_SERVICE and "server" not in data:  # the broker reaches no server
-            self._doubt_broker(now)
-        elif self._broker is _Broker.DOUBTED:
-            self._broker = _Broker.WORKING
-        listed = take_server_list(data)
-        if listed and entrance == "server" and self.known.cluster not in ("", listed.cluster):
-            self._is_misplaced = True  # only the address that the user gave may lead to another cluster
-        elif listed:
-            self.known, self._ask_at = listed, now + ASK_AGAIN
-            self._is_broker_new &= entrance != "broker"
-            self._is_misplaced |= self._is_used and self._in_order()[:1] != [self.address]
-        elif not self.known.servers and "server" not in data and "code" not in data:
+            self._suspect_broker(now)
+        elif self._broker_state is _BrokerState.SUSPECTED:
+            self._broker_state = _BrokerState.WORKING
+        server_list = take_server_list(data)
+        if server_list and endpoint == "server" and self.server_list.cluster not in ("", server_list.cluster):
+            self._should_leave_server = True  # only the address that the user gave may lead to another cluster
+        elif server_list:
+            self.server_list, self._refresh_list_at = server_list, now + LIST_REFRESH_INTERVAL
+            self._is_broker_new &= endpoint != "broker"
+            self._should_leave_server |= self._is_using_server and self._addresses_by_preference()[:1] != [self.address]
+        elif not self.server_list.servers and "server" not in data and "code" not in data:
             self._reference = ""  # the cluster is not one of Coreto's
 
-    def on_greeting(self, entrance: Entrance, data: dict[str, Any], now: float) -> None:
-        """Handle the reply to a `Greeting`."""
-        if entrance == self.current and self._probe_fails_at != inf:  # it lives, but still owes a reply
-            self._probe_at, self._probe_fails_at = now + PROBE_AFTER + self._trips.usual, inf
-        if entrance == "broker":
-            self._read(entrance, data, now)
+    def on_probe_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
+        """Handle the reply to a `Probe`."""
+        if endpoint == self.current and self._probe_deadline != inf:  # it lives, but still owes a reply
+            self._probe_at, self._probe_deadline = now + PROBE_AFTER + self._round_trips.median, inf
+        if endpoint == "broker":
+            self._learn_from_reply(endpoint, data, now)
             return
-        if self._is_greeted:
+        if self._is_server_chosen:
             return
         if self.address == self._reference and ENTRANCES not in data:
             self._reference = ""  # it is not one of Coreto's
-        listed = take_server_list(data)
-        if listed is not None and self.known.cluster in ("", listed.cluster):
-            self._on_answer(listed, has_coordinator=data.get("quorum") is True)
-        if self._is_greeted:
+        server_list = take_server_list(data)
+        if server_list is not None and self.server_list.cluster in ("", server_list.cluster):
+            self._on_candidate_reply(server_list, has_coordinator=data.get("quorum") is True)
+        if self._is_server_chosen:
             self._search_at = inf
-        elif self._untried or (self._answered and self._rounds == 1):
-            self._search_at, self._awaits_greeting = now, False
+        elif self._untried_addresses or (self._fallback_address and self._search_rounds == 1):
+            self._search_at, self._awaits_candidate = now, False
 
-    def _on_answer(self, listed: ServerList, *, has_coordinator: bool) -> None:
-        before, self.known = self.known.servers.values(), listed
+    def _on_candidate_reply(self, server_list: ServerList, *, has_coordinator: bool) -> None:
+        old_addresses, self.server_list = self.server_list.servers.values(), server_list
         if self.address == self._reference:
-            self._untried = [address for address in self._in_order() if address not in before]
-        elif has_coordinator or self._rounds > 1:
-            self._is_greeted, self._answered = True, ""
+            self._untried_addresses = [
+                address for address in self._addresses_by_preference() if address not in old_addresses
+            ]
+        elif has_coordinator or self._search_rounds > 1:
+            self._is_server_chosen, self._fallback_address = True, ""
         else:
-            self._answered = self.address
+            self._fallback_address = self.address
 
     # Time.
 
@@ -225,88 +227,91 @@ class EndpointChoice:
         """Call this after handling the input. `is_idle`: whether the client waits for no reply."""
         if now >= self._probe_at and self.current:
             # Leaving a server closes its connection, so it gets more time than the broker, whose connection stays.
-            trip = self._trips.worst if self._is_used else self._trips.usual
-            self._probe_at, self._probe_fails_at = inf, now + PROBE_PATIENCE + 2 * trip
-            self._greetings.append(Greeting(self.current, "status"))
-        if now >= min(self._silent_at, self._probe_fails_at):
-            self._stop_waiting()
-            self._begin_search(now) if self._is_used else self._doubt_broker(now)
-        may_leave = is_idle or not self._is_used
-        if may_leave and (self._is_misplaced or (self.address and not self._wants_server)):
+            round_trip = self._round_trips.worst if self._is_using_server else self._round_trips.median
+            self._probe_at, self._probe_deadline = inf, now + PROBE_TIMEOUT + 2 * round_trip
+            self._probes.append(Probe(self.current, "status"))
+        if now >= min(self._reply_deadline, self._probe_deadline):
+            self._clear_timeouts()
+            self._begin_search(now) if self._is_using_server else self._suspect_broker(now)
+        may_leave = is_idle or not self._is_using_server
+        if may_leave and (self._should_leave_server or (self.address and not self._wants_server)):
             self._begin_search(now)
-        if self._is_greeted and not self._is_used and (is_idle or not self.has_broker):
-            self._is_used = True
-            self._stop_waiting()
-        if now >= self._next_search():
-            self._try_next(now)
-        if now >= self._next_broker_greeting():
-            self._greet_broker_at = now + GREET_BROKER
-            self._greetings.append(Greeting("broker", "status"))
+        if self._is_server_chosen and not self._is_using_server and (is_idle or not self.has_broker):
+            self._is_using_server = True
+            self._clear_timeouts()
+        if now >= self._next_search_at():
+            self._probe_next_address(now)
+        if now >= self._next_broker_probe_at():
+            self._probe_broker_at = now + BROKER_PROBE_INTERVAL
+            self._probes.append(Probe("broker", "status"))
 
     def deadline(self) -> float:
-        probe = min(self._probe_at, self._probe_fails_at)
-        return min(self._silent_at, probe, self._next_search(), self._next_broker_greeting())
+        probe = min(self._probe_at, self._probe_deadline)
+        return min(self._reply_deadline, probe, self._next_search_at(), self._next_broker_probe_at())
 
-    def greetings(self) -> list[Greeting]:
-        greetings, self._greetings = self._greetings, []
+    def take_probes(self) -> list[Probe]:
+        greetings, self._probes = self._probes, []
         return greetings
 
     @property
     def _wants_server(self) -> bool:
-        return self._through == "server" or self._broker is not _Broker.WORKING
+        return self._through == "server" or self._broker_state is not _BrokerState.WORKING
 
-    def _stop_waiting(self) -> None:
-        self._silent_at = self._probe_at = self._probe_fails_at = inf
+    def _clear_timeouts(self) -> None:
+        self._reply_deadline = self._probe_at = self._probe_deadline = inf
 
-    def _next_search(self) -> float:
-        if not self._wants_server or not (self.known.servers or self._reference):
+    def _next_search_at(self) -> float:
+        if not self._wants_server or not (self.server_list.servers or self._reference):
             return inf
-        return self._search_at + (TRIPS_TO_CONNECT * self._trips.usual if self._awaits_greeting else 0.0)
+        return self._search_at + (TRIPS_TO_CONNECT * self._round_trips.median if self._awaits_candidate else 0.0)
 
-    def _next_broker_greeting(self) -> float:
-        return self._greet_broker_at if self._is_used and self._broker is _Broker.DOUBTED else inf
+    def _next_broker_probe_at(self) -> float:
+        return self._probe_broker_at if self._is_using_server and self._broker_state is _BrokerState.SUSPECTED else inf
 
     # The search for a server.
 
-    def _doubt_broker(self, now: float) -> None:
-        if self._broker is _Broker.WORKING:
-            self._broker = _Broker.DOUBTED
+    def _suspect_broker(self, now: float) -> None:
+        if self._broker_state is _BrokerState.WORKING:
+            self._broker_state = _BrokerState.SUSPECTED
             self._leave_broker(now)
 
-    def _leave_broker(self, moment: float) -> None:
+    def _leave_broker(self, start_at: float) -> None:
         if not self.address:
-            self._begin_search(moment)
+            self._begin_search(start_at)
 
-    def _begin_search(self, moment: float) -> None:
-        """Close the second connection. From `moment` on, look for a server whenever one is wanted."""
-        if self._is_used:
-            self._stop_waiting()
+    def _begin_search(self, start_at: float) -> None:
+        """Close the second connection. From `start_at` on, look for a server whenever one is wanted."""
+        if self._is_using_server:
+            self._clear_timeouts()
         self._connect("")
-        self._is_greeted = self._is_used = self._is_misplaced = self._awaits_greeting = False
-        self._untried, self._rounds, self._answered = [], 0, ""
-        self._search_at = moment
+        self._is_server_chosen = self._is_using_server = self._should_leave_server = self._awaits_candidate = False
+        self._untried_addresses, self._search_rounds, self._fallback_address = [], 0, ""
+        self._search_at = start_at
 
-    def _try_next(self, now: float) -> None:
-        if not self._untried:
-            self._rounds += 1
-            self._untried = [*self._in_order(), *filter(None, [self._reference])]
-        self._connect(self._untried.pop(0))
-        self._greetings.append(Greeting("server", "list" if self.address == self._reference else "status"))
-        self._search_at = now + min(PATIENCE * 2 ** min(self._rounds - 1, 8), PATIENCE_MAX)
-        self._awaits_greeting = True
+    def _probe_next_address(self, now: float) -> None:
+        if not self._untried_addresses:
+            self._search_rounds += 1
+            self._untried_addresses = [*self._addresses_by_preference(), *filter(None, [self._reference])]
+        self._connect(self._untried_addresses.pop(0))
+        self._probes.append(Probe("server", "list" if self.address == self._reference else "status"))
+        self._search_at = now + min(SEARCH_TIMEOUT * 2 ** min(self._search_rounds - 1, 8), SEARCH_TIMEOUT_MAX)
+        self._awaits_candidate = True
 
     def _connect(self, address: str) -> None:
-        self.connections += bool(address or self.address)
+        self.generation += bool(address or self.address)
         self.address = address
 
     def _servers(self) -> Mapping[str, str]:
-        if not self._own:
-            return self.known.servers
-        listed = self.known.servers | self.known.learners
-        return {name: listed.get(name, address) for name, address in self._own.items()}
+        if not self._allowed_servers:
+            return self.server_list.servers
+        server_list = self.server_list.servers | self.server_list.learners
+        return {name: server_list.get(name, address) for name, address in self._allowed_servers.items()}
 
-    def _in_order(self) -> list[str]:
+    def _addresses_by_preference(self) -> list[str]:
         servers = self._servers()
-        first = self._answered or servers.get(self.known.coordinator)
-        ours = self.address if self._is_used else ""
-        return sorted(servers.values(), key=lambda one: (not self._is_preferred(one), one != first, one != ours))
+        best_address = self._fallback_address or servers.get(self.server_list.coordinator)
+        current_address = self.address if self._is_using_server else ""
+        return sorted(
+            servers.values(),
+            key=lambda address: (not self._is_preferred(address), address != best_address, address != current_address),
+        )

@@ -2,7 +2,7 @@
 
 Theory of operation. Every fixed wait of a client is chosen for a fast network. On a slow one, the client adds some
 round trips to it. There are two estimates, because the two possible mistakes differ in cost. Looking for another
-endpoint too early costs nothing, so that uses the `usual` round trip. Giving up too early loses a message or reports a
+endpoint too early costs nothing, so that uses the `median` round trip. Giving up too early loses a message or reports a
 live role as down, so that uses the `worst` recent one, which includes the packets that TCP had to send again.
 """
 
@@ -10,7 +10,7 @@ from __future__ import annotations
 
 SAMPLES = 16
 """Number of recent round trips that are kept."""
-USUAL_OF = 3
+MEDIAN_SAMPLES = 3
 """The usual round trip is the median of this many latest ones, so one held reply does not change it."""
 ROUND_TRIP_MAX = 5.0
 """Longer round trips count as this many seconds, so that every wait has a limit."""
@@ -32,8 +32,8 @@ class RoundTrips:
         self.add(min(seconds, self.worst))
 
     @property
-    def usual(self) -> float:
-        latest = sorted(self._samples[-USUAL_OF:])
+    def median(self) -> float:
+        latest = sorted(self._samples[-MEDIAN_SAMPLES:])
         return latest[len(latest) // 2] if latest else 0.0
 
     @property

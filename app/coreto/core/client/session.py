@@ -32,7 +32,7 @@ RETRY_PAUSE = 0.2
 ATTEMPTS_MAX = 1_000_000
 """Maximum attempts of one request."""
 
-_RETRIED = frozenset({"no_coordinator", "overloaded", "unknown"})
+_RETRYABLE_CODES = frozenset({"no_coordinator", "overloaded", "unknown"})
 
 
 class Attempt(msgspec.Struct, frozen=True):
@@ -43,7 +43,7 @@ class Attempt(msgspec.Struct, frozen=True):
     data: dict[str, Any]
 
 
-class Ended(msgspec.Struct, frozen=True):
+class RequestResult(msgspec.Struct, frozen=True):
     """The result of a request. `code` is `ok`, an error code of the protocol, or `silence` if no reply ever arrived."""
 
     number: int
@@ -51,19 +51,19 @@ class Ended(msgspec.Struct, frozen=True):
     data: dict[str, Any]
 
 
-class Call(msgspec.Struct):
+class OpenRequest(msgspec.Struct):
     """A request that has no result yet."""
 
     number: int
     service: str
     data: dict[str, Any]
     deadline: float
-    again_at: float = 0.0
+    retry_at: float = 0.0
     attempts: int = 0
     """Number of attempts so far."""
-    unanswered: bool = False
+    awaits_reply: bool = False
     """Whether the latest attempt has not been answered yet."""
-    doubtful: bool = False
+    may_be_in_log: bool = False
     """Whether an attempt may be in the log although we do not know its outcome."""
     was_direct: bool = False
     """Whether an attempt went directly to a server."""
@@ -75,107 +75,114 @@ class Session:
     """Retries each request until it has a result. `take` returns the attempts to send, and `ended` returns the
     results."""
 
-    def __init__(self, new_id: Callable[[], str], settings: Settings, trips: RoundTrips | None = None) -> None:
-        """`trips` prolongs the waits for a reply on a slow network."""
-        self._trips = trips or RoundTrips()
+    def __init__(self, new_id: Callable[[], str], settings: Settings, round_trips: RoundTrips | None = None) -> None:
+        """`round_trips` prolongs the waits for a reply on a slow network."""
+        self._round_trips = round_trips or RoundTrips()
         self._new_id = new_id
         self._settings = settings
-        self._calls: dict[int, Call] = {}
-        self._count = 0
-        self._unsent: dict[int, Call] = {}
-        self._seen = {False: 0, True: 0}
+        self._requests: dict[int, OpenRequest] = {}
+        self._last_number = 0
+        self._unsent: dict[int, OpenRequest] = {}
+        self._max_index = {False: 0, True: 0}
         """The highest log index in a reply, through the broker and directly."""
-        self._ended: list[Ended] = []
+        self._results: list[RequestResult] = []
 
-    def submit(self, service: str, data: dict[str, Any], now: float, seconds: float | None = None) -> int:
-        """Start a request and return its number. `seconds` replaces the usual time limit."""
-        self._count += 1
+    def submit(self, service: str, data: dict[str, Any], now: float, timeout: float | None = None) -> int:
+        """Start a request and return its number. `timeout` replaces the usual time limit."""
+        self._last_number += 1
         if service in WRITES:
             data = {"id": self._new_id(), **data}
-        call = Call(self._count, service, data, now + (seconds or self._settings.client_deadline))
-        self._calls[call.number] = call
-        self._attempt(call, now)
-        return call.number
+        request = OpenRequest(self._last_number, service, data, now + (timeout or self._settings.client_deadline))
+        self._requests[request.number] = request
+        self._queue_attempt(request, now)
+        return request.number
 
     def on_answer(self, token: int, data: dict[str, Any], now: float, *, is_direct: bool = False) -> None:
         """Handle the reply to an attempt. `is_direct`: whether it came without the broker."""
-        self._seen[is_direct] = max(self._seen[is_direct], read_index(data.get("index")))
+        self._max_index[is_direct] = max(self._max_index[is_direct], read_index(data.get("index")))
         number, attempt = divmod(token, ATTEMPTS_MAX)
-        call = self._calls.get(number)
+        request = self._requests.get(number)
         code = str(data.get("code", "refused")) if is_failure(data) else "ok"
-        if call is None:
+        if request is None:
             return
-        call.answer, call.code = data, code
+        request.answer, request.code = data, code
         if code == "unknown":
-            call.doubtful = True
-        if code != "ok" and attempt != call.attempts:
+            request.may_be_in_log = True
+        if code != "ok" and attempt != request.attempts:
             return
-        call.unanswered = False
-        repeated = code in _RETRIED and not data.get("final")
+        request.awaits_reply = False
+        is_retryable = code in _RETRYABLE_CODES and not data.get("final")
         is_forbidden = "index" not in data and "rule" in data  # by the teacher, so the log has no trace of it
-        if repeated or (code == "no_quorum" and call.doubtful):
-            call.again_at = now + RETRY_PAUSE
-        elif code == "refused" and call.doubtful and call.service in WRITES and (call.was_direct or is_forbidden):
-            self._end(call, "unknown")  # the earlier attempt may still arrive
+        if is_retryable or (code == "no_quorum" and request.may_be_in_log):
+            request.retry_at = now + RETRY_PAUSE
+        elif (
+            code == "refused"
+            and request.may_be_in_log
+            and request.service in WRITES
+            and (request.was_direct or is_forbidden)
+        ):
+            self._finish(request, "unknown")  # the earlier attempt may still arrive
         else:
-            self._end(call, code)
+            self._finish(request, code)
 
     def on_disconnected(self, now: float) -> None:
         """Retry all open requests now, because their connection is not used any more."""
-        for call in self._calls.values():
-            call.doubtful = call.doubtful or call.unanswered
-            call.unanswered = False
-            call.again_at = now
+        for request in self._requests.values():
+            request.may_be_in_log = request.may_be_in_log or request.awaits_reply
+            request.awaits_reply = False
+            request.retry_at = now
 
     def abandon(self) -> None:
         """Forget all open requests."""
-        self._calls.clear()
+        self._requests.clear()
         self._unsent.clear()
 
     @property
     def is_idle(self) -> bool:
         """Whether no reply is awaited."""
-        return not any(call.unanswered for call in self._calls.values())
+        return not any(request.awaits_reply for request in self._requests.values())
 
     def tick(self, now: float) -> None:
         """Retry the requests that are due, and give up on those that have timed out."""
-        for call in list(self._calls.values()):
-            if now >= call.deadline + self._trips.allowance:
-                may_be_stored = call.doubtful or (call.unanswered and call.service in WRITES)
-                self._end(call, "unknown" if may_be_stored and call.code != "silence" else call.code)
-            elif now >= call.again_at:
-                call.doubtful = call.doubtful or call.unanswered
-                self._attempt(call, now)
+        for request in list(self._requests.values()):
+            if now >= request.deadline + self._round_trips.allowance:
+                may_be_stored = request.may_be_in_log or (request.awaits_reply and request.service in WRITES)
+                self._finish(request, "unknown" if may_be_stored and request.code != "silence" else request.code)
+            elif now >= request.retry_at:
+                request.may_be_in_log = request.may_be_in_log or request.awaits_reply
+                self._queue_attempt(request, now)
 
     def deadline(self) -> float:
-        allowance = self._trips.allowance
-        return min((min(call.deadline + allowance, call.again_at) for call in self._calls.values()), default=inf)
+        allowance = self._round_trips.allowance
+        return min(
+            (min(request.deadline + allowance, request.retry_at) for request in self._requests.values()), default=inf
+        )
 
     def take(self, *, is_direct: bool = False) -> list[Attempt]:
         """Return the attempts to send now. `is_direct`: whether they go to a server, and not to the broker."""
         attempts = []
-        for call in self._unsent.values():
-            call.attempts += 1
-            call.unanswered = True
-            call.was_direct |= is_direct
-            data = call.data
-            is_session_read = call.service in READS and data.get("level", "session") == "session"
-            if is_session_read and (is_direct or self._seen[True] > self._seen[False]):
+        for request in self._unsent.values():
+            request.attempts += 1
+            request.awaits_reply = True
+            request.was_direct |= is_direct
+            data = request.data
+            is_session_read = request.service in READS and data.get("level", "session") == "session"
+            if is_session_read and (is_direct or self._max_index[True] > self._max_index[False]):
                 data = data | {"level": "linear"}
-            attempts.append(Attempt(call.number * ATTEMPTS_MAX + call.attempts, call.service, data))
+            attempts.append(Attempt(request.number * ATTEMPTS_MAX + request.attempts, request.service, data))
         self._unsent.clear()
         return attempts
 
-    def ended(self) -> list[Ended]:
+    def ended(self) -> list[RequestResult]:
         """Return the results that are new since the last call."""
-        ended, self._ended = self._ended, []
-        return ended
+        results, self._results = self._results, []
+        return results
 
-    def _attempt(self, call: Call, now: float) -> None:
-        call.again_at = now + self._settings.client_attempt + self._trips.worst
-        self._unsent[call.number] = call
+    def _queue_attempt(self, request: OpenRequest, now: float) -> None:
+        request.retry_at = now + self._settings.client_attempt + self._round_trips.worst
+        self._unsent[request.number] = request
 
-    def _end(self, call: Call, code: str) -> None:
-        del self._calls[call.number]
-        self._unsent.pop(call.number, None)
-        self._ended.append(Ended(call.number, code, call.answer))
+    def _finish(self, request: OpenRequest, code: str) -> None:
+        del self._requests[request.number]
+        self._unsent.pop(request.number, None)
+        self._results.append(RequestResult(request.number, code, request.answer))

@@ -10,9 +10,9 @@ from contextlib import suppress
 import zmq
 
 from coreto.client.direct_requests import ask_direct
-from coreto.client.directory import PATIENCE_MS, Directory, listening
+from coreto.client.directory import SERVER_TIMEOUT_MS, Directory, listening
 from coreto.client.errors import ClientError
-from coreto.client.reference_list import AT_ONCE_MAX
+from coreto.client.reference_list import PARALLEL_REQUESTS_MAX
 from coreto.core.take_over import Call, FirstMachine, Survey, TeacherKey
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.lab.joined import JOINED_MAX
@@ -41,7 +41,7 @@ def sealing_key(teacher: ClusterKey) -> TeacherKey:
 
 def ask_whom_they_follow(context: Context, key: ClusterKey, servers: Mapping[str, str]) -> dict[str, FirstMachine]:
     """Return the answer of each server that gives one. `servers`: their addresses, by name."""
-    with ThreadPoolExecutor(AT_ONCE_MAX, "coreto-call") as pool:
+    with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:
         replies = pool.map(lambda address: _exchange(context, address, WHOM_DO_YOU_FOLLOW, key), servers.values())
         answers = dict(zip(servers, map(decode_command, replies), strict=True))
     return {name: first for name, first in answers.items() if isinstance(first, FirstMachine)}
@@ -98,14 +98,14 @@ class Caller:
         def call_one(call: Call) -> None:
             _exchange(self._context, self._asked[call.server], encode_command(call.first), self._key, self._teacher)
 
-        with ThreadPoolExecutor(AT_ONCE_MAX, "coreto-call") as pool:
+        with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:
             list(pool.map(call_one, calls))
 
     def _ask_voters(self, own: Sequence[str]) -> dict[str, str]:
         """Return the voters' addresses by name. Only our own servers are trusted to know them."""
         for address in listening(own):
             with suppress(ClientError):
-                data = ask_direct(self._context, address, "status", patience_ms=PATIENCE_MS, entrances=True).data
+                data = ask_direct(self._context, address, "status", timeout_ms=SERVER_TIMEOUT_MS, entrances=True).data
                 if listed := take_server_list(data):
                     return listed.servers
         return {}

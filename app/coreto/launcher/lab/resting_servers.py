@@ -105,7 +105,7 @@ class RestingServers:
 
     def _status(self, address: str) -> dict[str, Any]:
         try:
-            return ask_direct(self._context, address, "status", patience_ms=ANSWER_MS).data
+            return ask_direct(self._context, address, "status", timeout_ms=ANSWER_MS).data
         except ClientError:
             return {}
 

@@ -8,7 +8,7 @@ import secrets
 from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import Directory
 from coreto.client.errors import ClientError, UnreachableError
-from coreto.client.reference_list import Listed
+from coreto.client.reference_list import ListedServer
 from coreto.core.broker.rate_limit import CLIENT_RATE
 from coreto.core.consensus.bootstrap import ClusterDiscovery
 from coreto.core.take_over import FirstMachine, Survey, next_with_key, next_without_key
@@ -28,7 +28,7 @@ from coreto.texts import ExplainedError, Sentence, _
 
 def take_over(
     context: Context, folder: DataFolder, host: str, base_port: int, key: ClusterKey, teacher: ClusterKey | None
-) -> tuple[list[Listed], bool]:
+) -> tuple[list[ListedServer], bool]:
     """Store the keys, the next generation and a new learner in a locked folder. Return the lab's live servers, and
     whether they will follow by themselves.
 
@@ -67,7 +67,7 @@ def take_over(
     return live, teacher is not None
 
 
-def _ask_members(context: Context, live: list[Listed], key: ClusterKey) -> ClusterDiscovery:
+def _ask_members(context: Context, live: list[ListedServer], key: ClusterKey) -> ClusterDiscovery:
     coordinator = next((server for server in live if server.coordinator), None)
     if coordinator is None:
         raise ExplainedError(
@@ -107,7 +107,7 @@ def _add_learner(
     folder: DataFolder,
     contents: FolderContents,
     cluster: ClusterDiscovery,
-    live: list[Listed],
+    live: list[ListedServer],
     names: set[str],
     base_port: int,
 ) -> None:

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from coreto.client.errors import RefusedError
-from coreto.client.refusals import in_own_language
+from coreto.client.refusals import with_translated_note
 from coreto.page.chat.shared_state import HOME, USERS_MAX
 from coreto.page.chat.tab_connections import Seat, message_data
 from coreto.page.web.routes import Language
@@ -120,7 +120,7 @@ def history(seat: Seat, asked: History) -> Data:
     where = {"user": asked.user, "peer": asked.place[1:]} if is_direct else {"channel": asked.place}
     # `Client.history` does not say whether there is more, and a page of long messages is short.
     page = seat.chat.background.ask("history", **where, before=asked.before, after=asked.after, limit=PAGE_MESSAGES)
-    translated = map(in_own_language, page["messages"])
+    translated = map(with_translated_note, page["messages"])
     rows = [read_history_row(row.get("dst", asked.place), row, direct=is_direct) for row in translated]
     return {"messages": [message_data(row, asked.user) for row in rows], "more": page["more"]}
 

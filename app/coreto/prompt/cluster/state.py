@@ -100,7 +100,7 @@ def view_of(look: ClusterStatus, faults: FaultsInForce | None = None, doubted: C
     cut_off = {name for name in cut_off_in(look) if name in doubted}
     states = {role.name: role.state for role in faults.roles} if faults else {}
     # Without the reference, the voters that have answered are the live ones.
-    voters = _standings(names, look.hearing.keys() or None if listed is None else listed, cut_off, states)
+    voters = _standings(names, look.coordinator_contacts.keys() or None if listed is None else listed, cut_off, states)
     coordinator, epoch = str(status.get("coordinator") or ""), status.get("epoch")
     if voters and voters.get(coordinator, "alive") not in _RUNS:
         coordinator = ""
@@ -152,7 +152,7 @@ def cut_off_in(look: ClusterStatus) -> set[str]:
     """Return the voters that receive no heartbeats from the coordinator, although other voters do."""
     if look.status.get("quorum") is not True:
         return set()
-    return {name for name in _voter_names(look.status.get("voters")) if look.hearing.get(name) is False}
+    return {name for name in _voter_names(look.status.get("voters")) if look.coordinator_contacts.get(name) is False}
 
 
 def _standings(
@@ -188,13 +188,13 @@ def _trouble(look: ClusterStatus, view: ClusterView, states: Mapping[str, State]
     if view.voters and view.alive * 2 <= total and (certain or look.status.get("quorum") is False):
         return _no_quorum(view.alive, total)
     if look.status.get("no_quorum") is True:
-        if elsewhere := sum(look.hearing.get(name, False) for name in view.voters or ()):
+        if elsewhere := sum(look.coordinator_contacts.get(name, False) for name in view.voters or ()):
             # The servers that form a majority cannot be reached by the broker.
             return _no_quorum(view.alive - elsewhere, total)
         return _("no quorum: the servers that can reach each other are not a majority; new messages are refused")
     if look.status.get("quorum") is False or ("coordinator" in look.status and not view.coordinator):
         return _("no coordinator: the servers are electing one, and new messages wait for it")
-    if look.entrance or states.get("broker", "running") != "running":
+    if look.entry_server or states.get("broker", "running") != "running":
         return _("the broker does not answer: only Coreto's own clients can write")
     if states.get("proxy", "running" if look.has_proxy else "down") != "running":
         return _("the proxy does not answer: only Coreto's own clients get new messages")

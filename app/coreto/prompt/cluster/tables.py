@@ -206,9 +206,9 @@ def _part(report: SurveyedServer, parts: Mapping[str, str]) -> str | None:
 
 
 def _rate(before: SurveyedServer | None, now: SurveyedServer) -> int | None:
-    if before is None or before.error or now.answered <= before.answered:
+    if before is None or before.error or now.received_at <= before.received_at:
         return None
-    return max(0, round((_number(now, "commit") - _number(before, "commit")) / (now.answered - before.answered)))
+    return max(0, round((_number(now, "commit") - _number(before, "commit")) / (now.received_at - before.received_at)))
 
 
 def _number(report: SurveyedServer, key: str) -> int:

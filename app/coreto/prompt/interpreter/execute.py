@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from coreto.client.chat import NO_REFERENCE
 from coreto.client.errors import ClientError, GivenUpError, RefusedError, UnreachableError
-from coreto.client.refusals import explained
+from coreto.client.refusals import translated_refusal
 from coreto.output.results import Done, Messages, Result
 from coreto.prompt.errors import ChatError
 from coreto.prompt.interpreter.name_suggestions import nearest
@@ -144,7 +144,7 @@ def _explained(error: RefusedError, session: ChatSession, arguments: dict[str, s
     place = arguments.get("channel") or arguments.get("place", "")
     typed = error.name or arguments.get("user") or arguments.get("server") or (place or session.place).removeprefix("@")
     name = session.user if error.rule == "sender_unknown" else typed
-    ours = explained(error, name)
+    ours = translated_refusal(error, name)
     if error.rule == "channel_unknown":
         ours = RefusedError(
             _("There is no channel '{name}': type /channels to see all channels.", name=name), error.code, error.rule

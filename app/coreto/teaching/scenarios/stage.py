@@ -17,7 +17,7 @@ from coreto.client.clocks import read_clocks
 from coreto.client.coordinator_search import wait_established
 from coreto.client.direct_requests import ask_direct
 from coreto.client.errors import ClientError
-from coreto.client.reference_list import Listed
+from coreto.client.reference_list import ListedServer
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.journal.event import Event
 from coreto.journal.events import Violated
@@ -154,7 +154,7 @@ class Stage:
     def clocks(self) -> dict[str, tuple[float, float]]:
         """Return the offset of each running server's clock from the clock of this process, and the maximum error of
         that offset, in seconds."""
-        listed = [Listed(name, 0, address, False) for name, address in self.alive().items()]
+        listed = [ListedServer(name, 0, address, False) for name, address in self.alive().items()]
         rows = read_clocks(self.context, listed)
         known = [row for row in rows if row["offset"] is not None and row["round_trip"] is not None]
         return {str(row["name"]): (float(row["offset"]), float(row["round_trip"]) / 2) for row in known}

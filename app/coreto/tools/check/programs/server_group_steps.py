@@ -289,7 +289,8 @@ class GroupSteps:
 
         def ahead() -> float:
             own, other = (
-                ask_direct(group.context, one, "clock").ahead("time") or 0.0 for one in (addresses[0], addresses[-1])
+                ask_direct(group.context, one, "clock").clock_offset("time") or 0.0
+                for one in (addresses[0], addresses[-1])
             )
             return own - other
 
