@@ -93,28 +93,28 @@ def test_injected_skew_and_drift_change_the_time():
 def test_clock_adopts_the_time_of_the_machine_after_sleep():
     """The monotonic clock stood still for eight hours."""
     clock = ApplicationClock(UNIX)
-    assert clock.follow(100.0, UNIX + 100.0) == 0.0
-    assert clock.follow(101.0, UNIX + 101.0 + 8 * HOUR) == 8 * HOUR
+    assert clock.follow_wall_clock(100.0, UNIX + 100.0) == 0.0
+    assert clock.follow_wall_clock(101.0, UNIX + 101.0 + 8 * HOUR) == 8 * HOUR
     assert clock.read(102.0) == pytest.approx(UNIX + 102.0 + 8 * HOUR, rel=0, abs=1e-5)
-    assert clock.follow(102.0, UNIX + 102.0 + 8 * HOUR) == 0.0
+    assert clock.follow_wall_clock(102.0, UNIX + 102.0 + 8 * HOUR) == 0.0
 
 
 def test_clock_adopts_the_time_of_a_wall_clock_that_was_set_back():
     clock = ApplicationClock(UNIX)
-    clock.follow(101.0, UNIX + 101.0 - HOUR)
+    clock.follow_wall_clock(101.0, UNIX + 101.0 - HOUR)
     assert clock.read(101.0) == pytest.approx(UNIX + 101.0 - HOUR, rel=0, abs=1e-5)
 
 
 def test_small_difference_from_the_wall_clock_is_ignored():
     clock = ApplicationClock(UNIX)
-    assert clock.follow(100.0, UNIX + 100.1) == 0.0
+    assert clock.follow_wall_clock(100.0, UNIX + 100.1) == 0.0
     assert clock.read(100.0) == UNIX + 100.0
 
 
 def test_injected_skew_stays_after_the_machine_slept():
     clock = ApplicationClock(UNIX)
     clock.skew(6 * HOUR)
-    clock.follow(101.0, UNIX + 101.0 + 8 * HOUR)
+    clock.follow_wall_clock(101.0, UNIX + 101.0 + 8 * HOUR)
     assert clock.read(101.0) == pytest.approx(UNIX + 101.0 + 14 * HOUR, rel=0, abs=1e-5)
 
 
@@ -122,7 +122,7 @@ def test_injected_skew_that_was_corrected_does_not_return_after_the_machine_slep
     clock = ApplicationClock(UNIX)
     clock.skew(6 * HOUR)
     clock.correct(100.0, -6 * HOUR)
-    clock.follow(101.0, UNIX + 101.0 + 8 * HOUR)
+    clock.follow_wall_clock(101.0, UNIX + 101.0 + 8 * HOUR)
     assert clock.read(101.0) == pytest.approx(UNIX + 101.0 + 8 * HOUR, rel=0, abs=1e-5)
 
 
@@ -130,7 +130,7 @@ def test_corrected_clock_does_not_change_when_the_wall_clock_is_corrected_too():
     """The wall clock was an hour slow, Berkeley had corrected the application clock, and now the wall clock is set."""
     clock = ApplicationClock(UNIX - HOUR)
     clock.correct(100.0, HOUR + 0.3)
-    assert clock.follow(101.0, UNIX + 101.0) == 0.0
+    assert clock.follow_wall_clock(101.0, UNIX + 101.0) == 0.0
     assert clock.read(101.0) == pytest.approx(UNIX + 101.3, rel=0, abs=1e-5)
 
 

@@ -8,16 +8,16 @@ from coreto.core.deadlines import Deadlines
 
 def test_empty_collection_has_no_next_deadline():
     deadlines: Deadlines[str] = Deadlines()
-    assert deadlines.due(1e9) == []
-    assert deadlines.next() == float("inf")
+    assert deadlines.pop_expired(1e9) == []
+    assert deadlines.earliest() == float("inf")
 
 
 def test_each_key_becomes_due_only_once():
     deadlines: Deadlines[str] = Deadlines()
     deadlines.add(5.0, "a")
-    assert deadlines.due(4.999) == []
-    assert deadlines.due(5.0) == ["a"]
-    assert deadlines.due(5.0) == []
+    assert deadlines.pop_expired(4.999) == []
+    assert deadlines.pop_expired(5.0) == ["a"]
+    assert deadlines.pop_expired(5.0) == []
 
 
 def test_keys_with_the_same_deadline_need_not_be_comparable():
@@ -25,7 +25,7 @@ def test_keys_with_the_same_deadline_need_not_be_comparable():
     first, second = object(), object()
     deadlines.add(1.0, first)
     deadlines.add(1.0, second)
-    assert deadlines.due(1.0) == [first, second]
+    assert deadlines.pop_expired(1.0) == [first, second]
 
 
 def test_next_deadline_ignores_keys_that_are_no_longer_needed():
@@ -34,9 +34,9 @@ def test_next_deadline_ignores_keys_that_are_no_longer_needed():
     for key, moment in ((1, 5.0), (2, 6.0), (3, 4.0)):
         deadlines.add(moment, key)
     open_requests -= {1, 3}
-    assert deadlines.next() == 6.0
+    assert deadlines.earliest() == 6.0
     open_requests.clear()
-    assert deadlines.next() == float("inf")
+    assert deadlines.earliest() == float("inf")
 
 
 @given(st.lists(st.floats(0, 100)), st.lists(st.floats(0, 100)))
@@ -46,7 +46,7 @@ def test_deadlines_behave_like_a_sorted_list(moments, asked):
         deadlines.add(moment, key)
     left = sorted(range(len(moments)), key=lambda key: (moments[key], key))
     for now in sorted(asked):
-        assert deadlines.next() == (moments[left[0]] if left else float("inf"))
+        assert deadlines.earliest() == (moments[left[0]] if left else float("inf"))
         due = [key for key in left if moments[key] <= now]
         left = left[len(due) :]
-        assert deadlines.due(now) == due
+        assert deadlines.pop_expired(now) == due

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.lamport import AHEAD_PER_SEND, Lamport
+from coreto.core.lamport import JUMP_BUDGET_PER_SEND, Lamport
 from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 
 steps = st.lists(st.none() | st.integers(0, CLOCK_MAX), max_size=30)
@@ -32,7 +32,7 @@ def test_highest_received_value_is_still_known_after_a_send():
     clock = Lamport(3)
     clock.receive(10)
     clock.send()
-    assert (clock.heard, clock.value) == (10, 11)
+    assert (clock.value_at_last_receive, clock.value) == (10, 11)
 
 
 def test_lower_received_value_does_not_lower_the_clock():
@@ -78,7 +78,7 @@ def test_client_cannot_use_up_the_clock_with_many_messages():
     clock = Lamport()
     for _ in range(10_000):
         clock.receive_external(clock.value + CLOCK_AHEAD_MAX)
-        clock.receive_external(clock.value + AHEAD_PER_SEND)
+        clock.receive_external(clock.value + JUMP_BUDGET_PER_SEND)
         clock.send()
     assert clock.value < 2 * CLOCK_AHEAD_MAX + 10_000
 
@@ -89,8 +89,8 @@ def test_external_values_can_move_the_clock_again_after_it_was_used():
     clock.receive_external(CLOCK_AHEAD_MAX + 1)
     assert clock.value == CLOCK_AHEAD_MAX
     clock.send()
-    clock.receive_external(clock.value + AHEAD_PER_SEND)
-    assert clock.value == CLOCK_AHEAD_MAX + 1 + AHEAD_PER_SEND
+    clock.receive_external(clock.value + JUMP_BUDGET_PER_SEND)
+    assert clock.value == CLOCK_AHEAD_MAX + 1 + JUMP_BUDGET_PER_SEND
 
 
 def test_clock_stops_at_the_maximum_value():

@@ -6,13 +6,13 @@ from msgspec.structs import replace
 from coreto.core.take_over import (
     GREETING_SECONDS,
     PAUSE_MAX,
-    Call,
+    CallServer,
     Claimant,
     FirstMachine,
-    Follower,
+    FirstMachineFollower,
     Reconnect,
     StepDown,
-    Store,
+    StoreFirstMachine,
     Survey,
     TeacherKey,
     next_with_key,
@@ -32,7 +32,7 @@ def survey(**answers):
 
 
 def follower(host="old", first=OLD, *, has_broker=True):
-    return Follower(host, first, 0.0, has_broker=has_broker)
+    return FirstMachineFollower(host, first, 0.0, has_broker=has_broker)
 
 
 def test_t1_take_over_outbids_the_newest_generation_and_remembers_the_replaced_machines():
@@ -70,7 +70,7 @@ def test_t1_take_over_without_the_key_outbids_every_answer():
 )
 def test_t2_server_follows_only_a_caller_that_is_not_outdated(change, follows):
     caller = replace(OLD, host="there", **change)
-    assert follower().on_call(caller, 0.0) == ([Store(caller), Reconnect("there")] if follows else [])
+    assert follower().on_call(caller, 0.0) == ([StoreFirstMachine(caller), Reconnect("there")] if follows else [])
 
 
 def test_t2_call_corrects_a_wrong_address_in_the_command():
@@ -89,7 +89,7 @@ def test_t3_greeting_of_a_replaced_machine_sends_the_server_to_the_successor():
 def test_t3_server_that_is_moved_by_hand_is_not_called_back_before_its_greeting():
     server = follower("keyless")
     assert server.on_call(OLD, 1.0) == []
-    assert server.on_greeting(KEYLESS) == [Store(KEYLESS)]
+    assert server.on_greeting(KEYLESS) == [StoreFirstMachine(KEYLESS)]
     assert follower("keyless").on_call(OLD, GREETING_SECONDS) == [Reconnect("old")], "no greeting came"
 
 
@@ -105,29 +105,33 @@ def test_t3_server_that_is_moved_by_hand_is_not_called_back_before_its_greeting(
     ids=["sealed", "majority", "minority", "broken seal", "another cluster"],
 )
 def test_t4_machine_steps_down_only_for_a_seal_or_a_majority(answers, successor):
-    effects = Claimant(Store(OLD), KEY).on_survey(survey(**answers), answers, 0.0)
-    decided = [effect for effect in effects if not isinstance(effect, Call)]
-    assert decided == ([Store(successor, is_replaced=True), StepDown(successor)] if successor else [])
+    effects = Claimant(StoreFirstMachine(OLD), KEY).on_survey(survey(**answers), answers, 0.0)
+    decided = [effect for effect in effects if not isinstance(effect, CallServer)]
+    assert decided == ([StoreFirstMachine(successor, is_replaced=True), StepDown(successor)] if successor else [])
 
 
 def test_t5_replaced_machine_stays_replaced_and_follows_its_successors_address():
-    claimant = Claimant(Store(NEW, is_replaced=True), KEY)
-    assert claimant.on_address("elsewhere", 5555, 25.0) == [Store(NEW, is_replaced=True)]
+    claimant = Claimant(StoreFirstMachine(NEW, is_replaced=True), KEY)
+    assert claimant.on_address("elsewhere", 5555, 25.0) == [StoreFirstMachine(NEW, is_replaced=True)]
     moved = KEY.sealed(replace(NEW, host="moved", revision=1))
-    assert claimant.on_survey(survey(a=moved), (), 0.0) == [Store(moved, is_replaced=True), StepDown(moved)]
+    assert claimant.on_survey(survey(a=moved), (), 0.0) == [StoreFirstMachine(moved, is_replaced=True), StepDown(moved)]
 
 
 def test_t6_first_machine_calls_the_servers_that_are_outdated_or_not_connected():
-    effects = Claimant(Store(NEW), KEY).on_survey(survey(a=OLD, b=NEW, c=NEW, learner=KEYLESS), ("a", "b"), 0.0)
-    assert effects == [Call("a", NEW), Call("c", NEW)]
+    effects = Claimant(StoreFirstMachine(NEW), KEY).on_survey(
+        survey(a=OLD, b=NEW, c=NEW, learner=KEYLESS), ("a", "b"), 0.0
+    )
+    assert effects == [CallServer("a", NEW), CallServer("c", NEW)]
 
 
 def test_t6_replaced_machine_sends_its_former_servers_to_the_successor():
-    assert Claimant(Store(NEW, is_replaced=True), KEY).on_survey(survey(a=OLD, b=NEW), (), 0.0) == [Call("a", NEW)]
+    assert Claimant(StoreFirstMachine(NEW, is_replaced=True), KEY).on_survey(survey(a=OLD, b=NEW), (), 0.0) == [
+        CallServer("a", NEW)
+    ]
 
 
 def test_t6_pause_between_rounds_grows_to_a_limit_until_something_changes():
-    claimant, deadlines = Claimant(Store(OLD), KEY), []
+    claimant, deadlines = Claimant(StoreFirstMachine(OLD), KEY), []
     for _round in range(20):
         claimant.on_survey(survey(), (), 0.0)
         deadlines.append(claimant.deadline)
@@ -137,7 +141,7 @@ def test_t6_pause_between_rounds_grows_to_a_limit_until_something_changes():
 
 
 def test_t7_machine_whose_file_was_deleted_does_not_step_down_for_itself():
-    claimant = Claimant(Store(BLANK), KEY)
+    claimant = Claimant(StoreFirstMachine(BLANK), KEY)
     claimant.on_address(NEW.host, NEW.base_port, NEW.client_rate)
     claimant.on_survey(survey(a=NEW), (), 0.0)
     assert (claimant.is_replaced, claimant.first.generation) == (False, NEW.generation)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.chat.channels import Identity
+from coreto.core.chat.channels import ChannelIdentity
 from coreto.wire.log import ChannelCommand
 from tests.core.chat.applying import Log, outcome
 
@@ -57,7 +57,7 @@ def test_topic_and_new_name_are_noted_under_the_id_of_the_channel(log):
     created = log.chat.applied
     change(log, "ana", "hers", "topic", "x")
     change(log, "ana", "hers", "rename", "new")
-    assert log.rows("channel_ids")[created,] == Identity("new", created + 2, "ana", created + 1)
+    assert log.rows("channel_ids")[created,] == ChannelIdentity("new", created + 2, "ana", created + 1)
     assert log.rows("channels") == {("hers",): ("", "new", ""), ("new",): ("ana", "x", "hers")}
     topics = log.rows("topics")
     assert ("channel", "hers") not in topics

@@ -21,7 +21,7 @@ def test_user_is_hidden_up_to_and_including_the_stored_index():
 
 
 def test_erased_text_is_shown_as_a_note(lesson):
-    assert moderation.shown_text(lesson.node.chat.tables, 1, "ana", ERASED + "1", Catalogue("en")) == "(erased)"
+    assert moderation.visible_text(lesson.node.chat.tables, 1, "ana", ERASED + "1", Catalogue("en")) == "(erased)"
 
 
 def test_new_class_has_no_limits(lesson):

@@ -6,7 +6,7 @@ from coreto.core.broker.rate_limit import (
     FLOOD_SECONDS,
     MACHINE_BURST,
     MACHINE_SHARE,
-    PUSH_BACK,
+    REFUSAL_DELAY_MIN,
     RateLimit,
 )
 
@@ -36,7 +36,7 @@ def test_machine_regains_its_share_of_writes_each_second():
 
 def test_refused_connection_may_use_only_half_of_its_machines_burst():
     limit = RateLimit(8.0)
-    limit.refuse(b"flood", "", 0.0)
+    limit.delay_refusal(b"flood", "", 0.0)
     writes(limit, 1.0, count=int(MACHINE_BURST / 2))
     assert [limit.admits(b"flood", 1.0, HOME) for _ in range(2)] == [True, False]
     assert limit.admits(b"ana", 1.0, HOME)
@@ -44,15 +44,15 @@ def test_refused_connection_may_use_only_half_of_its_machines_burst():
 
 def test_connection_stops_counting_as_a_flood_some_seconds_after_its_last_refusal():
     limit = RateLimit(8.0)
-    limit.refuse(b"flood", "", 0.0)
-    writes(limit, PUSH_BACK + FLOOD_SECONDS, count=int(MACHINE_BURST) - 1)
-    assert limit.admits(b"flood", PUSH_BACK + FLOOD_SECONDS, HOME)
+    limit.delay_refusal(b"flood", "", 0.0)
+    writes(limit, REFUSAL_DELAY_MIN + FLOOD_SECONDS, count=int(MACHINE_BURST) - 1)
+    assert limit.admits(b"flood", REFUSAL_DELAY_MIN + FLOOD_SECONDS, HOME)
 
 
 def test_single_refusal_has_a_deadline():
     limit = RateLimit(8.0)
-    limit.refuse(b"ana", "", 0.0)
-    assert limit.deadline() == PUSH_BACK
+    limit.delay_refusal(b"ana", "", 0.0)
+    assert limit.deadline() == REFUSAL_DELAY_MIN
 
 
 def test_no_client_is_forgotten_while_there_is_room(monkeypatch):

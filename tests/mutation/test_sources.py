@@ -8,7 +8,7 @@ import pytest
 
 from coreto.client.connections import ConnectionConfig, Connections
 from coreto.client.directory import Directory
-from coreto.core.broker.rate_limit import BURST, MACHINE_BURST, PUSH_BACK
+from coreto.core.broker.rate_limit import BURST, MACHINE_BURST, REFUSAL_DELAY_MIN
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
 from coreto.net import own_address as reach
@@ -138,15 +138,15 @@ def test_each_client_over_the_limit_is_told_so_after_a_pause():
     for route in routes * (int(BURST) + 1):
         entrance.ask(route)
     entrance.clients.tick(NOW)
-    assert (entrance.replies, entrance.clients.deadline()) == ([], NOW + PUSH_BACK)
-    entrance.clients.tick(NOW + PUSH_BACK)
+    assert (entrance.replies, entrance.clients.deadline()) == ([], NOW + REFUSAL_DELAY_MIN)
+    entrance.clients.tick(NOW + REFUSAL_DELAY_MIN)
     assert [route for route, _reply in entrance.replies] == routes
     service, data = entrance.replies[0][1]
     assert (service, data["code"], data["clock"], data["timestamp"]) == (
         "login",
         "overloaded",
         1,
-        NOW + PUSH_BACK + 100,
+        NOW + REFUSAL_DELAY_MIN + 100,
     )
     assert data["description"] == Catalogue("en").sentence("overloaded")
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 import zmq
 
-from coreto.core.proxy.connection_limits import UNFINISHED_EACH, ConnectionLimits
+from coreto.core.proxy.connection_limits import UNFINISHED_PER_CONNECTION, ConnectionLimits
 from coreto.net.connection_limiter import (
     MEASURE_SECONDS,
     ConnectionLimiter,
@@ -170,7 +170,9 @@ def test_thousands_of_new_connections_do_not_block_other_sockets(context, addres
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports the received bytes")
-@pytest.mark.parametrize(("sent", "pause"), [(UNFINISHED_EACH, MEASURE_SECONDS), (UNFINISHED_EACH + 1, 0.01)])
+@pytest.mark.parametrize(
+    ("sent", "pause"), [(UNFINISHED_PER_CONNECTION, MEASURE_SECONDS), (UNFINISHED_PER_CONNECTION + 1, 0.01)]
+)
 def test_flood_is_measured_again_at_once_and_only_for_a_while(context, monkeypatch, sent, pause):
     monkeypatch.setattr("coreto.net.connection_limiter._bytes_received", lambda _descriptor: sent)
     with bound_socket(context, zmq.ROUTER, (), "--bind") as router:

@@ -5,7 +5,7 @@ import contextlib
 import pytest
 import zmq
 
-from coreto.core.proxy.connection_limits import SUBSCRIPTIONS_EACH
+from coreto.core.proxy.connection_limits import SUBSCRIPTIONS_PER_CONNECTION
 from coreto.net.security import make_key
 from coreto.net.sockets import connected_socket
 from coreto.net.worker import Worker
@@ -91,7 +91,9 @@ def test_publishers_receive_the_first_subscription_and_the_last_unsubscription(c
 def test_subscriber_above_the_topic_limit_is_disconnected(context, outside, publisher):
     with subscriber(context, outside, b"geral") as well_behaved:
         followed(publisher, 1)
-        with subscriber(context, outside, *(b"%d" % number for number in range(SUBSCRIPTIONS_EACH + 1))) as greedy:
+        with subscriber(
+            context, outside, *(b"%d" % number for number in range(SUBSCRIPTIONS_PER_CONNECTION + 1))
+        ) as greedy:
             greedy.reconnect_ivl = -1
             ends = 0
             while not ends:
@@ -110,7 +112,9 @@ def test_topic_limit_applies_to_subscribers_that_connect_while_others_subscribe(
         assert listeners.socket.poll(ARRIVE_MS)
         turn = listeners.changes()
         assert next(turn) == b"\x01geral"
-        with subscriber(context, address, *(b"%d" % number for number in range(SUBSCRIPTIONS_EACH + 1))) as greedy:
+        with subscriber(
+            context, address, *(b"%d" % number for number in range(SUBSCRIPTIONS_PER_CONNECTION + 1))
+        ) as greedy:
             greedy.reconnect_ivl = -1
             assert listeners.socket.poll(ARRIVE_MS)
             heard = [*turn]
@@ -118,7 +122,7 @@ def test_topic_limit_applies_to_subscribers_that_connect_while_others_subscribe(
 
 
 def test_subscriber_at_the_topic_limit_is_served(context, outside, publisher):
-    topics = [b"%d" % number for number in range(SUBSCRIPTIONS_EACH)]
+    topics = [b"%d" % number for number in range(SUBSCRIPTIONS_PER_CONNECTION)]
     with subscriber(context, outside, *topics) as much:
         assert followed(publisher, len(topics)) == [b"\x01" + topic for topic in topics]
         wait_until(lambda: hears(publisher, much, topics[-1]), "the last topic is heard")

@@ -61,7 +61,7 @@ replace("contested requests are not admitted", NameRequests, "_is_contested", la
 replace("an earlier code takes the name back", Owners, "_earlier_with", lambda self, user, code_hash: None)
 replace("the sender is warned", requests, "warn_about_receiver", lambda request, source, chat, log: None)
 # Read the wall clock only once, at the start of a run.
-replace("wall clock followed", ApplicationClock, "follow", lambda self, now, wall: 0.0)
+replace("wall clock followed", ApplicationClock, "follow_wall_clock", lambda self, now, wall: 0.0)
 
 
 @instead("liars left out of the average", berkeley, "fault_tolerant_average")
@@ -69,13 +69,13 @@ def plain_average(_original, offsets):
     return sum(offsets) / len(offsets), frozenset(range(len(offsets)))
 
 
-@instead("only the owner uses a name", Owners, "judge")
+@instead("only the owner uses a name", Owners, "check")
 def let_anybody_publish(original, owners, incoming):
     if incoming.service != "publish":
         original(owners, incoming)
 
 
-@instead("a name has one owner", Owners, "judge")
+@instead("a name has one owner", Owners, "check")
 def let_anybody_protect(original, owners, incoming):
     if incoming.service != "protect":
         original(owners, incoming)

@@ -8,7 +8,16 @@ import msgpack
 import zmq
 
 from coreto.net.sockets import connected_socket
-from coreto.wire.broker_messages import PROBE, AnswerItem, Answers, Open, Opened, Ready, Work, WorkItem
+from coreto.wire.broker_messages import (
+    PROBE,
+    AnswerItem,
+    Answers,
+    Ready,
+    RegisterSession,
+    SessionRegistered,
+    Work,
+    WorkItem,
+)
 from coreto.wire.broker_messages import read_backend as read
 from coreto.wire.broker_messages import write_backend as write
 from coreto.wire.log import Epoch
@@ -17,7 +26,7 @@ from tests.support.plain import Context
 ANSWER_SECONDS = 5.0
 HEARTBEAT_MS = 100
 
-Message = TypeVar("Message", Work, Open)
+Message = TypeVar("Message", Work, RegisterSession)
 
 
 class FakeServer:
@@ -29,7 +38,7 @@ class FakeServer:
         self._epoch = coordinates
         self.broker = ""
         """The name of the broker that sent work last; answers contain it."""
-        self.waiting: list[Work | Open] = []
+        self.waiting: list[Work | RegisterSession] = []
         """Messages that arrived while the test waited for a different one."""
 
     def __enter__(self) -> Self:
@@ -45,10 +54,10 @@ class FakeServer:
         who = {"name": self._name, "replica": f"id-{self._name}", "cluster": "cluster", "incarnation": incarnation}
         self.send_raw(write(Ready(**who, **place)))  # type: ignore[arg-type]  # the keys are known
 
-    def open(self, start: int) -> Open:
+    def open(self, start: int) -> RegisterSession:
         """Wait until the broker asks for its start, and answer."""
-        asked = self.receive(Open)
-        self.send_raw(write(Opened(nonce=asked.nonce, start=start)))
+        asked = self.receive(RegisterSession)
+        self.send_raw(write(SessionRegistered(nonce=asked.nonce, session_id=start)))
         return asked
 
     def work(self, count: int = 1) -> list[WorkItem]:
@@ -96,6 +105,6 @@ class FakeServer:
         while self._socket.poll(milliseconds):
             raw = self._socket.recv()
             message = read(raw) if raw != PROBE else None
-            if isinstance(message, Work | Open):
+            if isinstance(message, Work | RegisterSession):
                 self.waiting.append(message)
             milliseconds = 0

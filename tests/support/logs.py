@@ -5,14 +5,14 @@ from pathlib import Path
 
 from coreto.core.effects import Persist
 from coreto.store.server import BootstrapRecord, ServerStore
-from coreto.wire.log import Batch, BrokerKey, Command, Config, Entry, Epoch, Voter, make_batch
+from coreto.wire.log import Batch, Command, Config, Entry, Epoch, RequestKey, Voter, make_batch
 
 EPOCH = Epoch(1, "a")
 
 
 def entry(text: str) -> Entry:
     """An entry that publishes a text."""
-    return Entry(1, 1.5, Command("publish", BrokerKey(1, 1, 1), user="ana", target="geral", text=text))
+    return Entry(1, 1.5, Command("publish", RequestKey(1, 1, 1), user="ana", target="geral", text=text))
 
 
 def config_entry(*names: str) -> Entry:

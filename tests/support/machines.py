@@ -19,7 +19,7 @@ from coreto.simulator.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.broker_messages import Answers, BackendMessage, Work, WorkItem
 from coreto.wire.envelope import read, read_reply, write_request
-from coreto.wire.log import BrokerKey, Command, Config, Entry, Epoch, Position, Voter
+from coreto.wire.log import Command, Config, Entry, Epoch, Position, RequestKey, Voter
 from coreto.wire.peer import Ack, Append, Call, CallAnswer, Hello, HelloAnswer, PeerMessage, Prepare, Promise
 from coreto.wire.services import TEACHER
 
@@ -79,7 +79,7 @@ def request(service: str, **data: object) -> bytes:
 
 
 def login(n: int, user: str = "ana", *, start: int = 2, floor: int = 1, request_id: str = "") -> Command:
-    return Command("login", BrokerKey(start, n, floor), request_id, user=user)
+    return Command("login", RequestKey(start, n, floor), request_id, user=user)
 
 
 def entry(body: Any, lamport: int = 1, time: float = 0.0) -> Entry:
@@ -148,7 +148,7 @@ class Server:
         self.end_turn()
 
     def work(
-        self, number: int, raw: bytes, key: BrokerKey | None = None, left_ms: int = 4500, min_index: int = 0,
+        self, number: int, raw: bytes, key: RequestKey | None = None, left_ms: int = 4500, min_index: int = 0,
         source: str = "",
     ) -> None:  # fmt: skip
         """Run an iteration with one request from the broker."""

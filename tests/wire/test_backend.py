@@ -11,16 +11,16 @@ from coreto.wire.broker_messages import (
     AnswerItem,
     Answers,
     AnyBackendMessage,
-    Open,
-    Opened,
     OtherCluster,
     Ready,
+    RegisterSession,
+    SessionRegistered,
     Work,
     WorkItem,
     read_backend,
     write_backend,
 )
-from coreto.wire.log import BrokerKey, Epoch
+from coreto.wire.log import Epoch, RequestKey
 from coreto.wire.services import Incoming, Login, Shape, Users
 
 WRITE = Incoming(Shape(), "login", Login("ana"), id="x")
@@ -35,12 +35,12 @@ EXAMPLES = [
         broker="br",
         number=1,
         incarnation=2,
-        items=(WorkItem(1, BrokerKey(2, 1, 1), 4500, 0, WRITE), WorkItem(-1, None, 100, 9, READ)),
+        items=(WorkItem(1, RequestKey(2, 1, 1), 4500, 0, WRITE), WorkItem(-1, None, 100, 9, READ)),
         clock=4,
     ),
     Answers(broker="br", items=(AnswerItem(1, "ok", 9, b"body"),), clock=5, timestamp=1.5),
-    Open(nonce="b.1"),
-    Opened(nonce="b.1", start=2),
+    RegisterSession(nonce="b.1"),
+    SessionRegistered(nonce="b.1", session_id=2),
     OtherCluster(),
 ]
 

@@ -9,13 +9,13 @@ from hypothesis import strategies as st
 
 from coreto.wire.log import (
     Batch,
-    BrokerKey,
     Command,
     Config,
     Entry,
     Epoch,
     Noop,
     Position,
+    RequestKey,
     Voter,
     chain_at,
     is_intact,
@@ -31,7 +31,7 @@ numbers = st.integers(0, 2**40)
 commands = st.builds(
     Command,
     st.sampled_from(["open", "login", "channel", "publish", "message"]),
-    st.builds(BrokerKey, numbers, numbers, numbers),
+    st.builds(RequestKey, numbers, numbers, numbers),
     texts,
     texts,
     texts,

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coreto.wire.envelope import write_request
-from coreto.wire.log import BrokerKey, Config, Entry, Epoch, Noop, Position, Voter, make_batch
+from coreto.wire.log import Config, Entry, Epoch, Noop, Position, RequestKey, Voter, make_batch
 from coreto.wire.peer import (
     Ack,
     AnyPeerMessage,
@@ -82,7 +82,7 @@ EXAMPLES = [
     Forward(
         epoch=EPOCH,
         number=5,
-        key=BrokerKey(1, 2, 3),
+        key=RequestKey(1, 2, 3),
         incoming=WRITE,
         left_ms=900,
         min_index=7,

@@ -7,7 +7,7 @@ A large correction steps the clock: it jumps. A small one slews it: the clock ru
 while, and never goes backwards (Gusella & Zatti 1989, §3).
 
 The monotonic clock stops while a laptop sleeps, and ignores changes of the computer's time. So if the wall clock has
-jumped, this clock is shifted by the same amount (`follow`).
+jumped, this clock is shifted by the same amount (`follow_wall_clock`).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ JUMP_FROM = STEP_FROM
 """Smaller jumps of the wall clock, in seconds, are ignored."""
 PPM = 1e-6
 
-How = Literal["step", "slew"]
+CorrectionKind = Literal["step", "slew"]
 
 
 class ApplicationClock:
@@ -33,7 +33,7 @@ class ApplicationClock:
         """`offset`: Unix time minus monotonic time, in seconds. `drift`: seconds gained per second."""
         self._offset = offset
         self._wall = offset
-        """Wall clock minus monotonic clock when `follow` last accepted a change."""
+        """Wall clock minus monotonic clock when `follow_wall_clock` last accepted a change."""
         self._uncorrected_skew = 0.0
         self._rate = drift
         self._rate_since = 0.0
@@ -50,7 +50,7 @@ class ApplicationClock:
         """Return the time as if the current correction were complete. The Berkeley algorithm uses this time."""
         return self._offset + (now + self._drifted(now) + self._slew)
 
-    def follow(self, now: float, wall: float) -> float:
+    def follow_wall_clock(self, now: float, wall: float) -> float:
         """Shift this clock if the wall clock has jumped; return the shift in seconds.
 
         `wall`: the wall clock at `now`, in Unix seconds.
@@ -80,7 +80,7 @@ class ApplicationClock:
         """Shift the clock by `seconds` immediately."""
         self._offset += seconds
 
-    def correct(self, now: float, seconds: float) -> How:
+    def correct(self, now: float, seconds: float) -> CorrectionKind:
         """Correct the clock by `seconds`, in addition to the current correction. Return `step` if the clock jumps, or
         `slew` if it is corrected gradually."""
         if abs(self._uncorrected_skew + seconds) < abs(self._uncorrected_skew) / 2:

@@ -34,7 +34,7 @@ class Deadlines(Generic[T]):
         else:
             heapq.heappush(self._heap, item)
 
-    def due(self, now: float) -> list[T]:
+    def pop_expired(self, now: float) -> list[T]:
         """Remove and return every key whose deadline has passed.
 
         Some of the keys may no longer be needed; the caller must check.
@@ -47,7 +47,7 @@ class Deadlines(Generic[T]):
         # The counter makes each item unique, so sorting never compares keys.
         return [key for _moment, _number, key in sorted(due)] if due else []
 
-    def next(self) -> float:
+    def earliest(self) -> float:
         """Return the earliest deadline that is still needed, or infinity if there is none."""
         while self._queue and not self._is_relevant(self._queue[0][2]):
             self._queue.popleft()

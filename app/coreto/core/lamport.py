@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 
-AHEAD_PER_SEND = 100
+JUMP_BUDGET_PER_SEND = 100
 """With every message that a process sends, external values can move its clock this much further again."""
 
 
@@ -20,36 +20,36 @@ class Lamport:
 
     def __init__(self, value: int = 0) -> None:
         self.value = value
-        self.heard = value
+        self.value_at_last_receive = value
         """The value right after the latest receipt."""
-        self._ahead = CLOCK_AHEAD_MAX
+        self._jump_budget = CLOCK_AHEAD_MAX
         """How far external values can still move the clock, without the messages sent since one last tried."""
-        self._sent = 0
+        self._sends_since_refill = 0
         """Number of messages sent since an external value was last ahead of the clock."""
 
     def send(self) -> int:
         """Return the value for a message that is sent now."""
         if self.value < CLOCK_MAX:
             self.value += 1
-        self._sent += 1
+        self._sends_since_refill += 1
         return self.value
 
     def receive(self, value: int | None) -> None:
         """Update the clock with the value of a message from a role of this cluster, if it has one."""
         if value is not None and self.value < value <= CLOCK_MAX:
             self.value = value
-        self.heard = self.value
+        self.value_at_last_receive = self.value
 
     def receive_external(self, value: int | None) -> None:
         """Update the clock with the value of a message from a client or an external server. Ignore a value that is too
         far ahead."""
         if value is None or value <= self.value:
-            self.heard = self.value
+            self.value_at_last_receive = self.value
             return
-        self._ahead = min(CLOCK_AHEAD_MAX, self._ahead + AHEAD_PER_SEND * self._sent)
-        self._sent = 0
+        self._jump_budget = min(CLOCK_AHEAD_MAX, self._jump_budget + JUMP_BUDGET_PER_SEND * self._sends_since_refill)
+        self._sends_since_refill = 0
         before = self.value
-        if value <= before + self._ahead:
+        if value <= before + self._jump_budget:
             self.receive(value)
-        self._ahead -= self.value - before
-        self.heard = self.value
+        self._jump_budget -= self.value - before
+        self.value_at_last_receive = self.value

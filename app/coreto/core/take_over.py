@@ -15,7 +15,7 @@ Three parts decide:
 - `next_with_key` and `next_without_key` make the description with which a take-over begins (T1).
 - `Claimant` runs in every `coreto up` of a lab. In rounds, it *asks* all servers whom they follow. It steps down if it
   believes in a higher generation (T4, T5), unless that is its own (T7). It *calls* the servers that must change (T6).
-- `Follower` runs in every server that was started with `coreto server`. It follows a caller that is not outdated (T2).
+- `FirstMachineFollower` runs in every server that was started with `coreto server`. It follows a caller that is not outdated (T2).
   It also follows the machine at which its operator has started it, which *greets* it with a description (T3).
 
 There are two secrets. Everybody who runs a server has the *join code*, which is enough to ask and to greet. Only the
@@ -119,14 +119,14 @@ class Survey(msgspec.Struct, frozen=True):
 # Effects.
 
 
-class Store(msgspec.Struct, frozen=True):
+class StoreFirstMachine(msgspec.Struct, frozen=True):
     """Write this to the data folder, before any later effect. The next start begins with it."""
 
     first: FirstMachine
     is_replaced: bool = False
 
 
-class Call(msgspec.Struct, frozen=True):
+class CallServer(msgspec.Struct, frozen=True):
     """Prove the teacher's key to this server, and send it the description. If the call is lost, a later round repeats
     it."""
 
@@ -176,7 +176,7 @@ def next_without_key(survey: Survey, own: FirstMachine, tie_break: str) -> First
 class Claimant:
     """A machine that is the first one, or was. At `deadline`, its driver surveys the servers and calls `on_survey`."""
 
-    def __init__(self, stored: Store, key: TeacherKey) -> None:
+    def __init__(self, stored: StoreFirstMachine, key: TeacherKey) -> None:
         self.first = stored.first
         """The newest first machine that we believe in: this one, unless `is_replaced`."""
         self.is_replaced = stored.is_replaced
@@ -186,28 +186,30 @@ class Claimant:
         self.deadline = 0.0
         """When the next round is due, on the clock of `now`."""
 
-    def on_address(self, host: str, base_port: int, client_rate: float) -> list[Store]:
+    def on_address(self, host: str, base_port: int, client_rate: float) -> list[StoreFirstMachine]:
         """Handle the start of this machine, or a change of its address."""
         self.hurry()
         if not self.is_replaced:
             own = replace(self.first, host=host, base_port=base_port, client_rate=client_rate, teacher=self._key.public)
             self.first = self._key.sealed(replace(own, revision=own.revision + (own != self.first)))
-        return [Store(self.first, self.is_replaced)]
+        return [StoreFirstMachine(self.first, self.is_replaced)]
 
     def hurry(self) -> None:
         """Begin the next round at once, for example because a server has disconnected."""
         self._pause = self.deadline = 0.0
 
-    def on_survey(self, survey: Survey, connected: Collection[str], now: float) -> list[Store | StepDown | Call]:
+    def on_survey(
+        self, survey: Survey, connected: Collection[str], now: float
+    ) -> list[StoreFirstMachine | StepDown | CallServer]:
         """Handle the answers of one round. `connected`: the servers that are connected to this machine."""
         self._pause = min(self._pause + PAUSE_STEP, PAUSE_MAX)
         self.deadline = now + self._pause
         answers = {name: first for name, first in survey.answers.items() if first.cluster == self.first.cluster}
         effects = self._learn(Survey(answers, survey.voters).credible(self._key))
         due = [name for name, theirs in answers.items() if self._needs_call(theirs, is_connected=name in connected)]
-        return [*effects, *(Call(name, self.first) for name in due)]
+        return [*effects, *(CallServer(name, self.first) for name in due)]
 
-    def _learn(self, credible: list[FirstMachine]) -> list[Store | StepDown]:
+    def _learn(self, credible: list[FirstMachine]) -> list[StoreFirstMachine | StepDown]:
         """Step down for a higher generation, or follow our successor to its new address (T5)."""
         if not credible or not is_newer(credible[0], self.first):
             return []
@@ -217,9 +219,9 @@ class Claimant:
             # That is this machine itself: its file was deleted, or replaced with an old copy (T7).
             ours = replace(ours, generation=newest.generation, revision=newest.revision + 1, replaced=newest.replaced)
             self.first = self._key.sealed(ours)
-            return [Store(self.first)]
+            return [StoreFirstMachine(self.first)]
         self.first, self.is_replaced = newest, True
-        return [Store(newest, is_replaced=True), StepDown(newest)]
+        return [StoreFirstMachine(newest, is_replaced=True), StepDown(newest)]
 
     def _needs_call(self, theirs: FirstMachine, *, is_connected: bool) -> bool:
         """Whether to call a server that follows `theirs` (T6)."""
@@ -231,7 +233,7 @@ class Claimant:
         return theirs != self.first or not is_connected
 
 
-class Follower:
+class FirstMachineFollower:
     """A server that joined the lab. Its driver answers every question with `first`."""
 
     def __init__(self, host: str, first: FirstMachine | None, now: float, *, has_broker: bool) -> None:
@@ -246,7 +248,7 @@ class Follower:
         self._ignores_calls_until = now + GREETING_SECONDS if is_moved_by_hand else now
         """Otherwise the former machine could call the server back before the chosen one has greeted it."""
 
-    def on_call(self, caller: FirstMachine, now: float) -> list[Store | Reconnect]:
+    def on_call(self, caller: FirstMachine, now: float) -> list[StoreFirstMachine | Reconnect]:
         """Handle a call, which has proved the key in `first.teacher` (T2). The caller may be the machine that we
         follow already, and whose address the server's operator got wrong."""
         if self.first is None or caller.cluster != self.first.cluster or now < self._ignores_calls_until:
@@ -255,7 +257,7 @@ class Follower:
             return []
         return [*self._keep(caller), *self._connect(caller.host)]
 
-    def on_greeting(self, greeter: FirstMachine) -> list[Store | Reconnect]:
+    def on_greeting(self, greeter: FirstMachine) -> list[StoreFirstMachine | Reconnect]:
         """Handle the description that the machine at `host` sends when the server has connected to it (T3).
 
         A greeter with another teacher's key is accepted, because the operator has chosen that machine. This is how
@@ -267,9 +269,9 @@ class Follower:
             return [*self._connect(known.host)]
         return [*self._keep(greeter)]
 
-    def _keep(self, first: FirstMachine) -> list[Store]:
+    def _keep(self, first: FirstMachine) -> list[StoreFirstMachine]:
         before, self.first = self.first, first
-        return [Store(first)] if first != before else []
+        return [StoreFirstMachine(first)] if first != before else []
 
     def _connect(self, host: str) -> list[Reconnect]:
         before, self.host = self.host, host

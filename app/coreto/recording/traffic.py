@@ -9,7 +9,7 @@ from coreto.core.effects import AppendStream, AskReference, Connect, Effect, Pub
 from coreto.core.server.node import Node
 from coreto.journal.recorder import Recorder
 from coreto.journal.traffic_events import CLIENTS, STREAM, Item, Received, Sent
-from coreto.wire.broker_messages import Answers, BackendMessage, Open, Ready, Work
+from coreto.wire.broker_messages import Answers, BackendMessage, Ready, RegisterSession, Work
 from coreto.wire.envelope import is_failure, read_reply
 from coreto.wire.log import Batch, Epoch
 from coreto.wire.message_head import stamp_of
@@ -134,7 +134,13 @@ class ServerTraffic(_Traffic):
         )  # fmt: skip
 
     def from_broker(self, message: BackendMessage) -> None:
-        broker = message.broker if isinstance(message, Work) else message.nonce if isinstance(message, Open) else ""
+        broker = (
+            message.broker
+            if isinstance(message, Work)
+            else message.nonce
+            if isinstance(message, RegisterSession)
+            else ""
+        )
         name = other_message_id(broker, message.clock)
         self._received("broker", _kind_of(message), name, message.clock, count=count_of(message))
 
@@ -257,7 +263,7 @@ class ServerTraffic(_Traffic):
         return self._names.get(replica) or self._node.log.name_of(replica)
 
     def _received(self, peer: str, kind: str, message: str, stamp: int = 0, **more: Any) -> None:  # noqa: ANN401
-        clock = 0 if more.get("ignored") else self._node.lamport.heard
+        clock = 0 if more.get("ignored") else self._node.lamport.value_at_last_receive
         super()._received(peer, kind, message, stamp, clock=clock, **more)
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 import zmq
 
 from coreto.core.broker.dispatch import Dispatch
-from coreto.core.broker.external_servers import ForeignDispatch
+from coreto.core.broker.external_servers import ExternalDispatch
 from coreto.core.effects import Effect, Probe, ReplyTo, Report, SendServer
 from coreto.journal.traffic_events import CLIENTS
 from coreto.net.request_frames import UnframedError, split
@@ -20,7 +20,15 @@ from coreto.recording.traffic import BrokerTraffic
 from coreto.roles.external_servers import ForeignServers
 from coreto.roles.request_sources import Sources
 from coreto.roles.role import DRAIN_MAX, MachineClock, Role, Shared
-from coreto.wire.broker_messages import PROBE, Answers, BackendMessage, Opened, Ready, read_backend, write_backend
+from coreto.wire.broker_messages import (
+    PROBE,
+    Answers,
+    BackendMessage,
+    Ready,
+    SessionRegistered,
+    read_backend,
+    write_backend,
+)
 from coreto.wire.limits import FRAMES_PER_MESSAGE
 
 
@@ -74,7 +82,9 @@ class BrokerRole(Role):
         self._backend = self.listen(backend, reports_sends=True)
         self._foreign: ForeignServers | None = None
         if self._foreign_backends:
-            foreign = ForeignDispatch(clock, self._shared.settings, self._shared.catalogue, is_alone=not self._backends)
+            foreign = ExternalDispatch(
+                clock, self._shared.settings, self._shared.catalogue, is_alone=not self._backends
+            )
             self._foreign = ForeignServers(self, self._context, self._foreign_backends, foreign)
 
     def turn(self, ready: set[Socket], now: float) -> None:
@@ -129,8 +139,8 @@ class BrokerRole(Role):
                 if self._owner is not None and not self._key and not self._owner.is_named(message.proof, [BROKER]):
                     return  # a server of another cluster: ignored, and not in the journal
                 self._machine.on_ready(link, message, now)
-            case Opened():
-                self._machine.on_opened(link, message, now)
+            case SessionRegistered():
+                self._machine.on_session_registered(link, message, now)
         if self._traffic and message is not None:
             self._traffic.from_server(link, message)
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import zmq
 
-from coreto.core.broker.external_servers import ForeignDispatch, SendForeign
+from coreto.core.broker.external_servers import ExternalDispatch, SendExternal
 from coreto.core.effects import ReplyTo, Route
 from coreto.net.request_frames import DELIMITER
 from coreto.net.sockets import Context, bound_socket, send
@@ -23,7 +23,7 @@ DIGITS_MAX = 20
 class ForeignServers:
     """Distributes requests among the external servers, round-robin."""
 
-    def __init__(self, worker: Worker, context: Context, addresses: Sequence[str], machine: ForeignDispatch) -> None:
+    def __init__(self, worker: Worker, context: Context, addresses: Sequence[str], machine: ExternalDispatch) -> None:
         """Bind the addresses; raise `AddressError` if that fails."""
         self._worker = worker
         self._machine = machine
@@ -32,7 +32,7 @@ class ForeignServers:
 
     def take(self, route: Route, raw: bytes, now: float) -> bool:
         """Accept a request for external servers; return False for any other request."""
-        if not self._machine.takes(route, raw, is_reachable=bool(self._socket.poll(0, zmq.POLLOUT))):
+        if not self._machine.should_handle(route, raw, is_reachable=bool(self._socket.poll(0, zmq.POLLOUT))):
             return False
         self._machine.on_request(route, raw, now)
         return True
@@ -47,7 +47,7 @@ class ForeignServers:
             match effect:
                 case ReplyTo():
                     yield effect
-                case SendForeign(number, raw):
+                case SendExternal(number, raw):
                     if send(self._socket, (str(number).encode(), DELIMITER, raw)):
                         self._machine.on_sent(number)
 

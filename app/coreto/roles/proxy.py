@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 import zmq
 
 from coreto.core.effects import Report
-from coreto.core.proxy.view import Follow, Forward, View
+from coreto.core.proxy.view import ForwardSubscription, SendToSubscribers, View
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.journal.traffic_events import Sent
@@ -240,14 +240,14 @@ class GuardedProxyRole(Role):
         moment = time.time()
         for frames in self.heard():
             view.on_frames(frames, moment)
-        effects = view.take()
-        if self.detailed and (count := sum(isinstance(effect, Forward) for effect in effects)):
+        effects = view.flush()
+        if self.detailed and (count := sum(isinstance(effect, SendToSubscribers) for effect in effects)):
             self._recorder.note(Sent(role="view", peer="clients", kind="publication", count=count))
         for effect in effects:
             match effect:
-                case Forward():
+                case SendToSubscribers():
                     send(self._listeners.socket, effect.frames)
-                case Follow(raw):
+                case ForwardSubscription(raw):
                     send(self._publishers, (raw,))
                 case Report(event):
                     self._recorder.note(event)

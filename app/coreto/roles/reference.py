@@ -102,7 +102,7 @@ class ReferenceRole(Role):
 
     def lost(self, name: str) -> None:
         """Remove the stopped role `name` from the list of live servers."""
-        self._machine.lose(name)
+        self._machine.mark_stopped(name)
 
     def _take(self, frames: list[bytes], now: float, *, is_stranger: bool = False) -> None:
         try:

@@ -65,7 +65,7 @@ class MachineClock(ApplicationClock):
         """Convert the monotonic time `now` to Unix time."""
         wall = wall_time(now)
         if wall is not None:
-            self.follow(now, wall)
+            self.follow_wall_clock(now, wall)
         return super().read(now)
 
 

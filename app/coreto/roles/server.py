@@ -169,7 +169,7 @@ class ServerRole(Role):
                 if isinstance(self._phase, Serving):
                     self._phase.record_messages()
             case HoldClockRounds(seconds) if isinstance(self._phase, Serving):
-                self._phase.node.berkeley.hold(time.monotonic() + seconds)
+                self._phase.node.berkeley.pause_until(time.monotonic() + seconds)
             case RoleFault():
                 order.strike(self)
 

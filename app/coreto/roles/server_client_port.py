@@ -35,12 +35,12 @@ class ServerClients:
         if not connection or self._rate_limit.admits(connection, now, machine):
             self._node.on_incoming(route, incoming, now, trusted=is_trusted)
         else:
-            self._rate_limit.refuse(connection, (route, incoming), now)
+            self._rate_limit.delay_refusal(connection, (route, incoming), now)
 
     def tick(self, now: float) -> None:
         """Send the refusals that are due."""
         node = self._node
-        for route, incoming in self._rate_limit.due(now):
+        for route, incoming in self._rate_limit.pop_due_refusals(now):
             data = error_data("overloaded", "overloaded", node.catalogue)
             stamps = node.lamport.send(), node.clock.read(now)
             self._lines.reply(route, write(incoming.shape, incoming.service, data, *stamps))

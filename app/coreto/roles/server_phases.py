@@ -311,7 +311,7 @@ class Serving:
         if self._stream is not None and not node.is_applying:  # messages read too early would fill the memory
             self._read_stream(self._stream, now)
         for number, data in foreign_clocks:
-            node.berkeley.on_answer(number, data, now)
+            node.berkeley.on_external_reply(number, data, now)
         node.tick(now)
         node.flush(now)
         self._perform_all(now)

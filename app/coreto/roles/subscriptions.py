@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import zmq
 
-from coreto.core.proxy.connection_limits import Audience, ConnectionLimits
+from coreto.core.proxy.connection_limits import ConnectionLimits, SubscriptionCounter
 from coreto.net.connection_limiter import close_connection
 from coreto.net.sockets import Context, Socket, bind, bound_socket, connection_of
 from coreto.net.worker import Worker
@@ -27,7 +27,7 @@ class Listeners:
         self.socket.maxmsgsize = SUBSCRIPTION_BYTES
         self._doorkeeper = worker.guard(self.socket, addresses)
         self._limits = self._doorkeeper.limits if self._doorkeeper else ConnectionLimits()
-        self._audience = Audience(self._limits)
+        self._audience = SubscriptionCounter(self._limits)
         for address in addresses:
             bind(self.socket, address, flag)
 
@@ -54,8 +54,8 @@ class Listeners:
             self._look()  # the report of a new connection arrives before its first subscription
             if not self._audience.subscribe(number, topic) and number is not None:
                 close_connection(number)
-            return self._audience.wants(topic) == 1
+            return self._audience.subscriber_count(topic) == 1
         if begin == _UNSUBSCRIBE:
             self._audience.unsubscribe(number, topic)
-            return not self._audience.wants(topic)
+            return not self._audience.subscriber_count(topic)
         return False

@@ -17,7 +17,7 @@ from coreto.recording.traffic import BrokerTraffic
 from coreto.simulator.cluster import BROKER, CLUSTER, TIMER_MIN, Cluster, VirtualRole
 from coreto.simulator.virtual_time import CLOCK_START
 from coreto.texts import Catalogue
-from coreto.wire.broker_messages import Answers, BackendMessage, Opened, Ready
+from coreto.wire.broker_messages import Answers, BackendMessage, Ready, SessionRegistered
 
 
 class Broker(VirtualRole):
@@ -73,8 +73,8 @@ class Broker(VirtualRole):
                 dispatch.on_ready(link, message, now)
             case Answers():
                 dispatch.on_answers(link, message, now)
-            case Opened():
-                dispatch.on_opened(link, message, now)
+            case SessionRegistered():
+                dispatch.on_session_registered(link, message, now)
         if self._traffic is not None:
             self._traffic.from_server(link, message)
         self._schedule_turn()

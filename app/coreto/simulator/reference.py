@@ -36,7 +36,7 @@ class Reference:
 
     def crash(self, *, forgets: bool) -> None:
         """Stop immediately. If `forgets` is true, also erase the disk."""
-        known = self._registry.live(float("-inf")) if self._registry is not None and not forgets else ()
+        known = self._registry.live_servers(float("-inf")) if self._registry is not None and not forgets else ()
         self._ranks = {server.name: (server.rank, server.address) for server in known}
         self._registry = None
         self._cluster.ended(REFERENCE)
@@ -52,4 +52,4 @@ class Reference:
                 self._cluster.answer_server(source, answer)
 
     def listed(self) -> list[str]:
-        return [row.name for row in self._registry.live(self._world.now)] if self._registry else []
+        return [row.name for row in self._registry.live_servers(self._world.now)] if self._registry else []

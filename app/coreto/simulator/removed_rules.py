@@ -304,7 +304,7 @@ def _first_refusal(original: Any, dispatch: Dispatch, request: Any, settled: boo
         original(dispatch, request, settled, now)
 
 
-@instead("new clients are shown what was there at the start", Dispatch, "on_opened")
+@instead("new clients are shown what was there at the start", Dispatch, "on_session_registered")
 def _show_anything_at_first(original: Any, dispatch: Dispatch, link: bytes, message: Any, now: float) -> None:
     before = dispatch._shown
     original(dispatch, link, message, now)

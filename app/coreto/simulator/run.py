@@ -16,7 +16,7 @@ from itertools import chain
 import msgspec
 
 from coreto.core.application_clock import PPM
-from coreto.core.clocks.berkeley import ADJUST_MIN, TURN_ERROR
+from coreto.core.clocks.berkeley import ADJUST_MIN, ERROR_MARGIN
 from coreto.core.consensus.replica import Role
 from coreto.core.server.node import Node
 from coreto.journal.sink import Sink
@@ -412,7 +412,7 @@ def _clocks(cluster: SeededCluster) -> list[float]:
 def bound(cluster: SeededCluster) -> float:
     """Return the allowed difference between clocks in a calm network, in seconds."""
     profile = cluster.profile
-    error = profile.delay_high + TURN_ERROR
+    error = profile.delay_high + ERROR_MARGIN
     drift = 2 * DRIFT_PPM_MAX * PPM * (profile.settings.sync_idle + profile.settings.sync_deadline)
     # Two measuring errors, two corrections that were too small to apply, and the drift since the last measurement.
     # Doubled, because clocks that are being slewed are between the results of two measurements.

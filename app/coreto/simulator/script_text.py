@@ -12,8 +12,8 @@ from coreto.core.effects import Persist
 from coreto.simulator.clients import Operation
 from coreto.simulator.cluster import REPLICA_PREFIX, Server
 from coreto.texts import N_, _
-from coreto.wire.broker_messages import Answers, Opened, Work
-from coreto.wire.log import Batch, BrokerKey, Command, Config, Entry, Epoch, Noop, Position
+from coreto.wire.broker_messages import Answers, SessionRegistered, Work
+from coreto.wire.log import Batch, Command, Config, Entry, Epoch, Noop, Position, RequestKey
 from coreto.wire.peer import (
     Ack,
     Append,
@@ -147,8 +147,8 @@ def request_text(incoming: Incoming) -> str:
             return kind_of(other)
 
 
-def _key_text(key: BrokerKey | None) -> str:
-    return f" key {key.start},{key.n},{key.floor}" if key else ""
+def _key_text(key: RequestKey | None) -> str:
+    return f" key {key.session_id},{key.seq},{key.first_unanswered}" if key else ""
 
 
 def _append_text(message: Append) -> str:
@@ -192,7 +192,7 @@ _DESCRIBE: dict[type, Callable[[Any], str]] = {
     Result: lambda m: f"{m.code} {m.index}" if m.index else m.code,
     Work: _work_text,
     Answers: _answers_text,
-    Opened: lambda m: f"start {m.start}",
+    SessionRegistered: lambda m: f"start {m.session_id}",
 }
 
 

@@ -11,13 +11,13 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from coreto.core.take_over import (
-    Call,
+    CallServer,
     Claimant,
     FirstMachine,
-    Follower,
+    FirstMachineFollower,
     Reconnect,
     StepDown,
-    Store,
+    StoreFirstMachine,
     Survey,
     TeacherKey,
     next_with_key,
@@ -42,7 +42,7 @@ class Computer:
     def __init__(self, lab: Lab, name: str) -> None:
         self._lab = lab
         self.name = self.host = name
-        self.disk: Store | None = None
+        self.disk: StoreFirstMachine | None = None
         self.key = TeacherKey(f"key of {name}", name.encode())
         self.claimant: Claimant | None = None
         """None while the computer is off."""
@@ -74,7 +74,7 @@ class Computer:
         first = next_with_key(survey, key, own, tie_break) if key else next_without_key(survey, own, tie_break)
         if survey.answers and first:
             self.crash()
-            self.disk, self.key = Store(first), key or TeacherKey(f"key {tie_break}", tie_break.encode())
+            self.disk, self.key = StoreFirstMachine(first), key or TeacherKey(f"key {tie_break}", tie_break.encode())
             self._lab.claims.append((first.generation, self))
             self.start()
 
@@ -87,15 +87,15 @@ class Computer:
             connected = [server.name for server in self._lab.servers if server.connected_to is self]
             self._perform(claimant.on_survey(survey, connected, self._lab.world.now))
 
-    def _perform(self, effects: Sequence[Store | StepDown | Call]) -> None:
+    def _perform(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
         assert self.claimant is not None
         for effect in effects:
             match effect:
-                case Store():
+                case StoreFirstMachine():
                     self.disk = effect
                 case StepDown():
                     self.is_teacher = False
-                case Call(name, first):
+                case CallServer(name, first):
                     for server in self._lab.servers:
                         if server.name == name:
                             self._lab.send(partial(server.on_call, self.key.public, first))
@@ -111,7 +111,7 @@ class JoinedServer:
         self.given = given
         """The `--host` in its operator's command."""
         self.disk: FirstMachine | None = None
-        self.follower: Follower | None = None
+        self.follower: FirstMachineFollower | None = None
         """None while the server is off."""
         self._host = given
         self.connected_to: Computer | None = None
@@ -120,7 +120,7 @@ class JoinedServer:
     def start(self) -> None:
         if self.follower is None:
             has_broker = self._lab.broker_at(self.given) is not None
-            self.follower = Follower(self.given, self.disk, self._lab.world.now, has_broker=has_broker)
+            self.follower = FirstMachineFollower(self.given, self.disk, self._lab.world.now, has_broker=has_broker)
             self._host = self.follower.host
 
     def crash(self) -> None:
@@ -148,7 +148,7 @@ class JoinedServer:
             self.connected_to = there
             self._perform(self.follower.on_greeting(first))
 
-    def _perform(self, effects: Sequence[Store | Reconnect]) -> None:
+    def _perform(self, effects: Sequence[StoreFirstMachine | Reconnect]) -> None:
         for effect in effects:
             if isinstance(effect, Reconnect):
                 self._host, self.connected_to = effect.host, None
@@ -175,7 +175,7 @@ class Lab:
         self._loses_key = self.chance.random() < 0.3
         """Whether some take-overs of this run lack the teacher's key."""
         self._loss, self._delay = 0.0, CALM_DELAY
-        founder.disk = Store(_BLANK)
+        founder.disk = StoreFirstMachine(_BLANK)
 
     def run(self) -> list[str]:
         self._start_all()

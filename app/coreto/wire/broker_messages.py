@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
-from coreto.wire.log import BrokerKey, Epoch
+from coreto.wire.log import Epoch, RequestKey
 from coreto.wire.services import Incoming
 from coreto.wire.tagged import TaggedCodec
 
@@ -47,7 +47,7 @@ class WorkItem(msgspec.Struct, frozen=True, array_like=True):
     is the idempotency key; a read has none."""
 
     number: int
-    key: BrokerKey | None
+    key: RequestKey | None
     left_ms: int
     min_index: int
     incoming: Incoming
@@ -86,24 +86,25 @@ class Answers(BackendMessage, frozen=True, kw_only=True, tag="answers"):
     items: tuple[AnswerItem, ...]
 
 
-class Open(BackendMessage, frozen=True, kw_only=True, tag="open"):
-    """Sent by a broker to get its run number: the log index of its first command (replication.md §7)."""
+class RegisterSession(BackendMessage, frozen=True, kw_only=True, tag="open"):
+    """Sent by a broker to get a session for its writes (replication.md §7; Ongaro's thesis §6.3)."""
 
     nonce: str
 
 
-class Opened(BackendMessage, frozen=True, kw_only=True, tag="opened"):
-    """The reply to OPEN: the run number of the broker that sent `nonce`."""
+class SessionRegistered(BackendMessage, frozen=True, kw_only=True, tag="opened"):
+    """The reply to the `RegisterSession` with this `nonce`."""
 
     nonce: str
-    start: int
+    session_id: int = msgspec.field(name="start")
+    """The log index of the command that registered the session."""
 
 
 class OtherCluster(BackendMessage, frozen=True, kw_only=True, tag="other_cluster"):
     """Tells a server to stop, because the broker serves another cluster."""
 
 
-AnyBackendMessage = Ready | Work | Answers | Open | Opened | OtherCluster
+AnyBackendMessage = Ready | Work | Answers | RegisterSession | SessionRegistered | OtherCluster
 
 _codec: TaggedCodec[AnyBackendMessage] = TaggedCodec(AnyBackendMessage)
 

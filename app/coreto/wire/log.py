@@ -45,16 +45,16 @@ class Position(msgspec.Struct, frozen=True, order=True, array_like=True):
 POSITION_ZERO = Position(EPOCH_ZERO, 0)
 
 
-class BrokerKey(NamedTuple):
-    """The idempotency key of a write (replication.md §7).
+class RequestKey(NamedTuple):
+    """The idempotency key of a write (replication.md §7). As in Ongaro's thesis §6.3, it names a session and a request
+    in that session; the client of the session is the broker."""
 
-    `start` changes whenever the broker restarts. `n` is the number of the write, and `floor` is the number of the
-    oldest unanswered write. From version 9 on, `floor` is above `n` if the write came without a broker.
-    """
-
-    start: int
-    n: int
-    floor: int
+    session_id: int
+    """The log index at which the session was registered. A broker registers a new session whenever it restarts."""
+    seq: int
+    """The number of the write in its session."""
+    first_unanswered: int
+    """The lowest `seq` without a reply. From version 9 on, it is above `seq` if the write came without a broker."""
 
 
 class Voter(msgspec.Struct, frozen=True, array_like=True):
@@ -81,7 +81,7 @@ class Command(msgspec.Struct, frozen=True, array_like=True, tag=3):
     """
 
     kind: CommandKind
-    key: BrokerKey
+    key: RequestKey
     id: str = ""
     user: str = ""
     target: str = ""

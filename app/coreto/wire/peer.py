@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
-from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Batch, BrokerKey, Config, Epoch, Position
+from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Batch, Config, Epoch, Position, RequestKey
 from coreto.wire.services import Incoming
 from coreto.wire.snapshot import SnapshotEnd, TransferId
 from coreto.wire.tagged import TaggedCodec
@@ -255,7 +255,7 @@ class Forward(PeerMessage, frozen=True, kw_only=True, tag="forward"):
 
     epoch: Epoch
     number: int
-    key: BrokerKey | None
+    key: RequestKey | None
     incoming: Incoming
     left_ms: int
     min_index: int = 0

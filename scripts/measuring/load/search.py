@@ -28,7 +28,7 @@ from coreto.core.interfaces import Value
 from coreto.core.settings import DEFAULTS
 from coreto.launcher.data.folder import DataFolder
 from coreto.store.server import ServerStore, opened
-from coreto.wire.log import BrokerKey, Command, Entry, Epoch
+from coreto.wire.log import Command, Entry, Epoch, RequestKey
 from coreto.wire.names import comparable
 from scripts.measuring.steps import cpu_seconds
 from tests.support.cluster import Cluster
@@ -81,12 +81,12 @@ def _commands(count: int) -> Iterator[Command]:
     chance = random.Random(1)
     words = [f"{'ação' if rank % 10 == 0 else 'item'}{rank}x" for rank in range(VOCABULARY)]
     weights = list(accumulate(1 / rank for rank in range(1, VOCABULARY + 1)))
-    yield Command("open", BrokerKey(0, 0, 0))
-    yield Command("login", BrokerKey(1, 1, 1), user="ana")
-    yield Command("channel", BrokerKey(1, 2, 2), target="geral")
+    yield Command("open", RequestKey(0, 0, 0))
+    yield Command("login", RequestKey(1, 1, 1), user="ana")
+    yield Command("channel", RequestKey(1, 2, 2), target="geral")
     for n in range(3, count + 3):
         text = " ".join([chance.choice(("ana:", "bia:")), *chance.choices(words, cum_weights=weights, k=WORDS)])
-        yield Command("publish", BrokerKey(1, n, n), "", "ana", "geral", text if n > 3 else "agulha")
+        yield Command("publish", RequestKey(1, n, n), "", "ana", "geral", text if n > 3 else "agulha")
 
 
 def _fill(folder: DataFolder, count: int) -> None:

@@ -9,7 +9,16 @@ from coreto.core.broker.dispatch import Dispatch
 from coreto.core.effects import Effect, Probe, ReplyTo, Report, Route, SendServer
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.texts import Catalogue
-from coreto.wire.broker_messages import AnswerItem, Answers, Open, Opened, OtherCluster, Ready, Work, WorkItem
+from coreto.wire.broker_messages import (
+    AnswerItem,
+    Answers,
+    OtherCluster,
+    Ready,
+    RegisterSession,
+    SessionRegistered,
+    Work,
+    WorkItem,
+)
 from coreto.wire.envelope import read_reply, write
 from coreto.wire.log import Epoch
 from coreto.wire.services import Shape
@@ -60,7 +69,7 @@ class Broker:
     def opened(self, start: int = START) -> None:
         """Give the broker its start, as the coordinator does after logging the first command."""
         link, nonce = self.opens[-1]
-        self.machine.on_opened(link.encode(), Opened(nonce=nonce, start=start), self.now)
+        self.machine.on_session_registered(link.encode(), SessionRegistered(nonce=nonce, session_id=start), self.now)
         self.flush()
 
     def request(self, raw: bytes, name: str = "x") -> None:
@@ -105,7 +114,7 @@ class Broker:
                 self.frames.append(message)
                 self.work.setdefault(link.decode(), []).extend(message.items)
                 self.newest.update({(link.decode(), item.number): item.copy for item in message.items})
-            case SendServer(link, Open(nonce=nonce)):
+            case SendServer(link, RegisterSession(nonce=nonce)):
                 self.opens.append((link.decode(), nonce))
             case SendServer(link, OtherCluster()):
                 self.stopped.append(link.decode())

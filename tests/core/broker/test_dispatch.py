@@ -3,15 +3,15 @@
 import pytest
 
 from coreto.core.broker.dispatch import (
-    OPEN_AGAIN,
+    REGISTER_INTERVAL,
 )
-from coreto.core.broker.served_cluster import KEEP
+from coreto.core.broker.served_cluster import REPLACE_AFTER
 from coreto.core.framing import ITEMS_PER_FRAME
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import BrokerOpened, ClusterRefused
-from coreto.wire.broker_messages import AnswerItem, Answers, Opened
+from coreto.wire.broker_messages import AnswerItem, Answers, SessionRegistered
 from coreto.wire.envelope import read, write
-from coreto.wire.log import BrokerKey
+from coreto.wire.log import RequestKey
 from coreto.wire.services import Shape
 from tests.core.broker.dispatching import READ, START, WRITE, Broker, client, opened_broker
 from tests.support.machines import request
@@ -137,7 +137,7 @@ def test_only_writes_and_session_reads_wait_until_the_broker_is_registered(raw):
 
 def test_broker_repeats_its_registration_until_a_server_answers():
     broker = Broker()
-    broker.wait(OPEN_AGAIN * 3, "a")
+    broker.wait(REGISTER_INTERVAL * 3, "a")
     assert len(broker.opens) >= 3
     assert len({nonce for _, nonce in broker.opens}) == 1, "a slow answer to the first question counts"
 
@@ -145,7 +145,7 @@ def test_broker_repeats_its_registration_until_a_server_answers():
 def test_answer_to_the_registration_of_another_broker_is_ignored():
     broker = Broker()
     broker.ready("a", leads=True)
-    broker.machine.on_opened(b"a", Opened(nonce="other.1", start=9), broker.now)
+    broker.machine.on_session_registered(b"a", SessionRegistered(nonce="other.1", session_id=9), broker.now)
     broker.request(WRITE)
     assert broker.copies() == []
 
@@ -154,30 +154,33 @@ def test_registration_answer_from_the_former_cluster_is_ignored():
     """The answer arrives after the broker has moved to a different cluster."""
     broker = Broker()
     broker.ready("a", leads=True)
-    broker.now += KEEP
+    broker.now += REPLACE_AFTER
     broker.ready("d", leads=True, counter=9, cluster="c2")
-    late = Opened(nonce=broker.opens[0][1], start=1_000_000)
-    broker.machine.on_opened(b"a", late, broker.now)
+    late = SessionRegistered(nonce=broker.opens[0][1], session_id=1_000_000)
+    broker.machine.on_session_registered(b"a", late, broker.now)
     broker.request(WRITE)
     broker.request(READ)
     assert broker.copies() == []
     broker.opened()
-    assert [(item.key, item.min_index) for item in broker.work["d"]] == [(BrokerKey(START, 1, 1), START), (None, START)]
+    assert [(item.key, item.min_index) for item in broker.work["d"]] == [
+        (RequestKey(START, 1, 1), START),
+        (None, START),
+    ]
 
 
 def test_second_answer_to_the_registration_of_the_broker_is_ignored(broker):
     broker.opened(99)
     broker.request(WRITE)
-    assert broker.work["a"][0].key == BrokerKey(START, 1, 1)
+    assert broker.work["a"][0].key == RequestKey(START, 1, 1)
 
 
 def test_broker_registers_again_in_a_different_cluster(broker):
-    broker.now += KEEP
+    broker.now += REPLACE_AFTER
     broker.ready("d", leads=True, counter=9, cluster="c2")
     broker.request(WRITE)
     assert broker.copies() == []
     broker.opened(77)
-    assert broker.work["d"][0].key == BrokerKey(77, 1, 1)
+    assert broker.work["d"][0].key == RequestKey(77, 1, 1)
 
 
 def test_servers_of_another_cluster_get_no_requests_and_must_stop(broker):
@@ -214,7 +217,7 @@ def test_writes_are_numbered_and_carry_the_number_of_the_oldest_unanswered_write
     broker.answer("a", 1, "ok", 9)
     broker.request(WRITE)
     keys = [item.key for item in broker.work["a"]]
-    assert keys == [BrokerKey(START, n, floor) for n, floor in ((1, 1), (2, 1), (3, 1), (4, 1), (5, 3))]
+    assert keys == [RequestKey(START, n, floor) for n, floor in ((1, 1), (2, 1), (3, 1), (4, 1), (5, 3))]
 
 
 def test_write_with_an_unknown_outcome_is_not_counted_as_waiting(broker):
@@ -222,13 +225,13 @@ def test_write_with_an_unknown_outcome_is_not_counted_as_waiting(broker):
     broker.wait(4.6, "a", "b", "c")
     broker.copies()
     broker.request(WRITE)
-    assert broker.work["a"][0].key == BrokerKey(START, 2, 2)
+    assert broker.work["a"][0].key == RequestKey(START, 2, 2)
 
 
 def test_every_copy_of_a_write_has_the_same_number(broker):
     broker.request(WRITE)
     broker.answer("a", 1, "unknown")
-    numbers = {item.key.n for items in broker.work.values() for item in items if item.key}
+    numbers = {item.key.seq for items in broker.work.values() for item in items if item.key}
     assert numbers == {1}
     assert sum(map(len, broker.work.values())) == 2
 

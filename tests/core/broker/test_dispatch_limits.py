@@ -3,12 +3,12 @@
 import pytest
 
 from coreto.core.broker.dispatch import (
-    READS_HELD_MAX,
-    READS_OPEN_MAX,
-    WRITES_OPEN_MAX,
+    BLOCKED_READS_MAX,
+    PENDING_READS_MAX,
+    PENDING_WRITES_MAX,
 )
-from coreto.core.broker.rate_limit import BURST, PUSH_BACK
-from coreto.core.broker.served_cluster import KEEP
+from coreto.core.broker.rate_limit import BURST, REFUSAL_DELAY_MIN
+from coreto.core.broker.served_cluster import REPLACE_AFTER
 from coreto.core.framing import ITEMS_PER_FRAME
 from coreto.core.server.requests import LOST_START
 from coreto.core.settings import Settings
@@ -30,7 +30,7 @@ def broker():
 
 
 def test_number_of_open_writes_is_limited(broker):
-    for _ in range(WRITES_OPEN_MAX):
+    for _ in range(PENDING_WRITES_MAX):
         broker.request(WRITE)
     assert broker.told() == []
     broker.request(WRITE, "late")
@@ -61,16 +61,16 @@ def test_frame_full_of_the_longest_requests_is_small_enough_for_a_server(raw):
 def test_waiting_reads_leave_room_for_other_requests():
     broker = Broker()
     broker.ready("a", leads=True)
-    for number in range(READS_HELD_MAX):
+    for number in range(BLOCKED_READS_MAX):
         broker.machine.on_request(client(str(number)), READ, broker.now)
     broker.request(READ, "late")
     assert broker.told() == [("late", "overloaded")]
     broker.request(request("status"))
-    assert broker.copies() == [("a", -READS_HELD_MAX - 1)]
+    assert broker.copies() == [("a", -BLOCKED_READS_MAX - 1)]
 
 
 def test_number_of_open_reads_is_limited(broker):
-    for _ in range(READS_OPEN_MAX):
+    for _ in range(PENDING_READS_MAX):
         broker.machine.on_request(client(), READ, broker.now)
     broker.flush()
     broker.request(READ, "late")
@@ -79,7 +79,7 @@ def test_number_of_open_reads_is_limited(broker):
 
 def test_write_too_far_ahead_of_the_oldest_unanswered_write_is_refused(broker, monkeypatch):
     """n - floor < SPREAD_MAX: the servers keep the outcomes of all these writes."""
-    spread_max = 2 * WRITES_OPEN_MAX
+    spread_max = 2 * PENDING_WRITES_MAX
     monkeypatch.setattr("coreto.core.broker.dispatch.SPREAD_MAX", spread_max)
     broker.request(WRITE, "slow")
     for n in range(2, spread_max + 1):
@@ -101,7 +101,7 @@ def test_too_many_requests_from_one_client_are_refused_after_a_delay(raw):
     broker.request(raw, "other")
     assert len(broker.work["a"]) == BURST + 1, "the last one of the flooding client went to no server"
     assert broker.told() == []
-    broker.wait(PUSH_BACK + 0.1, "a")
+    broker.wait(REFUSAL_DELAY_MIN + 0.1, "a")
     assert broker.told() == [("flooding", "overloaded")]
 
 
@@ -189,7 +189,7 @@ def test_minimum_index_of_reads_is_reset_in_a_different_cluster(broker):
     broker.request(WRITE)
     broker.answer("a", 1, "ok", 41)
     min_indexes(broker)
-    broker.now += KEEP
+    broker.now += REPLACE_AFTER
     broker.ready("d", leads=True, counter=9, cluster="c2")
     broker.opened(START + 1)
     broker.request(READ)

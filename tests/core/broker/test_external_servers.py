@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.application_clock import ApplicationClock
 from coreto.core.broker import external_servers
-from coreto.core.broker.external_servers import OPEN_MAX, ForeignDispatch, SendForeign
+from coreto.core.broker.external_servers import PENDING_MAX, ExternalDispatch, SendExternal
 from coreto.core.effects import ReplyTo
 from coreto.core.settings import DEFAULTS
 from coreto.texts import Catalogue
@@ -21,7 +21,7 @@ class Table:
 
     def __init__(self, room=1000):
         self.now = 10.0
-        self.machine = ForeignDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"))
+        self.machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"))
         self.room = room
         self.sent = []
         self.replies = []
@@ -44,7 +44,7 @@ class Table:
         for effect in self.machine.flush():
             if isinstance(effect, ReplyTo):
                 self.replies.append((effect.route[0].decode(), effect.body))
-            elif isinstance(effect, SendForeign) and self.room:
+            elif isinstance(effect, SendExternal) and self.room:
                 self.room -= 1
                 self.sent.append((effect.number, effect.raw))
                 self.machine.on_sent(effect.number)
@@ -149,24 +149,24 @@ def test_deadline_is_the_time_limit_of_the_oldest_request(table):
 
 def test_request_above_the_limit_is_refused_because_of_overload():
     table = Table(room=0)
-    for number in range(OPEN_MAX):
+    for number in range(PENDING_MAX):
         table.machine.on_request((b"%d" % number, b""), RAW, table.now)
     table.request("late")
     assert table.told() == [("late", "overloaded")]
-    table.room = OPEN_MAX + 1
+    table.room = PENDING_MAX + 1
     table.turn()
-    assert len(table.sent) == OPEN_MAX
+    assert len(table.sent) == PENDING_MAX
 
 
 def test_answered_request_makes_room_for_another():
-    table = Table(room=OPEN_MAX)
-    for number in range(OPEN_MAX):
+    table = Table(room=PENDING_MAX)
+    for number in range(PENDING_MAX):
         table.machine.on_request((b"%d" % number, b""), RAW, table.now)
     table.turn()
     table.answer(1)
     table.room = 1
     table.request("late")
-    assert table.sent[-1] == (OPEN_MAX + 1, RAW)
+    assert table.sent[-1] == (PENDING_MAX + 1, RAW)
 
 
 def test_malformed_request_is_passed_to_the_server(table):
@@ -184,8 +184,8 @@ REQ, NUMBERED = (b"x", b""), (b"x", b"7", b"")
 
 def beside(*clients, is_reachable=True):
     """Which of these clients an external server serves, beside ours."""
-    machine = ForeignDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
-    return [machine.takes((client, b""), RAW, is_reachable=is_reachable) for client in clients]
+    machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
+    return [machine.should_handle((client, b""), RAW, is_reachable=is_reachable) for client in clients]
 
 
 def test_external_servers_serve_half_of_the_clients_if_our_servers_are_also_connected():
@@ -201,25 +201,25 @@ def test_our_servers_serve_all_clients_while_no_external_server_is_connected():
     [(NUMBERED, RAW), (REQ, request("history", channel="geral"))],
 )
 def test_client_that_uses_features_of_our_servers_gets_answers_from_our_servers(route, raw):
-    machine = ForeignDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
-    assert not machine.takes(route, raw, is_reachable=True)
+    machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
+    assert not machine.should_handle(route, raw, is_reachable=True)
 
 
 def test_client_of_an_external_server_finds_everything_that_it_stored_there():
     """The starter client gives each write an id, and reads the history."""
-    machine = ForeignDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
+    machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
     for raw in (
         request("login", user="ana", id="1"),
         request("publish", user="ana", channel="geral", message="oi", id="2"),
         request("history", channel="geral"),
     ):
-        assert machine.takes(REQ, raw, is_reachable=True)
-    assert not machine.takes(REQ, request("status"), is_reachable=True), "only our servers have this service"
+        assert machine.should_handle(REQ, raw, is_reachable=True)
+    assert not machine.should_handle(REQ, request("status"), is_reachable=True), "only our servers have this service"
 
 
 def test_client_moves_to_our_servers_when_the_external_ones_are_gone():
-    machine = ForeignDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
-    taken = [machine.takes(REQ, RAW, is_reachable=there) for there in (True, False, True)]
+    machine = ExternalDispatch(ApplicationClock(0.0), DEFAULTS, Catalogue("en"), is_alone=False)
+    taken = [machine.should_handle(REQ, RAW, is_reachable=there) for there in (True, False, True)]
     assert taken == [True, False, False]
 
 

@@ -8,10 +8,10 @@ from coreto.core.broker.rate_limit import (
     FLOOD_SECONDS,
     MACHINE_BURST,
     MACHINE_SHARE,
-    PUSH_BACK,
-    PUSH_BACK_MAX,
+    REFUSAL_BATCH_INTERVAL,
+    REFUSAL_DELAY_MAX,
+    REFUSAL_DELAY_MIN,
     REFUSALS_MAX,
-    TOGETHER,
     RateLimit,
 )
 
@@ -52,35 +52,35 @@ def test_requests_are_not_limited_if_no_rate_is_set():
 
 def test_refusals_are_delayed_and_sent_one_by_one(rate_limit):
     for number in range(3):
-        rate_limit.refuse(b"ana", f"ana {number}", 0.0)
-    rate_limit.refuse(b"bia", "bia 0", 0.0)
-    assert rate_limit.deadline() == PUSH_BACK
-    assert rate_limit.due(PUSH_BACK - 0.01) == []
-    assert rate_limit.due(PUSH_BACK) == ["ana 0", "bia 0"]
-    assert rate_limit.due(PUSH_BACK + 1 / RATE - 0.01) == []
-    assert rate_limit.due(PUSH_BACK + 1 / RATE + TOGETHER) == ["ana 1"]
-    assert rate_limit.due(PUSH_BACK + 2 / RATE + TOGETHER) == ["ana 2"]
+        rate_limit.delay_refusal(b"ana", f"ana {number}", 0.0)
+    rate_limit.delay_refusal(b"bia", "bia 0", 0.0)
+    assert rate_limit.deadline() == REFUSAL_DELAY_MIN
+    assert rate_limit.pop_due_refusals(REFUSAL_DELAY_MIN - 0.01) == []
+    assert rate_limit.pop_due_refusals(REFUSAL_DELAY_MIN) == ["ana 0", "bia 0"]
+    assert rate_limit.pop_due_refusals(REFUSAL_DELAY_MIN + 1 / RATE - 0.01) == []
+    assert rate_limit.pop_due_refusals(REFUSAL_DELAY_MIN + 1 / RATE + REFUSAL_BATCH_INTERVAL) == ["ana 1"]
+    assert rate_limit.pop_due_refusals(REFUSAL_DELAY_MIN + 2 / RATE + REFUSAL_BATCH_INTERVAL) == ["ana 2"]
     assert rate_limit.deadline() == float("inf")
 
 
 def test_refusals_due_at_about_the_same_time_are_sent_together(rate_limit):
     for number in range(100):
-        rate_limit.refuse(str(number).encode(), str(number), number * TOGETHER / 100)
-    assert rate_limit.due(PUSH_BACK) == ["0"]
-    assert rate_limit.deadline() == pytest.approx(PUSH_BACK + TOGETHER)
-    assert len(rate_limit.due(PUSH_BACK + TOGETHER * 1.01)) == 99
+        rate_limit.delay_refusal(str(number).encode(), str(number), number * REFUSAL_BATCH_INTERVAL / 100)
+    assert rate_limit.pop_due_refusals(REFUSAL_DELAY_MIN) == ["0"]
+    assert rate_limit.deadline() == pytest.approx(REFUSAL_DELAY_MIN + REFUSAL_BATCH_INTERVAL)
+    assert len(rate_limit.pop_due_refusals(REFUSAL_DELAY_MIN + REFUSAL_BATCH_INTERVAL * 1.01)) == 99
 
 
 def test_delay_of_a_refusal_is_limited(rate_limit):
     for number in range(1000):
-        rate_limit.refuse(b"ana", str(number), 0.0)
-    assert len(rate_limit.due(PUSH_BACK_MAX)) == 1000
+        rate_limit.delay_refusal(b"ana", str(number), 0.0)
+    assert len(rate_limit.pop_due_refusals(REFUSAL_DELAY_MAX)) == 1000
 
 
 def test_refusals_are_sent_immediately_if_too_many_are_waiting(rate_limit):
     for number in range(REFUSALS_MAX + 5):
-        rate_limit.refuse(b"ana", str(number), 0.0)
-    assert len(rate_limit.due(0.0)) == 5
+        rate_limit.delay_refusal(b"ana", str(number), 0.0)
+    assert len(rate_limit.pop_due_refusals(0.0)) == 5
 
 
 def test_least_recently_active_client_is_removed_first(rate_limit):
@@ -100,7 +100,7 @@ def written(rate_limit, clients, seconds, each=2):
                 if rate_limit.admits(client, now, "10.0.0.7"):
                     count += 1
                 else:
-                    rate_limit.refuse(client, "", now)
+                    rate_limit.delay_refusal(client, "", now)
     return count
 
 
@@ -124,7 +124,7 @@ def test_client_can_write_while_others_on_its_machine_exceed_the_rate_limit(rate
 def test_refused_connection_may_write_again_after_a_pause(rate_limit):
     clients = [str(number).encode() for number in range(50)]
     written(rate_limit, clients, 20)
-    rested = 20 + PUSH_BACK_MAX + FLOOD_SECONDS
+    rested = 20 + REFUSAL_DELAY_MAX + FLOOD_SECONDS
     assert rate_limit.admits(clients[0], rested, "10.0.0.7")
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.broker.served_cluster import KEEP, WAITING_MAX, ServedCluster
+from coreto.core.broker.served_cluster import REPLACE_AFTER, WAITING_MAX, ServedCluster
 
 PATIENCE = 1.0
 STEP = 0.5
@@ -60,25 +60,25 @@ def test_restarted_role_serves_the_cluster_that_was_served_before():
 
 
 def test_cluster_that_was_replaced_on_purpose_makes_room_for_the_next_one(role):
-    assert role.wait(KEEP - STEP, "next") == {"next": "waits"}, "its servers must not stop"
+    assert role.wait(REPLACE_AFTER - STEP, "next") == {"next": "waits"}, "its servers must not stop"
     assert role.wait(PATIENCE, "next") == {"next": "served"}
 
 
 def test_replacement_that_was_refused_before_waits_after_the_old_cluster_has_stopped(role):
     assert role.wait(3.0, "next", "ours")["next"] == "stops"
     role.wait(60.0, "ours")
-    assert role.wait(KEEP - STEP, "next") == {"next": "waits"}
+    assert role.wait(REPLACE_AFTER - STEP, "next") == {"next": "waits"}
 
 
 def test_cluster_whose_servers_all_restart_is_served_immediately(role):
-    role.now += KEEP - STEP
+    role.now += REPLACE_AFTER - STEP
     assert role.hear("other") == "waits"
     assert role.hear("ours") == "served"
 
 
 def test_named_cluster_is_the_only_one_that_is_ever_served():
     role = Role("ours")
-    assert role.wait(3 * KEEP, "other") == {"other": "stops"}
+    assert role.wait(3 * REPLACE_AFTER, "other") == {"other": "stops"}
     assert role.hear("other", was_served=True) == "stops"
     assert role.hear("ours") == "served"
 

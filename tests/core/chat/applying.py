@@ -9,7 +9,7 @@ from coreto.core.chat.chat import Chat, Outcome
 from coreto.core.chat.tables import Tables
 from coreto.core.effects import Persist, TableWrite
 from coreto.simulator.disk import Disk
-from coreto.wire.log import BrokerKey, Command, Config, Noop
+from coreto.wire.log import Command, Config, Noop, RequestKey
 from tests.support.machines import config_of, entry
 
 
@@ -44,23 +44,23 @@ class Log:
 
     def open(self) -> int:
         """Apply an `open`; return its index, which is a start."""
-        self.apply(self.command("open", BrokerKey(0, 0, 0), text="b.1"))
+        self.apply(self.command("open", RequestKey(0, 0, 0), text="b.1"))
         return self.chat.applied
 
-    def key(self, n: int = 0, floor: int = 0, start: int = 0) -> BrokerKey:
+    def key(self, n: int = 0, floor: int = 0, start: int = 0) -> RequestKey:
         """The next key of the broker, or this one; its floor moves with n unless told."""
         self.n = max(self.n, n) if n else self.n + 1
         n = n or self.n
-        return BrokerKey(start or self.start, n, floor or n)
+        return RequestKey(start or self.start, n, floor or n)
 
-    def login(self, user: str = "ana", request_id: str = "", key: BrokerKey | None = None) -> Applied:
+    def login(self, user: str = "ana", request_id: str = "", key: RequestKey | None = None) -> Applied:
         return self.apply(self.command("login", key or self.key(), request_id, user=user))
 
-    def channel(self, channel: str = "geral", request_id: str = "", key: BrokerKey | None = None) -> Applied:
+    def channel(self, channel: str = "geral", request_id: str = "", key: RequestKey | None = None) -> Applied:
         return self.apply(self.command("channel", key or self.key(), request_id, target=channel))
 
     def publish(
-        self, text: str = "oi", request_id: str = "", key: BrokerKey | None = None, user: str = "ana"
+        self, text: str = "oi", request_id: str = "", key: RequestKey | None = None, user: str = "ana"
     ) -> Applied:
         return self.apply(self.command("publish", key or self.key(), request_id, user, "geral", text))
 

@@ -5,11 +5,11 @@ import pytest
 from coreto.core.chat.chat import Outcome
 from coreto.core.chat.replies import error_data, message_id, outcome_data, refusal_data
 from coreto.texts import Catalogue
-from coreto.wire.log import BrokerKey, Command
+from coreto.wire.log import Command, RequestKey
 from coreto.wire.services import Refused
 
 ENGLISH = Catalogue("en")
-KEY = BrokerKey(1, 2, 3)
+KEY = RequestKey(1, 2, 3)
 
 
 def command(kind, request_id=""):

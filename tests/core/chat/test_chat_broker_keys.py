@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.chat.chat import STARTS_MAX, Chat
 from coreto.core.chat.tables import Tables
-from coreto.wire.log import BrokerKey, Command
+from coreto.wire.log import Command, RequestKey
 from tests.core.chat.applying import Applied, Log, outcome, told
 from tests.support.machines import entry
 
@@ -14,13 +14,13 @@ IGNORED = Applied(None, is_new=False)
 @pytest.fixture
 def log():
     made = Log()
-    made.login("ana", key=BrokerKey(made.start, 1, 1))
-    made.channel("geral", key=BrokerKey(made.start, 2, 1))
+    made.login("ana", key=RequestKey(made.start, 1, 1))
+    made.channel("geral", key=RequestKey(made.start, 2, 1))
     return made
 
 
 def key(log, n, floor=1):
-    return BrokerKey(log.start, n, floor)
+    return RequestKey(log.start, n, floor)
 
 
 def test_second_copy_of_a_command_gets_the_outcome_of_the_first_and_has_no_effect(log):
@@ -47,7 +47,7 @@ def test_state_hash_does_not_depend_on_the_order_in_which_outcomes_are_removed(l
     again = Chat(Tables(log.disk, log.chat.applied, log.chat.digest))
     for _ in range(STARTS_MAX):
         log.open()
-        again.apply(again.applied + 1, entry(Command("open", BrokerKey(0, 0, 0), text="b.1"), time=1.5))
+        again.apply(again.applied + 1, entry(Command("open", RequestKey(0, 0, 0), text="b.1"), time=1.5))
     assert log.rows("outcomes") == {}
     assert again.digest == log.chat.digest
 
@@ -85,14 +85,14 @@ def test_outcomes_of_commands_before_the_oldest_unanswered_one_are_removed(log):
 
 
 def test_command_from_an_unknown_run_of_a_broker_has_no_effect(log):
-    assert log.publish("oi", key=BrokerKey(99, 1, 1)) == IGNORED
+    assert log.publish("oi", key=RequestKey(99, 1, 1)) == IGNORED
     assert log.rows("messages") == {}
 
 
 def test_same_command_number_from_another_run_of_the_broker_is_a_separate_command(log):
     log.publish("oi", key=key(log, 3))
     other = log.open()
-    assert told(log.publish("oi", key=BrokerKey(other, 3, 1))) == ("ok", "", True)
+    assert told(log.publish("oi", key=RequestKey(other, 3, 1))) == ("ok", "", True)
 
 
 def test_broker_key_is_checked_before_the_client_key(log):
@@ -116,10 +116,10 @@ def test_repeated_command_that_was_refused_gets_the_same_refusal(log):
 
 def test_least_recently_active_run_of_a_broker_is_removed_with_its_outcomes():
     log = Log()
-    log.login(key=BrokerKey(log.start, 1, 1))
+    log.login(key=RequestKey(log.start, 1, 1))
     second = log.open()
-    log.login(key=BrokerKey(second, 1, 1))
-    log.login(key=BrokerKey(log.start, 2, 1))
+    log.login(key=RequestKey(second, 1, 1))
+    log.login(key=RequestKey(log.start, 2, 1))
     for _ in range(STARTS_MAX - 1):
         log.open()
     starts = log.rows("starts")
@@ -127,4 +127,4 @@ def test_least_recently_active_run_of_a_broker_is_removed_with_its_outcomes():
     assert (log.start,) in starts
     assert (second,) not in starts
     assert all(start != second for start, _ in log.rows("outcomes"))
-    assert log.login(key=BrokerKey(second, 2, 1)) == IGNORED
+    assert log.login(key=RequestKey(second, 2, 1)) == IGNORED

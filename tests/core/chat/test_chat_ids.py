@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.chat.chat import FORGET_EVERY, ID_WINDOW, OLD_SESSIONS_MAX
-from coreto.wire.log import BrokerKey, Command, OldCommand
+from coreto.wire.log import Command, OldCommand, RequestKey
 from tests.core.chat.applying import Log, outcome, told
 
 ONCE, AGAIN = ("ok", "", True), ("ok", "", False)
@@ -75,9 +75,9 @@ def test_refused_request_may_succeed_when_it_is_repeated(log):
 def test_late_copy_of_a_refused_command_has_no_effect(log):
     """Its sender has already received the answer that nothing was stored."""
     floor = log.n + 1
-    early, late = BrokerKey(log.start, floor, floor), BrokerKey(log.start, floor + 1, floor)
+    early, late = RequestKey(log.start, floor, floor), RequestKey(log.start, floor + 1, floor)
     assert told(log.apply(Command("publish", late, "1", "ana", "redes", "oi")))[0] == "refused"
-    log.apply(Command("channel", BrokerKey(log.start, floor + 2, floor), target="redes"))
+    log.apply(Command("channel", RequestKey(log.start, floor + 2, floor), target="redes"))
     assert told(log.apply(Command("publish", early, "1", "ana", "redes", "oi")))[0] == "refused"
     assert not any(topic == "redes" for topic, _ in log.rows("messages"))
 
@@ -85,7 +85,7 @@ def test_late_copy_of_a_refused_command_has_no_effect(log):
 @pytest.mark.parametrize("is_direct_first", [True, False])
 def test_refusal_at_one_entrance_is_judged_anew_at_the_other(log, is_direct_first):
     older, newer = log.open(), log.open()
-    first, second = BrokerKey(newer, 1, 1 + is_direct_first), BrokerKey(older, 1, 2 - is_direct_first)
+    first, second = RequestKey(newer, 1, 1 + is_direct_first), RequestKey(older, 1, 2 - is_direct_first)
     assert told(log.apply(Command("publish", first, "1", "ana", "redes", "oi")))[0] == "refused"
     log.channel("redes")
     assert told(log.apply(Command("publish", second, "1", "ana", "redes", "oi")))[0] == "ok"

@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.chat.chat import OLD_ID_EVICTIONS, OLD_ID_WINDOW, content_digest
-from coreto.wire.log import BrokerKey, Command, OldCommand
+from coreto.wire.log import Command, OldCommand, RequestKey
 from tests.core.chat.applying import Log, told
 
 ONCE, AGAIN = ("ok", "", True), ("ok", "", False)
@@ -40,15 +40,15 @@ def test_request_id_reused_with_different_content_is_refused(log):
 
 
 def test_digest_of_a_command_depends_only_on_its_content():
-    one = Command("publish", BrokerKey(1, 1, 1), "x", "ana", "geral", "oi")
-    two = Command("publish", BrokerKey(1, 9, 4), "y", "ana", "geral", "oi")
-    other = Command("publish", BrokerKey(1, 1, 1), "x", "ana", "geral", "oi!")
+    one = Command("publish", RequestKey(1, 1, 1), "x", "ana", "geral", "oi")
+    two = Command("publish", RequestKey(1, 9, 4), "y", "ana", "geral", "oi")
+    other = Command("publish", RequestKey(1, 1, 1), "x", "ana", "geral", "oi!")
     assert content_digest(one) == content_digest(two) != content_digest(other)
     assert 0 <= content_digest(one) < 2**62
 
 
 def row(index, user="ana", text="oi"):
-    command = Command("publish", BrokerKey(1, 1, 1), "", user, "geral", text)
+    command = Command("publish", RequestKey(1, 1, 1), "", user, "geral", text)
     return content_digest(command), "ok", "", index, 1
 
 

@@ -6,7 +6,7 @@ from itertools import count
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
 from coreto.simulator.disk import Disk
-from coreto.wire.log import BrokerKey, OldCommand
+from coreto.wire.log import OldCommand, RequestKey
 from tests.support.machines import config_of, entry
 
 STATE = 795_681_745
@@ -20,11 +20,11 @@ def commands() -> Iterator[OldCommand]:
     ana, bia = f"{'ana' * 7:x<22}", f"{'bia' * 7:x<22}"
     numbers = count(1)
 
-    def key() -> BrokerKey:
+    def key() -> RequestKey:
         n = next(numbers)
-        return BrokerKey(1, n, max(1, n - 3))
+        return RequestKey(1, n, max(1, n - 3))
 
-    yield OldCommand("open", BrokerKey(0, 0, 0), text="b.1")
+    yield OldCommand("open", RequestKey(0, 0, 0), text="b.1")
     yield OldCommand("login", key(), f"{ana}:0", user="ana")
     yield OldCommand("login", key(), f"{bia}:0", user="bia")
     yield OldCommand("publish", key(), "1", "ana", "geral", "too early")

@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.chat import moderation
-from coreto.wire.log import BrokerKey
+from coreto.wire.log import RequestKey
 from coreto.wire.services import TEACHER
 from tests.core.chat.classes import ANAS, BIAS, OI, Class
 from tests.support.machines import Server, request
@@ -152,7 +152,7 @@ def test_copy_of_a_request_without_an_id_does_not_count_as_a_second_message_in_s
     lesson.decide("slow", number=10)
     (start,) = lesson.node.chat.tables.resident("starts")
     for _copy in range(2):
-        lesson.work(500, request("publish", user="ana", **OI), BrokerKey(int(start[0]), 500, 1), source=ANAS)
+        lesson.work(500, request("publish", user="ana", **OI), RequestKey(int(start[0]), 500, 1), source=ANAS)
     assert lesson.texts() == ["oi"]
     assert [answer.code for answer in lesson.answers()] == ["ok", "ok"]
 

@@ -172,7 +172,9 @@ def test_search_reads_no_entries_of_other_words_places_or_hidden_users(text, que
     town.tell("moderate", action="hide", user="bia")
     town.wait(3.0)
     read = []
-    monkeypatch.setattr(search, "text_of", lambda entry: read.append(entry.body.text) or word_index.text_of(entry))
+    monkeypatch.setattr(
+        search, "searchable_text", lambda entry: read.append(entry.body.text) or word_index.searchable_text(entry)
+    )
     assert [message for _place, message in found(town, text, **query)] == read == expected
 
 

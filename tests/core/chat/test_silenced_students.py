@@ -83,7 +83,7 @@ class Classroom(Room):
             "messages": len([item for item in self.published if item.topic != b"servers"]),
             "cluster": [status[key] for key in ("moderation", "voters", "epoch")],
             "clocks": [event for event in self.events if isinstance(event, ClockSet)],
-            "servers": [server.name for server in self.reference.live(self.time.now)],
+            "servers": [server.name for server in self.reference.live_servers(self.time.now)],
         }
 
     def changes(self, service, data):

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_state_machine_as_test
 
 from coreto.core.chat.checksums import TableCursor
-from coreto.core.chat.tables import GROWING, REMEMBERED, REMEMBERED_MAX, RESIDENT, TABLES, Tables
+from coreto.core.chat.tables import CACHED, CACHED_ROWS_MAX, GROWING, RESIDENT, TABLES, Tables
 from coreto.core.effects import Persist, TableWrite
 from coreto.simulator.disk import Disk
 from tests.support.machines import config_of
@@ -126,9 +126,9 @@ def test_deleting_a_row_of_a_small_table_also_deletes_any_copy_on_disk(disk):
 
 def test_number_of_cached_rows_is_limited(disk):
     tables = Tables(disk, 0, 0)
-    for number in range(REMEMBERED_MAX + 1):
-        tables.get(REMEMBERED[0], ("user", str(number)))
-    assert len(tables._kept[REMEMBERED[0]]) == 1
+    for number in range(CACHED_ROWS_MAX + 1):
+        tables.get(CACHED[0], ("user", str(number)))
+    assert len(tables._kept[CACHED[0]]) == 1
 
 
 @pytest.mark.parametrize("table", ["messages", "topics", "channels", "outcomes"])
@@ -181,7 +181,7 @@ class TablesAgainstADict(RuleBasedStateMachine):
     @rule(limit=st.integers(1, 3))
     def rows_that_change_while_they_are_read_add_up_to_the_checksum(self, limit):
         cursor = self.cursors.setdefault(self.tables, TableCursor(self.table))
-        assert dict(self.tables.read_on(cursor, limit)).items() <= self.history[self.tables.checkpoint].items()
+        assert dict(self.tables.read_next(cursor, limit)).items() <= self.history[self.tables.checkpoint].items()
         if cursor.is_done:
             self.cursors.clear()
 

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from coreto.core.clocks.berkeley import ATTEMPTS_MAX, ROUND_TRIP_GOOD, ROUND_TRIP_MAX, TURN_ERROR
+from coreto.core.clocks.berkeley import ATTEMPTS_MAX, ERROR_MARGIN, ROUND_TRIP_GOOD, ROUND_TRIP_MAX
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockCorrected, ClockJumped, ClockRound
 from coreto.wire.log import Epoch
@@ -36,7 +36,7 @@ def test_error_of_a_clock_measurement_is_half_the_round_trip():
     keeper.tell(("b", 0.0), ("c", 0.0))
     row = keeper.report()["b"]
     assert row.round_trip == pytest.approx(0.016)
-    assert row.error == pytest.approx(0.008 + TURN_ERROR)
+    assert row.error == pytest.approx(0.008 + ERROR_MARGIN)
 
 
 def test_slow_clock_request_is_repeated_and_the_fastest_answer_is_used():
@@ -68,13 +68,13 @@ def test_repeated_clock_answer_does_not_count_as_an_answer_to_the_next_request()
 def test_held_coordinator_gives_up_its_round_and_begins_the_next_after_the_wait(is_released):
     keeper = Timekeeper("b", "c")
     keeper.tell(("b", 0.0))
-    keeper.node.berkeley.hold(keeper.time.now + 2 * DEFAULTS.sync_idle)
+    keeper.node.berkeley.pause_until(keeper.time.now + 2 * DEFAULTS.sync_idle)
     keeper.node.clock.skew(-HOUR)
     keeper.tell(("c", HOUR))
     keeper.turn(DEFAULTS.sync_idle)
     assert (keeper.told(ClockRound), asked(keeper), keeper.offset()) == ([], [], -HOUR)
     if is_released:
-        keeper.node.berkeley.hold(keeper.time.now)
+        keeper.node.berkeley.pause_until(keeper.time.now)
     keeper.turn(0.0 if is_released else DEFAULTS.sync_idle)
     assert asked(keeper) == ["b", "c"]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.clocks.berkeley import FOREIGN_MAX
+from coreto.core.clocks.berkeley import EXTERNAL_CLOCKS_MAX
 from coreto.core.effects import Connect
 from coreto.journal.events import ClockRound
 from coreto.wire.peer import Join
@@ -27,7 +27,7 @@ def keeper_with(*rows, others=("b",)):
 def answer(keeper, question, **data):
     """Answer as the external server."""
     keeper.node.wake(keeper.time.now)
-    keeper.node.berkeley.on_answer(question.number, data, keeper.time.now)
+    keeper.node.berkeley.on_external_reply(question.number, data, keeper.time.now)
     keeper.end_turn()
 
 
@@ -146,7 +146,7 @@ def test_external_server_that_joins_is_treated_as_a_member():
 
 def test_coordinator_reads_only_a_limited_number_of_external_clocks():
     rows = [{**STRANGER, "name": f"x{n}", "address": f"tcp://127.0.0.1:{n}"} for n in range(1, 1000)]
-    assert len(keeper_with(*rows).foreign_asked()) == FOREIGN_MAX
+    assert len(keeper_with(*rows).foreign_asked()) == EXTERNAL_CLOCKS_MAX
 
 
 def test_external_server_that_is_no_longer_listed_gets_no_clock_requests():

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coreto.core.application_clock import SLEW_RATE, STEP_FROM, ApplicationClock
-from coreto.core.clocks.berkeley import ADJUST_MIN, TURN_ERROR, ClockPoll, Round, without_jitter
+from coreto.core.clocks.berkeley import ADJUST_MIN, ERROR_MARGIN, ClockPoll, Round, without_jitter
 from coreto.wire.log import EPOCH_ZERO
 
 UNIX = 1_700_000_000.0
@@ -51,7 +51,7 @@ def test_measured_offset_is_never_wrong_by_more_than_its_stated_error(drawn):
     current = held(others)
     current.average(own.read_corrected(NOW) - NOW)
     for (offset, _there, _back), one in zip(drawn, current.clocks, strict=True):
-        assert abs(one.offset - offset) <= one.error - TURN_ERROR + RESOLUTION
+        assert abs(one.offset - offset) <= one.error - ERROR_MARGIN + RESOLUTION
 
 
 @given(peers)

@@ -1,6 +1,6 @@
 """Logs, writes and acknowledgements for a server that a test drives."""
 
-from coreto.wire.log import BrokerKey, make_batch
+from coreto.wire.log import RequestKey, make_batch
 from coreto.wire.peer import Ack
 from tests.support.machines import Server, entry, epoch, from_peer, request
 
@@ -21,7 +21,7 @@ def holding(batches, name="b", voters=VOTERS, commit=0):
 
 
 def write(server, number=2):
-    server.work(number, request("login", user="ana"), BrokerKey(99, number, 1))
+    server.work(number, request("login", user="ana"), RequestKey(99, number, 1))
 
 
 def ack(name, match, nonce=10**6, made=None):

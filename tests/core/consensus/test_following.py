@@ -105,7 +105,7 @@ def test_append_skips_entries_that_already_exist(b):
     """A4."""
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
     b.hear(append(position(1, 2, "c"), batch(1, 3, 5), nonce=2))
-    assert [body.key.n for body in b.entries()] == [1, 2, 3, 4, 5, 6, 7]
+    assert [body.key.seq for body in b.entries()] == [1, 2, 3, 4, 5, 6, 7]
     assert acks(b) == [(5, 1), (7, 2)]
 
 

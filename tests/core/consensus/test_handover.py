@@ -5,7 +5,7 @@ import pytest
 from coreto.core.consensus.handover import ASK_AGAIN, LAG_MAX, LOST_SOON, STABLE_MAX, Asker, Giver
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS, Settings
-from coreto.wire.log import POSITION_ZERO, BrokerKey
+from coreto.wire.log import POSITION_ZERO, RequestKey
 from coreto.wire.peer import Append, HandoverAsk, HandoverNow, Prepare, Refuse
 from tests.core.consensus.group import Group
 from tests.core.consensus.leading import Lead
@@ -216,7 +216,7 @@ def test_coordinator_does_not_accept_commands_during_a_handover(lead):
     """Scenario S34."""
     lead.hear(ask(lead))
     before = lead.node.log.last.index
-    lead.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
+    lead.work(1, request("login", user="ana"), RequestKey(99, 1, 1))
     assert lead.node.log.last.index == before
     lead.pass_time(DEFAULTS.yield_time + 0.2)
     assert lead.node.log.last.index == before + 1
@@ -224,7 +224,7 @@ def test_coordinator_does_not_accept_commands_during_a_handover(lead):
 
 def test_handover_waits_until_the_next_coordinator_has_the_whole_log(lead):
     lead.alive = {"a"}
-    lead.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
+    lead.work(1, request("login", user="ana"), RequestKey(99, 1, 1))
     lead.settle()
     lead.hear(ask(lead))
     assert lead.said(HandoverNow) == []

@@ -6,7 +6,7 @@ from coreto.core.consensus.log import MachineLog, TruncationError
 from coreto.core.effects import Persist
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
-from coreto.wire.log import BrokerKey, Command, Config, Noop, make_batch
+from coreto.wire.log import Command, Config, Noop, RequestKey, make_batch
 from tests.support.machines import config_of, entry, epoch, position
 
 GENESIS = config_of("abc")
@@ -155,7 +155,7 @@ def test_log_contains_an_entry_only_if_index_and_epoch_match(log):
 
 def test_entries_read_together_are_limited_in_bytes_but_include_at_least_one_batch(log):
     text = "x" * 4000
-    big = [entry(Command("publish", BrokerKey(1, n, 1), text=text)) for n in range(64)]
+    big = [entry(Command("publish", RequestKey(1, n, 1), text=text)) for n in range(64)]
     log.append(epoch(1), big)
     log.append(epoch(1), big)
     log.append(epoch(1), big)
@@ -189,7 +189,7 @@ def test_fewer_batches_are_kept_in_memory_if_they_are_large(disk):
     log = MachineLog(disk, GENESIS)
     text, at_once = "x" * 1000, 100
     for number in range(1, 101):
-        bodies = [Command("publish", BrokerKey(1, n, 1), "", "ana", "geral", text) for n in range(at_once)]
+        bodies = [Command("publish", RequestKey(1, n, 1), "", "ana", "geral", text) for n in range(at_once)]
         log.append(epoch(1), [entry(body) for body in bodies])
         save(log, disk, number)
     assert sum(len(batch.body) for batch in log._window) <= DEFAULTS.window_bytes * 5 / 4

@@ -6,7 +6,7 @@ from coreto.core.consensus.membership import JOIN_AGAIN, JOIN_SOON
 from coreto.core.consensus.replica import Role
 from coreto.core.effects import Connect
 from coreto.core.settings import DEFAULTS
-from coreto.wire.log import POSITION_ZERO, BrokerKey, Config, make_batch
+from coreto.wire.log import POSITION_ZERO, Config, RequestKey, make_batch
 from coreto.wire.peer import Ack, Append, Call, CallAnswer, Forward, Join, JoinElsewhere, JoinRefused
 from tests.core.consensus.group import Group
 from tests.support.machines import Server, config_of, entry, epoch, from_peer, login, request
@@ -251,8 +251,8 @@ def test_removed_coordinator_is_replaced_immediately():
 def test_learner_forwards_nothing_to_a_coordinator_that_stopped_sending(x):
     """The outcome of a write that was forwarded there would be unknown."""
     x.hear(append())
-    x.work(1, request("login", user="ana"), BrokerKey(2, 1, 1))
+    x.work(1, request("login", user="ana"), RequestKey(2, 1, 1))
     assert [to for to, _ in x.said(Forward)] == ["c"]
     x.wait(4)
-    x.work(2, request("login", user="bia"), BrokerKey(2, 2, 1))
+    x.work(2, request("login", user="bia"), RequestKey(2, 2, 1))
     assert x.said(Forward) == []

@@ -8,7 +8,7 @@ from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Outbox, Ser
 from coreto.core.effects import Persist, Publish, ReplyTo, Report, SendBroker, SendPeer
 from coreto.core.lamport import Lamport
 from coreto.journal.events import BrokerOpened
-from coreto.wire.broker_messages import Answers, Open
+from coreto.wire.broker_messages import Answers, RegisterSession
 from coreto.wire.envelope import read_reply
 from coreto.wire.peer import Fetch, Refuse
 from coreto.wire.publication import Publication
@@ -134,10 +134,10 @@ def test_answers_sent_together_share_one_frame(outbox):
 
 
 def test_messages_to_the_broker_and_replies_have_increasing_lamport_values(outbox):
-    outbox.send_broker(Open(nonce="n"))
+    outbox.send_broker(RegisterSession(nonce="n"))
     outbox.answer(DirectOrigin((b"x",)), LOGIN, {"users": []})
     broker, reply = outbox.take(1.0)
-    assert broker == SendBroker(Open(nonce="n", clock=6, timestamp=1001.0))
+    assert broker == SendBroker(RegisterSession(nonce="n", clock=6, timestamp=1001.0))
     assert isinstance(reply, ReplyTo)
     assert read_reply(reply.body)[1]["clock"] == 7
 

@@ -5,7 +5,7 @@ import pytest
 
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
-from coreto.wire.log import POSITION_ZERO, BrokerKey, Epoch, Noop, make_batch
+from coreto.wire.log import POSITION_ZERO, Epoch, Noop, RequestKey, make_batch
 from coreto.wire.peer import Append, Entries, Prepare, Promise, Refuse
 from tests.core.consensus.replicating import ack, write
 from tests.support.machines import (
@@ -29,7 +29,7 @@ def b():
     """The coordinator of three, right after its election."""
     server = Server("b", VOTERS)
     establish(server, "a")
-    server.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
+    server.work(1, request("login", user="ana"), RequestKey(99, 1, 1))
     server.said(Append)
     return server
 

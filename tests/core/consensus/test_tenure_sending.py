@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.settings import DEFAULTS, IN_FLIGHT_MAX
-from coreto.wire.log import BrokerKey
+from coreto.wire.log import RequestKey
 from coreto.wire.peer import Ack, Append, Mismatch
 from tests.support.machines import (
     Server,
@@ -24,13 +24,13 @@ def b():
     """The coordinator of three, right after its election."""
     server = Server("b", VOTERS)
     establish(server, "a")
-    server.work(1, request("login", user="ana"), BrokerKey(99, 1, 1))
+    server.work(1, request("login", user="ana"), RequestKey(99, 1, 1))
     server.said(Append)
     return server
 
 
 def write(server, number=2):
-    server.work(number, request("login", user="ana"), BrokerKey(99, number, 1))
+    server.work(number, request("login", user="ana"), RequestKey(99, number, 1))
 
 
 def sent_to(server, name):

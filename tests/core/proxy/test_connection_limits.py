@@ -4,10 +4,10 @@ import pytest
 
 from coreto.core.proxy.connection_limits import (
     SUSPICIOUS_BYTES,
-    UNFINISHED_EACH,
     UNFINISHED_MAX,
-    Audience,
+    UNFINISHED_PER_CONNECTION,
     ConnectionLimits,
+    SubscriptionCounter,
 )
 
 EACH, MOST = 3, 10
@@ -25,7 +25,7 @@ def listeners():
 
 @pytest.fixture
 def audience(listeners):
-    return Audience(listeners, EACH, MOST)
+    return SubscriptionCounter(listeners, EACH, MOST)
 
 
 def test_connections_from_one_host_are_limited(limits):
@@ -85,15 +85,15 @@ def test_topic_is_counted_until_its_last_subscriber_leaves(audience):
     audience.subscribe(None, b"x")
     audience.subscribe(1, b"x")
     audience.unsubscribe(None, b"x")
-    assert audience.wants(b"x") == 1
+    assert audience.subscriber_count(b"x") == 1
     audience.unsubscribe(None, b"x")
     audience.unsubscribe(None, b"x")
-    assert (audience.wants(b"x"), audience.count) == (0, 0)
+    assert (audience.subscriber_count(b"x"), audience.count) == (0, 0)
 
 
 # Messages without end.
 
-MANY = UNFINISHED_EACH + SUSPICIOUS_BYTES
+MANY = UNFINISHED_PER_CONNECTION + SUSPICIOUS_BYTES
 
 
 @pytest.fixture
@@ -128,11 +128,11 @@ def test_connection_stays_open_if_it_sends_no_more_data(sending):
 
 def test_proxy_closes_as_few_connections_as_possible_if_unfinished_messages_exceed_the_total_limit():
     limits = ConnectionLimits()
-    count = UNFINISHED_MAX // UNFINISHED_EACH + 10
+    count = UNFINISHED_MAX // UNFINISHED_PER_CONNECTION + 10
     for number in range(count):
         assert limits.add(number, "a")
     limits.measure(dict.fromkeys(range(count), MANY), all_read=True)
-    gone = limits.measure(dict.fromkeys(range(count), MANY + UNFINISHED_EACH), all_read=True)
+    gone = limits.measure(dict.fromkeys(range(count), MANY + UNFINISHED_PER_CONNECTION), all_read=True)
     assert len(gone) == 10
 
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from coreto.core.effects import Report
 from coreto.core.proxy import view as machine
-from coreto.core.proxy.view import Follow, Forward, View
+from coreto.core.proxy.view import ForwardSubscription, SendToSubscribers, View
 from coreto.journal.events import Announced
 from coreto.wire.dialect import Publications
 from coreto.wire.publication import Publication, write_announcement, write_publication
@@ -30,7 +30,7 @@ def reshaped(frames, shape="text", zone=UTC):
 
 
 def forwarded(view):
-    return [effect.frames for effect in view.take() if isinstance(effect, Forward)]
+    return [effect.frames for effect in view.flush() if isinstance(effect, SendToSubscribers)]
 
 
 def pass_through(view, *items):
@@ -78,7 +78,7 @@ def test_announcement_is_sent_as_text_or_json_on_the_topic_named_servers():
 def test_announcement_of_a_coordinator_is_written_to_the_journal():
     view = View(Publications("text"))
     view.on_frames(write_announcement("s3", 3, 7, 9, NOON), NOW)
-    assert Report(Announced(role="view", name="s3", rank=3, epoch=7)) in view.take()
+    assert Report(Announced(role="view", name="s3", rank=3, epoch=7)) in view.flush()
 
 
 # Texts that try to be more than one.
@@ -144,7 +144,7 @@ def test_first_messages_of_a_new_cluster_are_not_dropped_as_duplicates():
 
 
 def test_table_of_seen_messages_is_bounded(monkeypatch):
-    monkeypatch.setattr(machine, "REMEMBERED_MAX", 3)
+    monkeypatch.setattr(machine, "RECENT_PUBLICATIONS_MAX", 3)
     view = View(Publications("text"))
     items = [msgspec.structs.replace(CHANNEL, seq=seq) for seq in range(1, 5)]
     assert len(pass_through(view, *items)) == 4
@@ -233,11 +233,11 @@ def test_view_forwards_subscriptions_to_the_proxy(shape, wanted, followed):
     view = View(Publications(shape))
     view.on_subscription(b"\x01" + wanted)
     view.on_subscription(b"\x00" + wanted)
-    assert view.take() == [Follow(b"\x01" + followed), Follow(b"\x00" + followed)]
+    assert view.flush() == [ForwardSubscription(b"\x01" + followed), ForwardSubscription(b"\x00" + followed)]
 
 
 @pytest.mark.parametrize("raw", [b"", b"\x02geral", b"geral"])
 def test_invalid_subscription_is_ignored(raw):
     view = View(Publications("text"))
     view.on_subscription(raw)
-    assert view.take() == []
+    assert view.flush() == []

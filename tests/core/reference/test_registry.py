@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from coreto.core.application_clock import ApplicationClock
-from coreto.core.broker.rate_limit import BURST, PUSH_BACK
-from coreto.core.broker.served_cluster import KEEP
+from coreto.core.broker.rate_limit import BURST, REFUSAL_DELAY_MIN
+from coreto.core.broker.served_cluster import REPLACE_AFTER
 from coreto.core.consensus.bootstrap import name_cluster
 from coreto.core.effects import Persist, ReplyTo, Report, TableWrite
 from coreto.core.reference.registry import EXTERNAL_MAX, SERVERS_MAX, Registry
@@ -306,8 +306,8 @@ def test_too_many_requests_without_the_cluster_key_are_refused_after_a_delay():
         reference.ask_outside("list")
     reference.machine.on_request(ROUTE, request("list"), NOW, external=EXTERNAL)
     assert reference.replies(NOW) == []
-    assert reference.machine.deadline() == NOW + PUSH_BACK
-    assert [data["code"] for _, data in reference.replies(NOW + PUSH_BACK)] == ["overloaded"]
+    assert reference.machine.deadline() == NOW + REFUSAL_DELAY_MIN
+    assert [data["code"] for _, data in reference.replies(NOW + REFUSAL_DELAY_MIN)] == ["overloaded"]
     assert "list" in reference.ask("list"), "who has the key may ask"
 
 
@@ -355,7 +355,7 @@ def test_new_cluster_can_be_formed_when_the_first_one_is_gone(reference):
     """M7: the reference goes on while all servers are wiped."""
     for name in "abc":
         blank(reference, name)
-    for second in range(int(KEEP) + 2):
+    for second in range(int(REPLACE_AFTER) + 2):
         answers = [blank(reference, name, now=NOW + second) for name in "def"]
     assert [answer["genesis"] for answer in answers] == [[["r-d", "d"], ["r-e", "e"], ["r-f", "f"]]] * 3
 
@@ -384,7 +384,7 @@ def test_stopped_server_is_not_listed_until_its_next_heartbeat():
     reference = Reference()
     for name in ("a", "b"):
         reference.ask("heartbeat", user=name, address=f"tcp://{name}:1", coordinator=name == "b", epoch=3)
-    reference.machine.lose("b")
+    reference.machine.mark_stopped("b")
     assert [row["name"] for row in reference.ask("list")["list"]] == ["a"]
     assert reference.ask("election")["coordinator"] == ""
     reference.ask("heartbeat", user="b", address="tcp://b:1")

@@ -6,9 +6,9 @@ from coreto.core.consensus.replica import Role
 from coreto.core.effects import Publish, SendBroker
 from coreto.core.server.timer_pause import PAUSE
 from coreto.core.settings import DEFAULTS
-from coreto.wire.broker_messages import Answers, Open, Ready, WorkItem
+from coreto.wire.broker_messages import Answers, Ready, RegisterSession, WorkItem
 from coreto.wire.envelope import read
-from coreto.wire.log import BrokerKey, Noop, make_batch
+from coreto.wire.log import Noop, RequestKey, make_batch
 from coreto.wire.peer import Ack, Append
 from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, request
 
@@ -80,11 +80,11 @@ def test_follower_under_light_load_applies_at_once():
 def test_answers_to_many_writes_leave_before_their_publications():
     server = Server("c", VOTERS)
     establish(server, "a", "b")
-    server.from_broker(Open(nonce="broker"))
+    server.from_broker(RegisterSession(nonce="broker"))
     start, node = server.node.log.last.index, server.node
     asked = [request("login", user="ana"), request("channel", channel="geral")]
     asked += [request("publish", user="ana", channel="geral", message=text) for text in "12"]
-    items = [WorkItem(n, BrokerKey(start, n, 1), 4500, 0, read(raw)) for n, raw in enumerate(asked, 1)]
+    items = [WorkItem(n, RequestKey(start, n, 1), 4500, 0, read(raw)) for n, raw in enumerate(asked, 1)]
     server.from_broker(server.frame(*items))
     node.on_peer(from_peer("a", Ack(epoch=node.replica.epoch, match=node.log.last.index, nonce=1)), server.time.now)
     node.flush(server.time.now)

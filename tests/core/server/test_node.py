@@ -10,7 +10,7 @@ from coreto.journal.events import ClusterRefused, RoleChanged
 from coreto.wire.broker_messages import Answers, OtherCluster, Ready, WorkItem
 from coreto.wire.envelope import read
 from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
-from coreto.wire.log import POSITION_ZERO, BrokerKey, Noop, Position, make_batch
+from coreto.wire.log import POSITION_ZERO, Noop, Position, RequestKey, make_batch
 from coreto.wire.peer import Ack, Append, Join, Prepare, Promise
 from coreto.wire.services import Heartbeat, RankRequest
 from tests.core.server.chatting import Town
@@ -82,13 +82,13 @@ def test_coordinator_writes_to_disk_only_after_it_has_sent_appends_and_answers()
     establish(server, "b", "c")
     server.said(Append)
     server.slow_disk = True
-    server.work(1, request("login", user="ana"), BrokerKey(2, 1, 1))
+    server.work(1, request("login", user="ana"), RequestKey(2, 1, 1))
     server.sync()
     ((_, told), *_) = server.said(Append)
     node, now = server.node, server.time.now + DEFAULTS.spare_delay
     node.wake(now)
     node.on_peer(from_peer("b", Ack(epoch=told.epoch, nonce=told.nonce, match=node.log.last.index)), now)
-    node.on_backend(server.frame(WorkItem(2, BrokerKey(2, 2, 1), 4500, 0, read(request("login", user="bia")))), now)
+    node.on_backend(server.frame(WorkItem(2, RequestKey(2, 2, 1), 4500, 0, read(request("login", user="bia")))), now)
     node.tick(now)
     effects: list[object] = []
     node.unfinished = True

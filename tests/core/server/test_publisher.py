@@ -3,9 +3,9 @@
 import pytest
 
 from coreto.core.consensus.replica import Role
-from coreto.wire.broker_messages import Open, WorkItem
+from coreto.wire.broker_messages import RegisterSession, WorkItem
 from coreto.wire.envelope import read
-from coreto.wire.log import POSITION_ZERO, BrokerKey, Command, ModerateCommand, Noop, make_batch
+from coreto.wire.log import POSITION_ZERO, Command, ModerateCommand, Noop, RequestKey, make_batch
 from coreto.wire.peer import Append, Refuse
 from coreto.wire.publication import read_publication
 from tests.core.server.chatting import Town
@@ -25,7 +25,7 @@ def texts(server):
 
 
 def say(text, n):
-    return request("publish", user="ana", channel="geral", message=text), BrokerKey(2, n, 1)
+    return request("publish", user="ana", channel="geral", message=text), RequestKey(2, n, 1)
 
 
 @pytest.fixture
@@ -33,9 +33,9 @@ def b():
     """A coordinator of three with a user and a channel."""
     server = Server("b", VOTERS)
     establish(server, "a")
-    server.from_broker(Open(nonce="x.1"))
-    server.work(1, request("login", user="ana"), BrokerKey(2, 1, 1))
-    server.work(2, request("channel", channel="geral"), BrokerKey(2, 2, 1))
+    server.from_broker(RegisterSession(nonce="x.1"))
+    server.work(1, request("login", user="ana"), RequestKey(2, 1, 1))
+    server.work(2, request("channel", channel="geral"), RequestKey(2, 2, 1))
     acknowledge(server, "a")
     server.said(Append)
     return server
@@ -65,7 +65,7 @@ def test_second_copy_of_a_message_is_not_published_again(b):
 
 
 def test_refused_message_is_not_published(b):
-    b.work(3, request("publish", user="nobody", channel="geral", message="oi"), BrokerKey(2, 3, 1))
+    b.work(3, request("publish", user="nobody", channel="geral", message="oi"), RequestKey(2, 3, 1))
     acknowledge(b, "a")
     assert messages(b) == []
 
@@ -79,10 +79,10 @@ def test_direct_message_is_published_to_its_receiver():
 
 def talk(count, start=2, then=()):
     """The entries of a user, a channel, some messages, and the commands in `then`."""
-    bodies: list[Noop | Command] = [Noop(), Command("open", BrokerKey(0, 0, 0), text="x")]
-    bodies.append(Command("login", BrokerKey(start, 1, 1), user="ana"))
-    bodies.append(Command("channel", BrokerKey(start, 2, 1), target="geral"))
-    bodies += [Command("publish", BrokerKey(start, n + 2, 1), "", "ana", "geral", str(n)) for n in range(1, count + 1)]
+    bodies: list[Noop | Command] = [Noop(), Command("open", RequestKey(0, 0, 0), text="x")]
+    bodies.append(Command("login", RequestKey(start, 1, 1), user="ana"))
+    bodies.append(Command("channel", RequestKey(start, 2, 1), target="geral"))
+    bodies += [Command("publish", RequestKey(start, n + 2, 1), "", "ana", "geral", str(n)) for n in range(1, count + 1)]
     return make_batch(1, epoch(1, "c"), [entry(body, lamport) for lamport, body in enumerate([*bodies, *then])], 0)
 
 
@@ -131,7 +131,7 @@ def test_message_committed_with_the_noop_is_published():
 @pytest.mark.parametrize("commit", [6, 7], ids=["hiding not known to be committed", "hiding committed"])
 @pytest.mark.parametrize("hidden", [{"number": 5}, {"target": "ana"}], ids=["message", "user"])
 def test_new_coordinator_publishes_a_hidden_message_again_without_its_text(commit, hidden):
-    server = follower(2, commit, 4, then=[ModerateCommand("moderate", BrokerKey(2, 5, 1), action="hide", **hidden)])
+    server = follower(2, commit, 4, then=[ModerateCommand("moderate", RequestKey(2, 5, 1), action="hide", **hidden)])
     take_over(server)
     assert texts(server)[0] == ("geral", 1, "(hidden by the teacher)")
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from coreto.wire.broker_messages import Open
+from coreto.wire.broker_messages import RegisterSession
 from coreto.wire.envelope import read
-from coreto.wire.log import POSITION_ZERO, BrokerKey
+from coreto.wire.log import POSITION_ZERO, RequestKey
 from coreto.wire.peer import Ack, Append, CallAnswer, Forward, Result
 from tests.support.machines import Server, acknowledge, epoch, establish, from_peer, request
 
@@ -17,7 +17,7 @@ def b():
     """A coordinator with an open broker start at index 2."""
     server = Server("b", VOTERS)
     establish(server, "a")
-    server.from_broker(Open(nonce="x.1"))
+    server.from_broker(RegisterSession(nonce="x.1"))
     acknowledge(server, "a")
     return server
 
@@ -35,7 +35,7 @@ def append(name, counter=1):
 
 
 def key(n):
-    return BrokerKey(2, n, 1)
+    return RequestKey(2, n, 1)
 
 
 def codes(server):

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from coreto.core.settings import DEFAULTS
-from coreto.wire.log import POSITION_ZERO, BrokerKey, ChannelCommand, Command, Noop, make_batch
+from coreto.wire.log import POSITION_ZERO, ChannelCommand, Command, Noop, RequestKey, make_batch
 from coreto.wire.peer import Ack, Append, Forward, Refuse, Result
 from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, login, request
 
@@ -70,10 +70,10 @@ def test_follower_forwards_a_read_after_a_message_that_it_has_not_applied():
     """The client has heard the publication of message 2. It must not get message 1 again."""
     commands = [
         login(1, start=1),
-        ChannelCommand("channel", BrokerKey(1, 2, 1), "", target="geral"),
-        Command("publish", BrokerKey(1, 3, 1), "", "ana", "geral", "oi"),
+        ChannelCommand("channel", RequestKey(1, 2, 1), "", target="geral"),
+        Command("publish", RequestKey(1, 3, 1), "", "ana", "geral", "oi"),
     ]
-    bodies = [Command("open", BrokerKey(0, 0, 0), ""), *commands]
+    bodies = [Command("open", RequestKey(0, 0, 0), ""), *commands]
     batch = make_batch(1, epoch(1, "c"), [entry(body) for body in bodies], 0)
     server = Server("b", VOTERS)
     server.hear(msgspec.structs.replace(append(1, len(bodies)), batches=(batch,)))
@@ -151,7 +151,7 @@ def test_write_is_refused_for_a_closed_class_only_by_a_coordinator_that_a_majori
     b.ask(request("moderate", action="close"))
     acknowledge(b, "a")
     b.said(Append)
-    b.work(1, request("channel", channel="x", id="mine"), BrokerKey(1, 1, 1), source="192.168.0.23")
+    b.work(1, request("channel", channel="x", id="mine"), RequestKey(1, 1, 1), source="192.168.0.23")
     assert b.answers() == []
     if is_deposed:
         b.hear(from_peer("a", Refuse(promised=epoch(9, "c"))))
@@ -208,7 +208,7 @@ def test_follower_answers_a_read_that_has_a_minimum_log_index(follower):
 
 def test_linearizable_read_reflects_every_write_acknowledged_before_it_began(b):
     """I9."""
-    b.work(1, request("login", user="ana"), BrokerKey(9, 1, 1))
+    b.work(1, request("login", user="ana"), RequestKey(9, 1, 1))
     acknowledge(b, "a")
     index = b.node.replica.commit
     b.answers()

@@ -5,9 +5,9 @@ import pytest
 from coreto.core.chat.chat import STARTS_MAX
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS, REQUESTS_HELD_MAX
-from coreto.wire.broker_messages import Open, Opened, WorkItem
+from coreto.wire.broker_messages import RegisterSession, SessionRegistered, WorkItem
 from coreto.wire.envelope import read, read_reply
-from coreto.wire.log import POSITION_ZERO, BrokerKey, Command, Noop, make_batch
+from coreto.wire.log import POSITION_ZERO, Command, Noop, RequestKey, make_batch
 from coreto.wire.peer import Append, Forward, HandoverNow, Hello, HelloAnswer, Refuse
 from tests.support.machines import (
     Server,
@@ -30,7 +30,7 @@ def b():
     """A coordinator with an open broker start at index 2."""
     server = Server("b", VOTERS)
     establish(server, "a")
-    server.from_broker(Open(nonce="x.1"))
+    server.from_broker(RegisterSession(nonce="x.1"))
     acknowledge(server, "a")
     return server
 
@@ -41,7 +41,7 @@ def append(name, counter=1):
 
 
 def key(n):
-    return BrokerKey(2, n, 1)
+    return RequestKey(2, n, 1)
 
 
 def codes(server):
@@ -56,8 +56,8 @@ def forwarded(server):
 
 
 def test_registration_of_a_broker_is_answered_with_its_log_index(b):
-    assert next(m for m in b.to_broker if isinstance(m, Opened)).start == 2
-    assert b.entries()[1] == Command("open", BrokerKey(0, 0, 0), text="x.1")
+    assert next(m for m in b.to_broker if isinstance(m, SessionRegistered)).session_id == 2
+    assert b.entries()[1] == Command("open", RequestKey(0, 0, 0), text="x.1")
 
 
 def test_registration_of_a_broker_is_logged_again_if_it_was_lost():
@@ -65,7 +65,7 @@ def test_registration_of_a_broker_is_logged_again_if_it_was_lost():
     server = Server("b", VOTERS)
     establish(server, "a")
     server.ask(LOGIN)
-    server.from_broker(Open(nonce="x.1"))
+    server.from_broker(RegisterSession(nonce="x.1"))
     assert server.node.log.last.index == 4
     batch = make_batch(2, epoch(2, "c"), [entry(Noop(), lamport=9)], server.node.log.chain_at(1))
     other = Append(epoch=epoch(2, "c"), prev=position(1, 1, "b"), batches=(batch,), commit=2, published=0, nonce=1)
@@ -73,9 +73,9 @@ def test_registration_of_a_broker_is_logged_again_if_it_was_lost():
     server.hear(from_peer("c", HandoverNow(epoch=epoch(2, "c"))))
     server.hear(promise(server, "a"))
     acknowledge(server, "a")
-    server.from_broker(Open(nonce="x.1"))
+    server.from_broker(RegisterSession(nonce="x.1"))
     acknowledge(server, "a")
-    assert next(m for m in server.to_broker if isinstance(m, Opened)).start == 4
+    assert next(m for m in server.to_broker if isinstance(m, SessionRegistered)).session_id == 4
 
 
 def test_write_is_answered_after_it_is_committed_and_applied(b):
@@ -105,8 +105,8 @@ def test_requests_handled_together_share_one_batch(b):
 
 def test_late_copy_of_an_already_answered_write_has_an_unknown_outcome(b):
     """Scenario S30: it has no effect, and the outcome of the first copy is unknown."""
-    b.work(1, LOGIN, BrokerKey(2, 9, 8))
-    b.work(2, LOGIN, BrokerKey(2, 3, 1))
+    b.work(1, LOGIN, RequestKey(2, 9, 8))
+    b.work(2, LOGIN, RequestKey(2, 3, 1))
     acknowledge(b, "a")
     assert codes(b) == [(1, "ok"), (2, "unknown")]
 
@@ -156,7 +156,7 @@ def test_server_creates_the_broker_key_of_a_write_received_on_its_own_port(b):
     acknowledge(b, "a")
     opened, first, second = b.entries()[2:]
     assert opened.kind == "open"
-    assert (first.key, second.key) == (BrokerKey(3, 1, 2), BrokerKey(3, 2, 3))
+    assert (first.key, second.key) == (RequestKey(3, 1, 2), RequestKey(3, 2, 3))
     assert len(b.replies) == 2
 
 
@@ -295,7 +295,7 @@ def test_only_one_write_has_an_unknown_outcome_if_the_broker_key_was_removed(b):
 
     assert told() == "ok"
     for life in range(STARTS_MAX + 1):
-        b.from_broker(Open(nonce=f"y.{life}"))
+        b.from_broker(RegisterSession(nonce=f"y.{life}"))
         acknowledge(b, "a")
     assert [told(), told()] == ["unknown", "ok"]
 

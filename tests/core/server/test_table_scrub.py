@@ -6,12 +6,12 @@ from coreto.core.server.table_scrub import STEP_ROWS, TableScrub
 
 
 def heartbeats_with_a_step(name):
-    endless = Mock(read_on=Mock(return_value=[()] * STEP_ROWS))
+    endless = Mock(read_next=Mock(return_value=[()] * STEP_ROWS))
     scrub = TableScrub(endless, name)
     for beat in range(100):
-        endless.read_on.reset_mock()
+        endless.read_next.reset_mock()
         scrub.tick(beat * 0.101)
-        if endless.read_on.called:
+        if endless.read_next.called:
             yield beat
 
 

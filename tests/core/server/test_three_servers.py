@@ -1,7 +1,7 @@
 """Three servers whose messages the test delivers (replication.md G3, G5, and scenarios of §14)."""
 
 from coreto.core.consensus.replica import Role
-from coreto.wire.log import BrokerKey
+from coreto.wire.log import RequestKey
 from tests.core.consensus.group import Group
 from tests.support.machines import epoch, request
 
@@ -31,7 +31,7 @@ def test_acknowledged_write_reaches_all_servers():
     group = Group(*VOTERS)
     group.pass_time(0.5)
     for user in ("ana", "bia"):
-        group["c"].work(1, request("login", user=user), BrokerKey(9, 1, 1))
+        group["c"].work(1, request("login", user=user), RequestKey(9, 1, 1))
         group.pass_time(0.3)
     chains = {server.node.log.chain for server in group.servers.values()}
     digests = {server.node.chat.digest for server in group.servers.values()}

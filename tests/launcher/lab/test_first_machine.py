@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from coreto.core.take_over import FirstMachine, Follower, TeacherKey
+from coreto.core.take_over import FirstMachine, FirstMachineFollower, TeacherKey
 from coreto.launcher.data.lab_state import FORMAT, LAB_FILE, LabFile, read_lab_state, write_lab_state
 from coreto.launcher.lab.following import Following
 from coreto.net.role_commands import encode_command
@@ -16,7 +16,9 @@ FIRST = FirstMachine("c", "10.0.0.1", 5555, 7.0, "public", (2, "m"))
 
 
 def following(folder, own_rate=None, say=pytest.fail):
-    return Following(LabFile(folder, say), Follower(FIRST.host, FIRST, 0.0, has_broker=True), own_rate, lambda: None)
+    return Following(
+        LabFile(folder, say), FirstMachineFollower(FIRST.host, FIRST, 0.0, has_broker=True), own_rate, lambda: None
+    )
 
 
 def test_server_that_is_called_stores_the_caller_and_moves(tmp_path):

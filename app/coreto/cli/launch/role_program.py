@@ -17,7 +17,7 @@ from coreto.cli.launch.role_options import journal_there, secret_file
 from coreto.cli.printing import say
 from coreto.cli.statuses import DONE, FAILED, INTERNAL
 from coreto.cli.viewing.journal_output import journal_to
-from coreto.core.take_over import FirstMachine, Follower
+from coreto.core.take_over import FirstMachine, FirstMachineFollower
 from coreto.journal.events import AddressChanged, Event, FilesScarce, VoterMissing
 from coreto.journal.file import fan_out
 from coreto.journal.recorder import Recorder
@@ -60,7 +60,9 @@ MONITOR_SECONDS = 1.0
 Described = Callable[[Worker], str]
 
 
-def run_role(config: RoleConfig, options: RoleOptions, describe: Described, follower: Follower | None = None) -> int:
+def run_role(
+    config: RoleConfig, options: RoleOptions, describe: Described, follower: FirstMachineFollower | None = None
+) -> int:
     """Run a role until it is stopped, and return the exit status.
 
     `describe` returns a notice with the role's address. A server that joined a running `coreto up` reports to it, and

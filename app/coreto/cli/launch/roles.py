@@ -38,7 +38,7 @@ from coreto.cli.printing import say
 from coreto.cli.statuses import USAGE, CommandError
 from coreto.client.directory import Directory
 from coreto.core.settings import Settings
-from coreto.core.take_over import Follower
+from coreto.core.take_over import FirstMachineFollower
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.role_config import (
     BrokerConfig,
@@ -223,7 +223,7 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
 
 def _find_first_machine(
     options: RoleOptions, folder: Path, bootstrap_record: BootstrapRecord | None, directory: Directory
-) -> tuple[RoleOptions, Follower]:
+) -> tuple[RoleOptions, FirstMachineFollower]:
     """Return the options with the lab's first machine as `host`, if that names a replaced one or any other with a
     server."""
     lab = read_lab_state(folder, bootstrap_record.cluster) if bootstrap_record else None
@@ -233,7 +233,7 @@ def _find_first_machine(
         options = replace(options, host=first_machine_host(options, directory))
     is_unusual = first is not None and options.host != first.host  # only then does the answer matter
     has_broker = is_unusual and runs_broker(options)
-    follower = Follower(options.host, first, time.monotonic(), has_broker=has_broker)
+    follower = FirstMachineFollower(options.host, first, time.monotonic(), has_broker=has_broker)
     return replace(options, host=follower.host), follower
 
 

@@ -46,24 +46,24 @@ from coreto.wire.broker_messages import (
     AnswerItem,
     Answers,
     BackendMessage,
-    Open,
-    Opened,
     OtherCluster,
     Ready,
+    RegisterSession,
+    SessionRegistered,
     Work,
     WorkItem,
 )
 from coreto.wire.envelope import read, write
-from coreto.wire.log import BrokerKey
+from coreto.wire.log import RequestKey
 from coreto.wire.services import CHANGES, READS, TEACHER, Incoming, Refused
 
-WRITES_OPEN_MAX = 4096
+PENDING_WRITES_MAX = 4096
 """Maximum unanswered writes."""
 SPREAD_MAX = 262_144
 """Maximum difference between the numbers of the newest and the oldest unanswered write."""
-READS_OPEN_MAX = 16_384
+PENDING_READS_MAX = 16_384
 """Maximum unanswered reads."""
-READS_HELD_MAX = 4096
+BLOCKED_READS_MAX = 4096
 """Maximum reads that wait for the number of this run. Each loop iteration checks all of them."""
 ROUTES_MAX = 8
 """Maximum attempts that wait for the same reply."""
@@ -71,7 +71,7 @@ SUSPENDED_HEARTBEATS = 5
 """After a gap of this many heartbeat intervals, the broker assumes that it was suspended."""
 CATCH_UP = 0.2
 """Seconds for which delayed requests may arrive after a suspension."""
-OPEN_AGAIN = 0.3
+REGISTER_INTERVAL = 0.3
 """Seconds between two requests for the number of this run."""
 
 
@@ -178,7 +178,7 @@ class Dispatch:
         self._lamport.receive_external(incoming.clock)
         is_write = incoming.is_write
         if not self._rate_limit.admits(route[0], now, source if is_write and source != TEACHER else ""):
-            self._rate_limit.refuse(route[0], (route, incoming), now)
+            self._rate_limit.delay_refusal(route[0], (route, incoming), now)
         elif isinstance(incoming.request, Refused):
             self._reply(route, incoming, refusal_data(incoming.request, self._catalogue) | self._epoch_data(), now)
         elif is_write:
@@ -214,13 +214,13 @@ class Dispatch:
         self._open_if_needed(now)
         self._send_unsent(now)
 
-    def on_opened(self, link: bytes, message: Opened, now: float) -> None:
+    def on_session_registered(self, link: bytes, message: SessionRegistered, now: float) -> None:
         """Store the number of this run of the broker. The keys of its writes contain the number as `start`."""
         self._lamport.receive(message.clock)
         if not self._start and message.nonce == self._name and link in self._servers:
-            self._start = message.start
-            self._shown = max(self._shown, message.start)
-            self._effects.append(Report(BrokerOpened(role="broker", start=message.start)))
+            self._start = message.session_id
+            self._shown = max(self._shown, message.session_id)
+            self._effects.append(Report(BrokerOpened(role="broker", start=message.session_id)))
             self._send_unsent(now)
 
     def on_answers(self, link: bytes, message: Answers, now: float) -> None:
@@ -259,14 +259,14 @@ class Dispatch:
         self._detect_suspension(now)
         if now - self._heard_all_at > self._settings.broker_silent:
             self._lose_silent_servers(now)
-        for number in self._deadlines.due(now):
+        for number in self._deadlines.pop_expired(now):
             request = self._find(number)
             if request is not None:
                 self._on_timer(request, now)
         if now >= self._next_probe:
             self._next_probe = now + self._settings.heartbeat
             self._effects.extend(Probe(link) for link in self._holders())
-        for route, incoming in self._rate_limit.due(now):
+        for route, incoming in self._rate_limit.pop_due_refusals(now):
             self._refuse_now(route, incoming, "overloaded", now)
         self._open_if_needed(now)
         self._send_unsent(now)
@@ -277,7 +277,7 @@ class Dispatch:
         else:
             look = self._heard_all_at + self._settings.broker_silent + self._settings.heartbeat
         is_alone = not (self._writes or self._reads or self._servers)
-        return min(self._deadlines.next(), self._rate_limit.deadline(), float("inf") if is_alone else look)
+        return min(self._deadlines.earliest(), self._rate_limit.deadline(), float("inf") if is_alone else look)
 
     def flush(self, now: float) -> Iterator[Effect]:
         """End the loop iteration, and return its effects in order. The caller must carry out each effect before it
@@ -311,7 +311,7 @@ class Dispatch:
     def _take_write(self, route: Route, incoming: Incoming, now: float) -> None:
         if incoming.id and self._joins_open(route, incoming):
             return
-        if len(self._writes) >= WRITES_OPEN_MAX or self._n + 1 - self._floor >= SPREAD_MAX:
+        if len(self._writes) >= PENDING_WRITES_MAX or self._n + 1 - self._floor >= SPREAD_MAX:
             self._refuse_now(route, incoming, "overloaded", now)
             return
         self._n = number = self._n + 1
@@ -337,7 +337,7 @@ class Dispatch:
         return True
 
     def _take_read(self, route: Route, incoming: Incoming, now: float) -> None:
-        most = READS_HELD_MAX if self._must_wait(incoming) else READS_OPEN_MAX
+        most = BLOCKED_READS_MAX if self._must_wait(incoming) else PENDING_READS_MAX
         if len(self._reads) >= most:
             self._refuse_now(route, incoming, "overloaded", now)
             return
@@ -509,7 +509,7 @@ class Dispatch:
         request.sent = copy = request.sent + 1
         request.copies.append(Copy(copy, *receiver))
         request.start = start = request.start or self._start
-        key = BrokerKey(start, number, self._floor) if number > 0 else None
+        key = RequestKey(start, number, self._floor) if number > 0 else None
         left = int((request.deadline - now) * 1000) if now < request.deadline else 0
         self._turn[receiver].append(WorkItem(number, key, left, self._shown, request.incoming, copy))
 
@@ -518,8 +518,8 @@ class Dispatch:
             return
         if self._coordinator is None:
             return
-        self._open_again = now + OPEN_AGAIN
-        self._effects.append(self._make_send(self._coordinator.link, Open(nonce=self._name)))
+        self._open_again = now + REGISTER_INTERVAL
+        self._effects.append(self._make_send(self._coordinator.link, RegisterSession(nonce=self._name)))
 
     def _make_send(self, link: bytes, message: BackendMessage) -> EffectMaker:
         return lambda now: SendServer(

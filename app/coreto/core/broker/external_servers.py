@@ -27,26 +27,26 @@ from coreto.texts import Catalogue
 from coreto.wire.envelope import read, write
 from coreto.wire.services import READS, WRITES, Incoming
 
-OPEN_MAX = 4096
+PENDING_MAX = 4096
 """Maximum unanswered requests."""
 CLIENTS_MAX = 4096
 """Maximum client connections that are remembered."""
-SHARED = frozenset({"login", "users", "channel", "channels", "publish", "message"})
+COMMON_SERVICES = frozenset({"login", "users", "channel", "channels", "publish", "message"})
 """The services that every server written for the course has."""
-DATA = READS | WRITES
+STATEFUL_SERVICES = READS | WRITES
 """The services whose answers depend on what was stored. Each kind of server has only its own messages."""
 REQ_FRAMES = 2
 """Frames in the route to a REQ socket. Routes to Coreto's own clients are longer."""
 
 
-class SendForeign(Effect, frozen=True):
+class SendExternal(Effect, frozen=True):
     """Send a request to the next external server; call `on_sent` if that succeeds."""
 
     number: int
     raw: bytes
 
 
-class Waiting(msgspec.Struct):
+class ExternalRequest(msgspec.Struct):
     """A client's request that has not been answered yet."""
 
     route: Route
@@ -55,7 +55,7 @@ class Waiting(msgspec.Struct):
     sent: bool = False
 
 
-class ForeignDispatch:
+class ExternalDispatch:
     """The broker's table of requests to external servers."""
 
     def __init__(
@@ -70,13 +70,13 @@ class ForeignDispatch:
         self._settings = settings
         self._catalogue = catalogue
         self._lamport = Lamport()
-        self._waiting: dict[int, Waiting] = {}
+        self._waiting: dict[int, ExternalRequest] = {}
         self._unsent: list[int] = []
         self._deadlines: Deadlines[int] = Deadlines(self._waiting.__contains__)
         self._count = 0
         self._effects: list[Effect] = []
 
-    def takes(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
+    def should_handle(self, route: Route, raw: bytes, *, is_reachable: bool) -> bool:
         """Return whether a request should go to an external server. `is_reachable`: whether an external server is
         connected."""
         if self._is_alone:
@@ -89,7 +89,7 @@ class ForeignDispatch:
         incoming = read(raw)
         if not is_reachable or len(route) > REQ_FRAMES or incoming.code_hash:
             is_theirs = False
-        elif incoming.refusal or incoming.service not in (SHARED if is_theirs is None else DATA):
+        elif incoming.refusal or incoming.service not in (COMMON_SERVICES if is_theirs is None else STATEFUL_SERVICES):
             return False
         elif is_theirs is None:
             self._clients_seen += 1
@@ -102,11 +102,11 @@ class ForeignDispatch:
     def on_request(self, route: Route, raw: bytes, now: float) -> None:
         incoming = read(raw)
         self._lamport.receive_external(incoming.clock)
-        if len(self._waiting) >= OPEN_MAX:
+        if len(self._waiting) >= PENDING_MAX:
             self._answer(route, incoming, "overloaded", now)
             return
         self._count += 1
-        self._waiting[self._count] = Waiting(route, raw, incoming)
+        self._waiting[self._count] = ExternalRequest(route, raw, incoming)
         self._unsent.append(self._count)
         self._deadlines.add(now + self._settings.broker_budget, self._count)
 
@@ -122,15 +122,15 @@ class ForeignDispatch:
 
     def tick(self, now: float) -> None:
         """Give up on requests that have timed out, and try to send the unsent ones."""
-        for number in self._deadlines.due(now):
+        for number in self._deadlines.pop_expired(now):
             waiting = self._waiting.pop(number, None)
             if waiting is not None:
                 self._answer(waiting.route, waiting.incoming, "unknown" if waiting.sent else "no_coordinator", now)
         self._unsent = [n for n in self._unsent if n in self._waiting and not self._waiting[n].sent]
-        self._effects.extend(SendForeign(number, self._waiting[number].raw) for number in self._unsent)
+        self._effects.extend(SendExternal(number, self._waiting[number].raw) for number in self._unsent)
 
     def deadline(self) -> float:
-        return self._deadlines.next()
+        return self._deadlines.earliest()
 
     def flush(self) -> list[Effect]:
         effects, self._effects = self._effects, []

@@ -25,9 +25,9 @@ CLIENT_RATE = 25.0
 """Usual limit for clients on other computers, in requests per second."""
 BURST = 20.0
 """Requests that a client may send in one burst."""
-PUSH_BACK, PUSH_BACK_MAX = 0.5, 4.0
+REFUSAL_DELAY_MIN, REFUSAL_DELAY_MAX = 0.5, 4.0
 """Shortest and longest delay of a refusal, in seconds. Clients wait 5 s for a reply."""
-TOGETHER = 0.05
+REFUSAL_BATCH_INTERVAL = 0.05
 """Refusals are sent in groups, this many seconds apart."""
 CLIENTS_MAX = 16_384
 """Maximum clients that are remembered."""
@@ -78,14 +78,14 @@ class RateLimit(Generic[Refusal]):
         bucket.tokens -= admitted
         return admitted
 
-    def refuse(self, client: bytes, refusal: Refusal, now: float) -> None:
-        """Queue a refusal. `due` returns it when its delay is over."""
+    def delay_refusal(self, client: bytes, refusal: Refusal, now: float) -> None:
+        """Queue a refusal. `pop_due_refusals` returns it when its delay is over."""
         bucket = _filled(self._buckets, client, BURST, self._rate, now)
-        bucket.refused = min(max(now + PUSH_BACK, bucket.refused + 1 / self._rate), now + PUSH_BACK_MAX)
-        leaves = math.ceil(bucket.refused / TOGETHER) * TOGETHER
+        bucket.refused = min(max(now + REFUSAL_DELAY_MIN, bucket.refused + 1 / self._rate), now + REFUSAL_DELAY_MAX)
+        leaves = math.ceil(bucket.refused / REFUSAL_BATCH_INTERVAL) * REFUSAL_BATCH_INTERVAL
         heapq.heappush(self._late, (leaves, next(self._numbers), refusal))
 
-    def due(self, now: float) -> list[Refusal]:
+    def pop_due_refusals(self, now: float) -> list[Refusal]:
         found = []
         while self._late and (self._late[0][0] <= now or len(self._late) > REFUSALS_MAX):
             found.append(heapq.heappop(self._late)[-1])

@@ -2,7 +2,7 @@
 
 Theory of operation. A broker that gave requests to two clusters would lose messages: each cluster stores only its own.
 `coreto up` tells its broker and its reference the id of its cluster. Any other broker or reference serves the first
-cluster that it hears from. It serves a different one only after all servers of the first have been silent for `KEEP`
+cluster that it hears from. It serves a different one only after all servers of the first have been silent for `REPLACE_AFTER`
 seconds. So a cluster can be replaced without restarting the broker and the reference.
 
 After a restart, a broker may hear a new cluster before the one that it served until then. So every heartbeat says
@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import msgspec
 
-KEEP = 10.0
+REPLACE_AFTER = 10.0
 """Seconds without a heartbeat after which a different cluster may be served."""
 WAITING_MAX = 16
 """Maximum other clusters that are remembered."""
@@ -26,7 +26,7 @@ REFUSED_MAX = 16
 """Maximum servers of other clusters that are reported."""
 
 
-class Waiting(msgspec.Struct):
+class WaitingCluster(msgspec.Struct):
     """A cluster that is not served."""
 
     since: float
@@ -43,7 +43,7 @@ class ServedCluster:
         self._cluster = cluster
         self._is_fixed = bool(cluster)
         self._heard_at = float("-inf")
-        self._waiting: dict[str, Waiting] = {}
+        self._waiting: dict[str, WaitingCluster] = {}
         self._refused: set[str] = set()
 
     @property
@@ -65,9 +65,9 @@ class ServedCluster:
             self._waiting.pop(cluster, None)
             if len(self._waiting) >= WAITING_MAX:
                 del self._waiting[next(iter(self._waiting))]
-            waiting = self._waiting[cluster] = Waiting(now, now)
+            waiting = self._waiting[cluster] = WaitingCluster(now, now)
         waiting.heard_at = now
-        is_silent = not self._is_fixed and now - self._heard_at >= KEEP
+        is_silent = not self._is_fixed and now - self._heard_at >= REPLACE_AFTER
         return is_silent and (was_served or now - waiting.since >= self._patience)
 
     def serve(self, cluster: str, now: float) -> None:

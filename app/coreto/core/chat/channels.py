@@ -22,7 +22,7 @@ _MOVED: Key = (0,)
 _ALL = 1 << 40
 
 
-class Identity(NamedTuple):
+class ChannelIdentity(NamedTuple):
     """A row of the table `channel_ids`."""
 
     name: str
@@ -42,10 +42,10 @@ class ReadPosition(NamedTuple):
     changed: int = 0
 
 
-def identity_of(tables: Tables, created: int, name: str) -> Identity:
+def identity_of(tables: Tables, created: int, name: str) -> ChannelIdentity:
     """Return the row of the channel with the id `created`. A channel without a row still has the given name."""
     row = tables.get("channel_ids", (created,))
-    return Identity._make(row) if row else Identity(name)
+    return ChannelIdentity._make(row) if row else ChannelIdentity(name)
 
 
 def place_key(tables: Tables, place: str) -> str:
@@ -55,7 +55,7 @@ def place_key(tables: Tables, place: str) -> str:
         return place
     created = int(topic[1])
     if tables.get("channel_ids", (created,)) is None:
-        tables.put("channel_ids", (created,), Identity(place))
+        tables.put("channel_ids", (created,), ChannelIdentity(place))
     return f"{_ID_MARK}{created}"
 
 
@@ -76,7 +76,7 @@ def begin_using_ids(tables: Tables) -> None:
     """Move the read positions from the names of channels to their ids, unless this has been done."""
     if tables.get("channel_ids", _MOVED) is not None:
         return
-    tables.put("channel_ids", _MOVED, Identity(""))
+    tables.put("channel_ids", _MOVED, ChannelIdentity(""))
     by_user: dict[str, list[tuple[Key, Value]]] = {}
     for key, value in tables.scan("places", (), limit=_ALL):
         by_user.setdefault(str(key[0]), []).append((key, value))

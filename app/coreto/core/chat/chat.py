@@ -4,7 +4,7 @@ Theory of operation. Every replica applies the same commands in the same order a
 here may depend on time, on random numbers, or on the server. Names and messages were normalised and checked before they
 entered the log. The tables store codes, not sentences.
 
-At most once (replication.md §7). A command has a `BrokerKey` (start, n, floor), and perhaps an `id` from the client.
+At most once (replication.md §7). A command has a `RequestKey` (start, n, floor), and perhaps an `id` from the client.
 The rules are tried in this order:
 
 1. `n` is below the highest `floor` so far, or `start` is unknown: ignore the command.
@@ -32,7 +32,7 @@ from zlib import crc32
 import msgspec
 
 from coreto.core.chat.channels import begin_using_ids, identity_of, place_key
-from coreto.core.chat.moderation import decide, decide_author, machine_of
+from coreto.core.chat.moderation import machine_of, row_for_muted_author, rows_for_decision
 from coreto.core.chat.protected_names import Owners
 from coreto.core.chat.tables import Tables
 from coreto.core.interfaces import Key, Value
@@ -81,7 +81,7 @@ class Outcome(NamedTuple):
     """The number of the stored message in its channel, or among the direct messages to its receiver."""
 
 
-Executed = tuple[int, Entry, Outcome | None]
+AppliedEntry = tuple[int, Entry, Outcome | None]
 """An applied entry: its index, the entry, and its outcome, if it has one."""
 
 
@@ -186,10 +186,10 @@ class Chat:
             return self._execute(index, entry, command)
         if isinstance(command, OldCommand):
             return self._execute_old_once(index, entry, command)
-        taken: Value = command.key.start, command.key.n
+        taken: Value = command.key.session_id, command.key.seq
         digest = content_digest(command)
         seen = self._earlier_attempt(index, command, digest)
-        if command.key.floor > command.key.n:  # only a broker's keys say which attempt was the earlier one
+        if command.key.first_unanswered > command.key.seq:  # only a broker's keys say which attempt was the earlier one
             taken = seen[4:] if seen else (0, 0)
         # A late copy of an earlier attempt is not executed: its sender already has the refusal.
         if seen is not None and (seen[0] == "ok" or taken < seen[4:]):
@@ -399,9 +399,9 @@ class Chat:
         if command.target and self.tables.get("topics", ("user", command.target)) is None:
             return Outcome("refused", "user_unknown", index, 0)
         if command.action != "mute_author":
-            changes = list(decide(command, index, self.tables))
+            changes = list(rows_for_decision(command, index, self.tables))
         elif command.target:
-            changes = [decide_author(command, is_owner=self.owners.owned_at(command.target, command.number))]
+            changes = [row_for_muted_author(command, is_owner=self.owners.owned_at(command.target, command.number))]
         else:
             return Outcome("refused", "message_unknown", index, 0)
         for change in changes:

@@ -41,7 +41,7 @@ def checksum_of(table: str, rows: Iterable[Row]) -> int:
 
 
 class TableCursor:
-    """How far a table has been read by `Tables.read_on`, while its rows may change."""
+    """How far a table has been read by `Tables.read_next`, while its rows may change."""
 
     def __init__(self, table: str) -> None:
         self.table = table

@@ -5,13 +5,13 @@ from __future__ import annotations
 from coreto.core.chat.chat import Chat
 from coreto.core.consensus.log import MachineLog
 from coreto.wire.log import (
-    BrokerKey,
     ChannelCommand,
     Command,
     CommandKind,
     MarkedCommand,
     ModerateCommand,
     PlaceCommand,
+    RequestKey,
     SourcedCommand,
 )
 from coreto.wire.services import (
@@ -29,7 +29,7 @@ from coreto.wire.services import (
 )
 
 
-def command_for(incoming: Incoming, key: BrokerKey, chat: Chat, log: MachineLog) -> Command:
+def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: MachineLog) -> Command:
     request, request_id = incoming.request, incoming.id
     by_teacher = incoming.source == TEACHER
     machine = "" if by_teacher else incoming.source
@@ -63,7 +63,7 @@ def command_for(incoming: Incoming, key: BrokerKey, chat: Chat, log: MachineLog)
             raise AssertionError(f"not a write: {request!r}")
 
 
-def _channel_change(request: ChangeChannel, key: BrokerKey, incoming: Incoming, chat: Chat) -> ChannelCommand:
+def _channel_change(request: ChangeChannel, key: RequestKey, incoming: Incoming, chat: Chat) -> ChannelCommand:
     machine = "" if incoming.source == TEACHER else incoming.source
     by_teacher = incoming.source == TEACHER or chat.owners.is_teacher(request.user)
     pins = by_teacher and request.change == "topic" and request.text != ""
@@ -73,7 +73,7 @@ def _channel_change(request: ChangeChannel, key: BrokerKey, incoming: Incoming, 
     )
 
 
-def _decision(request: Moderate, key: BrokerKey, incoming: Incoming, log: MachineLog) -> ModerateCommand:
+def _decision(request: Moderate, key: RequestKey, incoming: Incoming, log: MachineLog) -> ModerateCommand:
     action, number = request.action, request.number
     user, text = request.user, incoming.code_hash if action == "code" else ""
     if action == "mute_author":
@@ -97,7 +97,7 @@ def _author_at(index: int, log: MachineLog) -> tuple[str, str]:
 
 
 def _plain(
-    kind: CommandKind, key: BrokerKey, request_id: str, user: str, target: str, text: str, machine: str
+    kind: CommandKind, key: RequestKey, request_id: str, user: str, target: str, text: str, machine: str
 ) -> Command:
     if machine:
         return SourcedCommand(kind, key, request_id, user, target, text, machine)

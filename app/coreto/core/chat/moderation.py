@@ -49,7 +49,7 @@ _MUTED_MACHINE = "muted_machine"
 """The kind of row for a computer that is muted without a name. Its value is the name that was used there."""
 
 
-def decide(command: ModerateCommand, index: int, tables: Tables) -> Iterator[TableWrite]:
+def rows_for_decision(command: ModerateCommand, index: int, tables: Tables) -> Iterator[TableWrite]:
     """Yield the rows of the table `moderation` that a decision changes."""
     user = command.target
     match command.action:
@@ -71,7 +71,7 @@ def decide(command: ModerateCommand, index: int, tables: Tables) -> Iterator[Tab
             yield _row(_HIDDEN, str(command.number), 1)
 
 
-def decide_author(command: ModerateCommand, *, is_owner: bool) -> TableWrite:
+def row_for_muted_author(command: ModerateCommand, *, is_owner: bool) -> TableWrite:
     """Return the row that mutes the author of a message. `is_owner`: whether the name's owner wrote it."""
     user, machine = command.target, command.text
     return _row(_MUTED, user, machine) if is_owner or not machine else _row(_MUTED_MACHINE, machine, user)
@@ -137,7 +137,7 @@ def hidden_until(decisions: Mapping[Key, Value], user: str) -> int:
     return int(decisions.get((_HIDDEN_UNTIL, user), (0,))[0])
 
 
-def shown_text(tables: Tables, index: int, user: str, text: str, catalogue: Catalogue) -> str:
+def visible_text(tables: Tables, index: int, user: str, text: str, catalogue: Catalogue) -> str:
     """Return the text of the message of `user` at `index`, or a note in its place if it was erased or is hidden."""
     rule = withholding_rule(tables, index, user, text)
     return catalogue.sentence(rule) if rule else text
@@ -162,7 +162,7 @@ def machine_of(tables: Tables, user: str) -> str:
     return str(row[0]) if row else ""
 
 
-def in_force(tables: Tables, *, for_teacher: bool) -> dict[str, Any]:
+def current_decisions(tables: Tables, *, for_teacher: bool) -> dict[str, Any]:
     """Return the teacher's current decisions, except those that hide messages. Only the teacher gets the computers of
     muted users."""
     decisions = tables.resident("moderation")
@@ -184,10 +184,10 @@ class Moderation:
 
     @property
     def has_decisions(self) -> bool:
-        """Whether `judge` could refuse anything."""
+        """Whether `check` could refuse anything."""
         return bool(self._tables.resident("moderation"))
 
-    def judge(self, incoming: Incoming, identity: object, now: float) -> None:
+    def check(self, incoming: Incoming, identity: object, now: float) -> None:
         """Raise `RefusalError` if a write is not allowed now. `identity` is the same for all copies of the write."""
         request, source = incoming.request, incoming.source
         if source == TEACHER:

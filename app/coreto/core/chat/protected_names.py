@@ -1,7 +1,7 @@
 """Protected names: who may write and read as a user (replication.md §7, "Protected names").
 
 Theory of operation. The table `owners` has the hash of the code of each protected name. It changes only through the
-log. `Owners.judge` is the one guard: a server calls it before it answers a read, and the coordinator before a write
+log. `Owners.check` is the one guard: a server calls it before it answers a read, and the coordinator before a write
 enters the log. `core.server.teacher_decisions` makes sure that the table is current then.
 
 A direct message to a protected name is marked as private in the log. Its text is shown only to a sender or receiver who
@@ -87,7 +87,7 @@ class Owners:
 
     # The guard.
 
-    def judge(self, incoming: Incoming) -> None:
+    def check(self, incoming: Incoming) -> None:
         """Raise `RefusalError` if a request may not use the name of its user."""
         service = incoming.service
         if service not in USER_FIELDS:

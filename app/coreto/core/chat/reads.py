@@ -43,7 +43,7 @@ def answer_read(
 ) -> dict[str, Any]:
     """Return the data of the reply to a read."""
     try:
-        chat.owners.judge(incoming)
+        chat.owners.check(incoming)
     except RefusalError as refusal:
         return error_data("refused", refusal.rule, catalogue, **refusal.fields)
     request = incoming.request
@@ -137,18 +137,18 @@ def _topic_of(channel: str, chat: Chat) -> str:
     return "" if is_withheld(tables, position, author, str(about)) else str(about)
 
 
-def about_user(user: str, chat: Chat) -> dict[str, Any]:
+def user_details(user: str, chat: Chat) -> dict[str, Any]:
     """Return what the teacher learns with a decision about a user: their computer, and the channels they created."""
     rows = chat.tables.scan("channels", (), limit=LIST_ROWS_MAX) if user else []
     created = [key[0] for key, (creator, _about, _key) in rows if creator == user]
     return {"machine": machine_of(chat.tables, user)} | ({"channels": created[:PLACES_MAX]} if created else {})
 
 
-def about_decision(command: ModerateCommand, index: int, chat: Chat) -> dict[str, Any]:
-    """Like `about_user`, for the decision at a log index. After a mute, `affected` lists the other users who last wrote
+def decision_details(command: ModerateCommand, index: int, chat: Chat) -> dict[str, Any]:
+    """Like `user_details`, for the decision at a log index. After a mute, `affected` lists the other users who last wrote
     from the muted computer."""
     user = command.target
-    about = about_user(user, chat)
+    about = user_details(user, chat)
     if command.action == "admit":
         about["admitted"] = [name for name in chat.owners.names() if chat.owners.since(name) == index]
     if command.action == "mute_author":

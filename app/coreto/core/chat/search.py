@@ -21,7 +21,7 @@ from coreto.core.chat.channels import identity_of
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.moderation import hidden_until, is_hidden
 from coreto.core.chat.replies import is_readable, message_bytes, message_row
-from coreto.core.chat.word_index import Indexer, Segment, text_of
+from coreto.core.chat.word_index import Indexer, Segment, searchable_text
 from coreto.core.consensus.log import MachineLog
 from coreto.wire.limits import ANSWER_BYTES_MAX, LIST_ROWS_MAX
 from coreto.wire.log import Entry
@@ -126,7 +126,7 @@ class _Search:
     def _message(self, index: int, entry: Entry) -> dict[str, Any] | None:
         """Return the message of an entry, or None if it lacks a word, is not stored, is hidden, or is in none of the
         places."""
-        text = text_of(entry)
+        text = searchable_text(entry)
         if text is None:
             return None
         self._work += len(text.words)

@@ -64,9 +64,9 @@ CHECKED = (*(name for name in TABLES if name not in LOCAL + GROWING), *GROWING)
 """The tables with a checksum, the small ones first. In the index of words, each row has a checksum of its own."""
 RESIDENT = ("moderation", "owners", "earlier_owners", "name_requests", "starts", "outcomes", "sessions")
 """Small tables that are kept in memory as a whole."""
-REMEMBERED = ("topics", "channels", "machines")
+CACHED = ("topics", "channels", "machines")
 """The tables with a cache."""
-REMEMBERED_MAX = 8_192
+CACHED_ROWS_MAX = 8_192
 """Maximum rows in the cache of one table."""
 
 Changes = dict[str, dict[Key, Value | None]]
@@ -88,7 +88,7 @@ class Tables:
         """All changes that may not be on disk yet: those of each disk write under way, then the new ones."""
         self._in_flight: list[int] = []
         self._tracked: list[Changes] = []
-        self._kept: dict[str, dict[Key, Value | None]] = {name: {} for name in REMEMBERED}
+        self._kept: dict[str, dict[Key, Value | None]] = {name: {} for name in CACHED}
         """Rows in memory: all rows of a resident table, some rows of a remembered one."""
         self._kept |= {name: dict(self._view.scan(name, (), (), (), _ALL, False)) for name in RESIDENT}
         self._stored = {name: dict(self._kept[name]) for name in RESIDENT}
@@ -128,7 +128,7 @@ class Tables:
             return value
         if table in RESIDENT:
             return None
-        if len(kept) >= REMEMBERED_MAX:
+        if len(kept) >= CACHED_ROWS_MAX:
             kept.clear()
         value = kept[key] = self._find(table, key)
         return value
@@ -166,7 +166,7 @@ class Tables:
         """
         return self._scan(self._layers, table, prefix, after, before, limit, reverse)
 
-    def read_on(self, cursor: TableCursor, limit: int) -> list[Row]:
+    def read_next(self, cursor: TableCursor, limit: int) -> list[Row]:
         """Return the next rows of a table, without the `unwritten` changes. At the end of the table, raise
         `WrongTablesError` unless all rows add up to its checksum. Call `close` for a cursor that is given up."""
         table = cursor.table

@@ -66,7 +66,7 @@ _Posting = tuple[int, bytes]
 _decode_page = msgspec.msgpack.Decoder(list[_Posting]).decode
 
 
-class Text(NamedTuple):
+class SearchableText(NamedTuple):
     """What a search needs to know about a message command."""
 
     words: bytes
@@ -75,13 +75,13 @@ class Text(NamedTuple):
     """The author, a tab and the channel; or the author, two tabs and the receiver."""
 
 
-def text_of(entry: Entry) -> Text | None:
+def searchable_text(entry: Entry) -> SearchableText | None:
     """Return None unless the entry has a message that is not erased. The message may have been refused or repeated."""
     command = entry.body
     if not isinstance(command, Command) or command.kind not in ("publish", "message") or command.text[:1] == ERASED:
         return None
     head = command.user + ("\t" if command.kind == "publish" else "\t\t") + command.target
-    return Text(comparable(f"{command.user} {command.text}").encode(), head.encode())
+    return SearchableText(comparable(f"{command.user} {command.text}").encode(), head.encode())
 
 
 class Segment(Protocol):
@@ -120,7 +120,7 @@ class GrowingSegment:
         memory = self.size + TERM_BYTES * (len(self._words) + len(self._heads))
         return self.last - self.first + 1 >= self._entries_max or memory >= MEMORY_MAX or self._letters >= LETTERS_MAX
 
-    def add(self, text: Text | None) -> None:
+    def add(self, text: SearchableText | None) -> None:
         """Add the next entry of the log."""
         self.last += 1
         if text is None:
@@ -355,7 +355,7 @@ class Indexer:
         """Return the bytes that were added and stored; stop early when they reach `most`."""
         segment, size = self._growing, 0
         for _index, entry in self._log.entries(segment.last + 1, segment.last + self._step):
-            text = text_of(entry)
+            text = searchable_text(entry)
             segment.add(text)
             size += len(text.words) if text else 0
             if segment.is_full:

@@ -40,7 +40,7 @@ from coreto.wire.peer import ClockAdjust, ClockAsk, ClockTell
 from coreto.wire.services import Clock, ListServers, read_address
 from coreto.wire.timestamps import as_clock, as_seconds
 
-FOREIGN_MAX = 16
+EXTERNAL_CLOCKS_MAX = 16
 """Maximum external servers that are synchronised."""
 
 
@@ -94,7 +94,7 @@ class Berkeley:
 
     def follow_wall_clock(self, now: float, wall: float) -> None:
         """Shift our clock if the wall clock has jumped, and start a new round. `wall` is in Unix seconds."""
-        moved = self._clock.follow(now, wall)
+        moved = self._clock.follow_wall_clock(now, wall)
         if moved:
             # Clocks read before and after the jump must not be compared.
             self._follower.jumped()
@@ -107,7 +107,7 @@ class Berkeley:
         """Count a request from a client. After many requests, the next round starts earlier."""
         self._requests_since_round += 1
 
-    def hold(self, until: float) -> None:
+    def pause_until(self, until: float) -> None:
         """Give up the current round, and begin none before `until`. While several clocks are being turned, a round
         would read some before and some after their jump."""
         self._round, self._held_until = None, until
@@ -141,7 +141,7 @@ class Berkeley:
 
     # Servers.
 
-    def on_list(self, rows: list[dict[str, Any]]) -> None:
+    def on_server_list(self, rows: list[dict[str, Any]]) -> None:
         """Store the addresses of external servers from the reference's list."""
         ours = {name for _, name in self._ours()} | {self._identity.name}
         found: dict[str, str] = {}
@@ -149,7 +149,7 @@ class Berkeley:
             name, address = (row.get("name"), read_address(row)) if isinstance(row, dict) else (None, "")
             if isinstance(name, str) and address.startswith("tcp://") and name not in ours:
                 found[printable(name)] = address
-        self._foreign = dict(list(found.items())[:FOREIGN_MAX])
+        self._foreign = dict(list(found.items())[:EXTERNAL_CLOCKS_MAX])
 
     def _ours(self) -> list[tuple[str, str]]:
         """Return the replica id and the name of every voter and learner."""
@@ -198,7 +198,7 @@ class Berkeley:
             if not asked.foreign and (asked.to, asked.attempt) == (message.sender, message.attempt):
                 self._record_answer(current, asked, message.time, now)
 
-    def on_answer(self, number: int, data: dict[str, Any], now: float) -> None:
+    def on_external_reply(self, number: int, data: dict[str, Any], now: float) -> None:
         """Handle an external server's reply to request `number`."""
         self._lamport.receive_external(as_clock(data.get("clock")))
         asked = self._questions.pop(number, None)
@@ -269,7 +269,7 @@ ATTEMPTS_MAX = 3
 """Maximum requests to one clock in a round."""
 ROUND_TRIP_MAX = 0.2
 """A clock whose fastest reply took longer than this many seconds is ignored."""
-TURN_ERROR = 0.001
+ERROR_MARGIN = 0.001
 """Seconds added to every error, for rounding and for drift during a round."""
 ADJUST_MIN = 0.001
 """Smaller differences, in seconds, are not corrected: they are mostly jitter of the network."""
@@ -298,7 +298,7 @@ class ClockPoll(msgspec.Struct, eq=False):
     @property
     def error(self) -> float:
         """Maximum error of the offset, in either direction (Cristian 1989)."""
-        return self.round_trip / 2 + TURN_ERROR
+        return self.round_trip / 2 + ERROR_MARGIN
 
     @property
     def usable(self) -> bool:

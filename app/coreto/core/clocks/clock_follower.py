@@ -11,7 +11,7 @@ import math
 from collections import deque
 from typing import Any
 
-from coreto.core.application_clock import PPM, How
+from coreto.core.application_clock import PPM, CorrectionKind
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.replica import Replica
 from coreto.journal.events import ClockCorrected
@@ -38,7 +38,7 @@ class ClockFollower:
         self._last_answered: Tag = (EPOCH_ZERO, 0)
         self._last_corrected: Tag = (EPOCH_ZERO, 0)
         self._corrections: deque[tuple[float, float]] = deque(maxlen=DRIFT_ROUNDS)
-        self._how: How | None = None
+        self._how: CorrectionKind | None = None
         self._round_trip = self._error = 0.0
 
     def on_ask(self, message: ClockAsk, now: float) -> None:

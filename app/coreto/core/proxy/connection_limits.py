@@ -23,13 +23,13 @@ CONNECTIONS_MAX = 4_000
 """Maximum connections to one port."""
 CONNECTIONS_PER_HOST = 1_000
 """Maximum connections from one host. A whole class may share an address."""
-SUBSCRIPTIONS_EACH = 10_000
+SUBSCRIPTIONS_PER_CONNECTION = 10_000
 """Maximum topics of one connection."""
 SUBSCRIPTIONS_MAX = 100_000
 """Maximum subscriptions at one port. They take up tens of MiB."""
 SUSPICIOUS_BYTES = 64 * 1024
 """After this many bytes, a connection is checked for unfinished messages."""
-UNFINISHED_EACH = 1024 * 1024
+UNFINISHED_PER_CONNECTION = 1024 * 1024
 """Maximum bytes of an unfinished message: twice the longest allowed message."""
 UNFINISHED_MAX = 64 * 1024 * 1024
 """Maximum bytes of the unfinished messages of all connections at one port."""
@@ -48,7 +48,10 @@ class ConnectionLimits:
     """Decides which connections to one port exceed a limit."""
 
     def __init__(
-        self, total: int = CONNECTIONS_MAX, per_host: int = CONNECTIONS_PER_HOST, unfinished: int = UNFINISHED_EACH
+        self,
+        total: int = CONNECTIONS_MAX,
+        per_host: int = CONNECTIONS_PER_HOST,
+        unfinished: int = UNFINISHED_PER_CONNECTION,
     ) -> None:
         """`total`: maximum connections; `per_host`: maximum connections from one host; `unfinished`: maximum bytes of
         an unfinished message."""
@@ -123,11 +126,11 @@ class ConnectionLimits:
         return self._connections.get(descriptor)
 
 
-class Audience:
+class SubscriptionCounter:
     """The subscriptions of all connections to one port."""
 
     def __init__(
-        self, limits: ConnectionLimits, each: int = SUBSCRIPTIONS_EACH, total: int = SUBSCRIPTIONS_MAX
+        self, limits: ConnectionLimits, each: int = SUBSCRIPTIONS_PER_CONNECTION, total: int = SUBSCRIPTIONS_MAX
     ) -> None:
         """`each`: maximum subscriptions of one connection; `total`: maximum subscriptions at the port."""
         self._limits = limits
@@ -163,6 +166,6 @@ class Audience:
         if connection is not None:
             connection.topics = max(0, connection.topics - 1)
 
-    def wants(self, topic: bytes) -> int:
+    def subscriber_count(self, topic: bytes) -> int:
         """Return how many connections are subscribed to exactly this topic."""
         return self._topics.get(topic, 0)

@@ -21,21 +21,21 @@ from coreto.wire.dialect import Frames, Publications, one_line, write_announceme
 from coreto.wire.publication import Publication, read_announcement, read_publication, topic_and_body
 from coreto.wire.timestamps import as_seconds
 
-REMEMBERED_MAX = 2 * REPUBLISH_MAX
+RECENT_PUBLICATIONS_MAX = 2 * REPUBLISH_MAX
 """Maximum publications that are remembered, to recognise repeated ones."""
 TOPIC_BYTES_MAX = 256
 """Maximum bytes of a topic: twice the longest name."""
-SAME_SECONDS = 1.0
+DUPLICATE_TOLERANCE = 1.0
 """The times of two publications of one message differ by at most this many seconds."""
 
 
-class Follow(Effect, frozen=True):
+class ForwardSubscription(Effect, frozen=True):
     """Forward a new or cancelled subscription to the proxy, in the format of ZeroMQ."""
 
     raw: bytes
 
 
-class Forward(Effect, frozen=True):
+class SendToSubscribers(Effect, frozen=True):
     """Send a message to the view's subscribers."""
 
     frames: Frames
@@ -57,7 +57,7 @@ class View:
         In a plain-text dialect, the topic may be followed by more text.
         """
         if raw[:1] in (b"\x00", b"\x01"):
-            self._effects.append(Follow(raw.partition(b" ")[0] if self._words.format == "text" else raw))
+            self._effects.append(ForwardSubscription(raw.partition(b" ")[0] if self._words.format == "text" else raw))
 
     def on_frames(self, frames: Sequence[bytes], time: float) -> None:
         """Handle a publication from the proxy; `time` (Unix seconds) replaces an unusable timestamp."""
@@ -66,11 +66,11 @@ class View:
         if announced is not None:
             name, rank, epoch = announced.coordinator, announced.rank, announced.epoch
             self._effects.append(Report(Announced(role="view", name=name, rank=rank, epoch=epoch)))
-            self._effects.append(Forward(write_announcement_in(self._words, announced)))
+            self._effects.append(SendToSubscribers(write_announcement_in(self._words, announced)))
         elif body and len(topic) <= TOPIC_BYTES_MAX:
             self._on_publication(topic, body, time)
 
-    def take(self) -> list[Effect]:
+    def flush(self) -> list[Effect]:
         effects, self._effects = self._effects, []
         return effects
 
@@ -82,7 +82,7 @@ class View:
             return
         item = msgspec.structs.replace(item, time=as_seconds(item.time) or time)
         if not self._is_repeated(item):
-            self._effects.append(Forward(write_in(self._words, item, self._zone)))
+            self._effects.append(SendToSubscribers(write_in(self._words, item, self._zone)))
 
     def _pass_text(self, topic: bytes, raw: bytes) -> None:
         if self._words.format != "text":
@@ -92,7 +92,7 @@ class View:
         except UnicodeDecodeError:
             return
         if "".join(line.split()).isprintable():  # else it is binary data
-            self._effects.append(Forward((one_line(line).encode(),)))
+            self._effects.append(SendToSubscribers((one_line(line).encode(),)))
 
     def _is_repeated(self, item: Publication) -> bool:
         if item.seq == 0:
@@ -100,6 +100,6 @@ class View:
         key = item.topic, item.seq, hash((item.user, item.message))
         before = self._seen.pop(key, None)
         self._seen[key] = item.time
-        if len(self._seen) > REMEMBERED_MAX:
+        if len(self._seen) > RECENT_PUBLICATIONS_MAX:
             self._seen.popitem(last=False)
-        return before is not None and abs(before - item.time) <= SAME_SECONDS
+        return before is not None and abs(before - item.time) <= DUPLICATE_TOLERANCE

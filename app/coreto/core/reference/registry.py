@@ -64,7 +64,7 @@ UNBORN = "unborn"
 """Stands for the cluster that the waiting servers will form. It has no id yet."""
 
 
-class Registered(msgspec.Struct):
+class RegisteredServer(msgspec.Struct):
     """A server that the reference knows."""
 
     name: str
@@ -99,7 +99,7 @@ class Registry:
         self._catalogue = catalogue
         self._lamport = Lamport()
         self._servers = {
-            name: Registered(name, rank, address, float("-inf")) for name, (rank, address) in ranks.items()
+            name: RegisteredServer(name, rank, address, float("-inf")) for name, (rank, address) in ranks.items()
         }
         self._effects: list[Effect] = []
         self._replies: list[tuple[Route, Incoming, dict[str, Any]]] = []
@@ -130,7 +130,7 @@ class Registry:
             address = _seen_from_here(incoming.request.address, machine)
             incoming.request = msgspec.structs.replace(incoming.request, address=address)
         if external and not self._rate_limit.admits(external, now):
-            self._rate_limit.refuse(external, (route, incoming), now)
+            self._rate_limit.delay_refusal(external, (route, incoming), now)
         elif external and (rule := self._silencing_rule(incoming, machine, now)):
             self._replies.append((route, incoming, error_data("refused", rule, self._catalogue)))
         else:
@@ -142,11 +142,11 @@ class Registry:
         request = incoming.request
         if not self._silenced or not isinstance(request, RankRequest | Heartbeat) or machine in ("", "127.0.0.1"):
             return ""
-        if any(server.name == request.user for server in self.live(now)):
+        if any(server.name == request.user for server in self.live_servers(now)):
             return ""
         return "class_closed" if EVERY_MACHINE in self._silenced else "muted" if machine in self._silenced else ""
 
-    def lose(self, name: str) -> None:
+    def mark_stopped(self, name: str) -> None:
         """Remove a stopped server from the list until its next heartbeat."""
         server = self._servers.get(name)
         if server is not None:
@@ -168,7 +168,7 @@ class Registry:
             effects.append(Persist(self._number, tables=tuple(self._changed)))
             self._changed = []
         refused = self._refusal(RefusalError("overloaded"))
-        late = [(route, incoming, refused) for route, incoming in self._rate_limit.due(now)]
+        late = [(route, incoming, refused) for route, incoming in self._rate_limit.pop_due_refusals(now)]
         effects += [self._reply(*reply) for reply in (*self._replies, *late)]
         self._replies = []
         return make_effects(effects, now)
@@ -184,7 +184,7 @@ class Registry:
     def lamport(self) -> int:
         return self._lamport.value
 
-    def live(self, now: float) -> list[Registered]:
+    def live_servers(self, now: float) -> list[RegisteredServer]:
         """Return the live servers, in order of rank."""
         since = now - self._settings.reference_expiry
         return sorted((s for s in self._servers.values() if s.heard_at > since), key=lambda s: s.rank)
@@ -192,7 +192,9 @@ class Registry:
     def coordinator(self, now: float) -> str:
         """Return the name of the live server that claims to be coordinator in the newest epoch, or an empty string if
         none does."""
-        claims = [(server.is_trusted, server.epoch, server.name) for server in self.live(now) if server.coordinator]
+        claims = [
+            (server.is_trusted, server.epoch, server.name) for server in self.live_servers(now) if server.coordinator
+        ]
         return max(claims)[-1] if claims else ""
 
     # Services.
@@ -237,7 +239,7 @@ class Registry:
                 raise RefusalError("not_reference", service=incoming.service)
 
     def _status(self, now: float) -> dict[str, Any]:
-        live = [server.name for server in self.live(now)]
+        live = [server.name for server in self.live_servers(now)]
         return {"role": "reference", "servers": live, "coordinator": self.coordinator(now)}
 
     def _rows(self, now: float, *, whole: bool) -> list[dict[str, Any]]:
@@ -253,12 +255,14 @@ class Registry:
                 "replica": server.replica,
                 "coordinator": server.name == coordinator,
             }
-            for server in self.live(now)
+            for server in self.live_servers(now)
         ]
 
     def _entrances(self, now: float) -> dict[str, object]:
         """List the servers for clients. Anybody can register a name, so only servers of the cluster count."""
-        ours = {server.name: server.address for server in self.live(now) if server.is_trusted and server.replica}
+        ours = {
+            server.name: server.address for server in self.live_servers(now) if server.is_trusted and server.replica
+        }
         return write_server_list(self._served.cluster, self.coordinator(now), ours)
 
     def _is_ours(self, route: Route) -> bool:
@@ -280,7 +284,9 @@ class Registry:
             self._effects.append(Report(refused))
         raise RefusalError("other_cluster", name=request.user)
 
-    def _hear(self, route: Route, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool) -> Registered:
+    def _hear(
+        self, route: Route, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool
+    ) -> RegisteredServer:
         server = self._servers.get(request.user)
         if server is not None and server.is_trusted and not is_trusted:
             raise RefusalError("name_has_key", name=server.name)
@@ -294,13 +300,13 @@ class Registry:
         server.heard_at, server.is_trusted, server.replica, server.route = now, is_trusted, request.replica, route
         return server
 
-    def _register(self, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool) -> Registered:
+    def _register(self, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool) -> RegisteredServer:
         self._make_room(now, is_trusted=is_trusted)
         taken = {server.rank for server in self._servers.values()}
         rank = request.rank
         if not is_trusted or rank <= 0 or rank in taken:
             rank = max(taken, default=0) + 1
-        server = Registered(request.user, rank, request.address, now)
+        server = RegisteredServer(request.user, rank, request.address, now)
         self._servers[server.name] = server
         self._remember(server)
         self._effects.append(Report(ServerListed(role="reference", name=server.name, rank=rank)))
@@ -318,7 +324,7 @@ class Registry:
         del self._servers[out.name]
         self._changed.append(TableWrite("servers", (out.name,), None))
 
-    def _remember(self, server: Registered) -> None:
+    def _remember(self, server: RegisteredServer) -> None:
         self._changed.append(TableWrite("servers", (server.name,), (server.rank, server.address)))
 
     # Genesis.

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from coreto.core.chat.chat import Chat
-from coreto.core.chat.moderation import in_force, silencing_rule
+from coreto.core.chat.moderation import current_decisions, silencing_rule
 from coreto.core.chat.replies import error_data, refusal_data
 from coreto.core.clocks.berkeley import HAND_SET_TOLERANCE, Berkeley
 from coreto.core.consensus.context import Context
@@ -145,7 +145,7 @@ class AdminRequests:
             "quorum": replica.is_live(now),
             "no_quorum": replica.lacks_quorum(now),
             "uptime": now - self.started_at,
-            "moderation": in_force(self._chat.tables, for_teacher=for_teacher),
+            "moderation": current_decisions(self._chat.tables, for_teacher=for_teacher),
             **self._name_requests(now, for_teacher=for_teacher),
             **({"older_forms": True} if self._has_older_forms else {}),
             **(

@@ -15,7 +15,7 @@ from typing import Any, get_args
 
 import msgspec
 
-from coreto.core.chat.chat import Chat, Executed
+from coreto.core.chat.chat import AppliedEntry, Chat
 from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.chat.tables import Tables
 from coreto.core.chat.word_index import Indexer
@@ -42,9 +42,9 @@ from coreto.core.server.state_reports import StateReports
 from coreto.core.server.table_scrub import TableScrub
 from coreto.core.server.timer_pause import TimerPause
 from coreto.texts import Sentence
-from coreto.wire.broker_messages import BackendMessage, Open, Opened, OtherCluster, Work
+from coreto.wire.broker_messages import BackendMessage, OtherCluster, RegisterSession, SessionRegistered, Work
 from coreto.wire.envelope import read
-from coreto.wire.log import APPLY_VERSION, Batch, BrokerKey, Command, Config, Epoch
+from coreto.wire.log import APPLY_VERSION, Batch, Command, Config, Epoch, RequestKey
 from coreto.wire.peer import (
     Ack,
     AnyPeerMessage,
@@ -266,10 +266,10 @@ class Node:
             for item in message.items if meant and self._duplicates.admits(message.broker, message.number) else ():
                 origin = BrokerOrigin(message.broker, item.number, item.copy)
                 self._take(origin, item.incoming, item.key, item.left_ms / 1000, item.min_index, now)
-        elif isinstance(message, Open) and self.replica.takes_commands:
+        elif isinstance(message, RegisterSession) and self.replica.takes_commands:
             if message.nonce in self._opening.values():
                 return
-            command = Command("open", BrokerKey(0, 0, 0), text=message.nonce)
+            command = Command("open", RequestKey(0, 0, 0), text=message.nonce)
             self._opening[self.replica.propose(now, [command])] = message.nonce
 
     def on_request(self, route: Route, raw: bytes, now: float, *, trusted: bool = True, source: str = TEACHER) -> None:
@@ -316,7 +316,7 @@ class Node:
         self._pause.end()
         self._contact.on_list(rows, now)
         self.membership.on_list(rows)
-        self.berkeley.on_list(rows)
+        self.berkeley.on_server_list(rows)
 
     def on_announcement(self, announcement: Announcement) -> None:
         """Handle an announcement of a coordinator on the topic `servers`."""
@@ -581,7 +581,7 @@ class Node:
     # Requests.
 
     def _take(
-        self, origin: Origin, incoming: Incoming, key: BrokerKey | None, left: float, min_index: int, now: float
+        self, origin: Origin, incoming: Incoming, key: RequestKey | None, left: float, min_index: int, now: float
     ) -> None:
         if incoming.is_write or not self._inquiries.take(origin, incoming, now):
             self.berkeley.count_request()
@@ -616,10 +616,10 @@ class Node:
             self._outbox.close_answers()  # the clients can send their next requests while we publish
         self._publisher.publish(executed)
 
-    def _execute(self, last: int) -> list[Executed]:
+    def _execute(self, last: int) -> list[AppliedEntry]:
         """Apply the entries up to index `last`."""
         chat, reports = self.chat, self.replica.reports
-        executed: list[Executed] = []
+        executed: list[AppliedEntry] = []
         for index, entry in self.log.entries(chat.applied + 1, last):
             executed.append((index, entry, chat.apply(index, entry)))
             self._audit.record(index, chat.digest)
@@ -629,7 +629,7 @@ class Node:
 
     def _send_start_numbers(self) -> None:
         for index in [index for index in self._opening if index <= self.chat.applied]:
-            self._outbox.send_broker(Opened(nonce=self._opening.pop(index), start=index))
+            self._outbox.send_broker(SessionRegistered(nonce=self._opening.pop(index), session_id=index))
 
     def _announce_if_new(self, now: float) -> None:
         if not self.replica.is_established or self._announced_epoch == self.replica.epoch:

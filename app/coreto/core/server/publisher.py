@@ -15,8 +15,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from coreto.core.chat.chat import Chat, Executed
-from coreto.core.chat.moderation import is_withheld, shown_text
+from coreto.core.chat.chat import AppliedEntry, Chat
+from coreto.core.chat.moderation import is_withheld, visible_text
 from coreto.core.chat.replies import message_id
 from coreto.core.consensus.context import Context
 from coreto.core.interfaces import SharedLog
@@ -40,7 +40,7 @@ class Publisher:
         self._catalogue = context.catalogue
         self._publishes_changes = not context.settings.older_forms
 
-    def publish(self, executed: Sequence[Executed]) -> None:
+    def publish(self, executed: Sequence[AppliedEntry]) -> None:
         """Publish all stored messages that have not been published yet. `executed`: the entries that were just
         applied."""
         shared, applied = self._shared, self._chat.applied
@@ -68,7 +68,7 @@ class Publisher:
     def _publish_message(self, index: int, seq: int, topic: str, entry: Entry) -> None:
         command = entry.body
         assert isinstance(command, Command)
-        text = shown_text(self._chat.tables, index, command.user, command.text, self._catalogue)
+        text = visible_text(self._chat.tables, index, command.user, command.text, self._catalogue)
         direct, name = command.kind == "message", message_id(command, index)
         user = command.user
         if isinstance(command, MarkedCommand) and command.is_private:

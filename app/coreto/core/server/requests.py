@@ -17,10 +17,10 @@ from typing import Any
 
 import msgspec
 
-from coreto.core.chat.chat import Chat, Executed
+from coreto.core.chat.chat import AppliedEntry, Chat
 from coreto.core.chat.commands import command_for
 from coreto.core.chat.moderation import Moderation
-from coreto.core.chat.reads import about_decision, answer_read, is_past_the_end
+from coreto.core.chat.reads import answer_read, decision_details, is_past_the_end
 from coreto.core.chat.receiver_warning import warn_about_receiver
 from coreto.core.chat.replies import error_data, outcome_data, refusal_data
 from coreto.core.chat.word_index import Indexer
@@ -31,7 +31,7 @@ from coreto.core.interfaces import SharedLog
 from coreto.core.server.teacher_decisions import DECISIONS, Decisions
 from coreto.core.server.uncertain_writes import UncertainWrites
 from coreto.core.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
-from coreto.wire.log import EPOCH_ZERO, BrokerKey, Command, Epoch, ModerateCommand
+from coreto.wire.log import EPOCH_ZERO, Command, Epoch, ModerateCommand, RequestKey
 from coreto.wire.peer import Forward, Result
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import TEACHER, DirectText, Incoming, Moderate, Refused
@@ -64,7 +64,7 @@ class Open(msgspec.Struct, eq=False):
     number: int
     origin: Origin
     incoming: Incoming
-    key: BrokerKey | None
+    key: RequestKey | None
     deadline: float
     min_index: int
     state: State = State.HELD
@@ -123,7 +123,7 @@ class Requests:
         self,
         origin: Origin,
         incoming: Incoming,
-        key: BrokerKey | None,
+        key: RequestKey | None,
         left: float,
         min_index: int,
         now: float,
@@ -159,7 +159,7 @@ class Requests:
             self._end_doubt(item)
             self._hold(item, now)
 
-    def answer(self, executed: Iterable[Executed]) -> int:
+    def answer(self, executed: Iterable[AppliedEntry]) -> int:
         """Answer the requests whose entries were applied. Return the log index of the first successful write, or 0 if
         there is none."""
         first = 0
@@ -169,14 +169,14 @@ class Requests:
                 continue
             assert item.command is not None
             if outcome is None:
-                self._fail_ignored(item, item.command.key.start)
+                self._fail_ignored(item, item.command.key.session_id)
                 continue
             # A name may have been protected or freed since the attempt that stored a message.
             is_retried_message = outcome.position != index and item.command.kind == "message"
             command = self._command_at(outcome.position) if is_retried_message else item.command
             data = outcome_data(outcome, command, self._catalogue)
             if isinstance(command, ModerateCommand) and outcome.code == "ok":
-                data |= about_decision(command, outcome.position, self._chat)
+                data |= decision_details(command, outcome.position, self._chat)
             self._finish(item, outcome.code, data, outcome.position)
             if outcome.code == "ok":
                 first = first or index
@@ -232,7 +232,7 @@ class Requests:
 
     def tick(self, now: float) -> None:
         """Answer the requests whose time limit has passed."""
-        for number in self._deadlines.due(now):
+        for number in self._deadlines.pop_expired(now):
             item = self._open.get(number)
             if item is None or item.due > now:
                 continue
@@ -244,7 +244,7 @@ class Requests:
                 self._fail(item, "unknown")
 
     def deadline(self) -> float:
-        return self._deadlines.next()
+        return self._deadlines.earliest()
 
     def _set_due(self, item: Open, moment: float) -> None:
         item.due = moment
@@ -282,14 +282,14 @@ class Requests:
 
     def _judge(self, item: Open, now: float) -> None:
         try:
-            self._chat.owners.judge(item.incoming)
+            self._chat.owners.check(item.incoming)
             if isinstance(request := item.incoming.request, DirectText) and request.warn:
                 warn_about_receiver(request, item.incoming.source, self._chat, self._log)
             if self._moderation.has_decisions:
-                self._moderation.judge(item.incoming, _identify(item), now)
+                self._moderation.check(item.incoming, _identify(item), now)
         except RefusalError as refusal:
             if self._chat.has_outcome(
-                command_for(item.incoming, item.key or BrokerKey(0, 0, 0), self._chat, self._log)
+                command_for(item.incoming, item.key or RequestKey(0, 0, 0), self._chat, self._log)
             ):
                 self._accept(item)  # the log answers a retry with the outcome of the earlier attempt
             elif self._may_refuse(item, now):
@@ -398,14 +398,14 @@ class Requests:
             self._shared.propose(now, commands)
             self._proposed.update(places)
 
-    def _own_key(self, first: int, commands: list[Command]) -> BrokerKey:
+    def _own_key(self, first: int, commands: list[Command]) -> RequestKey:
         """Create a deduplication key for a write that arrived without one."""
         if not self._own_start:
             self._own_start = first + len(commands)
-            commands.append(Command("open", BrokerKey(0, 0, 0), text=self._name))
+            commands.append(Command("open", RequestKey(0, 0, 0), text=self._name))
         self._own_n += 1
         # The write is proposed only once, which a `floor` above `n` says.
-        return BrokerKey(self._own_start, self._own_n, self._own_n + 1)
+        return RequestKey(self._own_start, self._own_n, self._own_n + 1)
 
     # Reads.
 

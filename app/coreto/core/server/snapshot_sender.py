@@ -89,7 +89,7 @@ class Transfer:
         pieces, size, limit = [], 0, 1
         while self._unread and size < self._part_bytes:
             cursor = self._unread[0]
-            rows = self._chat.tables.read_on(cursor, limit)
+            rows = self._chat.tables.read_next(cursor, limit)
             if rows:
                 pieces.append(write_rows(TableRows(cursor.table, [key + value for key, value in rows])))
                 size += len(pieces[-1])

@@ -44,6 +44,6 @@ class TableScrub:
         cursors = self._cursors = self._cursors or [TableCursor(table) for table in CHECKED]
         left = STEP_ROWS
         while cursors and left:
-            left -= len(self._tables.read_on(cursors[0], left))
+            left -= len(self._tables.read_next(cursors[0], left))
             if cursors[0].is_done:
                 del cursors[0]

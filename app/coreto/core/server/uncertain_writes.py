@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 
-from coreto.wire.log import BrokerKey
+from coreto.wire.log import RequestKey
 
 DOUBT_SECONDS = 5.0
 """Seconds after which the key of a write is deleted, even if the result is still unknown."""
@@ -22,21 +22,21 @@ class UncertainWrites:
         self._latest = float("-inf")
         """When old keys were last deleted."""
 
-    def begin(self, key: BrokerKey | None, now: float) -> None:
+    def begin(self, key: RequestKey | None, now: float) -> None:
         """Record that a copy of the write with this key was proposed or forwarded."""
         if key is None:
             return
-        self._since[key.start, key.n] = now
+        self._since[key.session_id, key.seq] = now
         if now != self._latest:
             self._latest = now
             while next(iter(self._since.values())) < now - DOUBT_SECONDS:
                 self._since.popitem(last=False)
 
-    def end(self, key: BrokerKey | None) -> None:
+    def end(self, key: RequestKey | None) -> None:
         """Delete the key of a write whose log entry was applied or can no longer be committed."""
         if key is not None:
-            self._since.pop((key.start, key.n), None)
+            self._since.pop((key.session_id, key.seq), None)
 
-    def holds(self, key: BrokerKey | None) -> bool:
+    def holds(self, key: RequestKey | None) -> bool:
         """Whether a copy of this write may still be committed."""
-        return key is not None and (key.start, key.n) in self._since
+        return key is not None and (key.session_id, key.seq) in self._since

@@ -13,7 +13,7 @@ from coreto.client.direct_requests import ask_direct
 from coreto.client.directory import SERVER_TIMEOUT_MS, Directory, listening
 from coreto.client.errors import ClientError
 from coreto.client.reference_list import PARALLEL_REQUESTS_MAX
-from coreto.core.take_over import Call, FirstMachine, Survey, TeacherKey
+from coreto.core.take_over import CallServer, FirstMachine, Survey, TeacherKey
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.lab.joined import JOINED_MAX
 from coreto.net.role_commands import WHOM_DO_YOU_FOLLOW, decode_command, encode_command
@@ -92,10 +92,10 @@ class Caller:
             self._asked[name if voters.get(name, address) == address else f"{name} at {address}"] = address
         return Survey(ask_whom_they_follow(self._context, self._key, self._asked), voters)
 
-    def call(self, calls: Sequence[Call]) -> None:
+    def call(self, calls: Sequence[CallServer]) -> None:
         """Send calls to servers that the latest survey has named."""
 
-        def call_one(call: Call) -> None:
+        def call_one(call: CallServer) -> None:
             _exchange(self._context, self._asked[call.server], encode_command(call.first), self._key, self._teacher)
 
         with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:

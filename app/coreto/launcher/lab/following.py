@@ -1,4 +1,4 @@
-"""Drives the `Follower` of a server that has joined a lab (see `core.take_over`)."""
+"""Drives the `FirstMachineFollower` of a server that has joined a lab (see `core.take_over`)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 
-from coreto.core.take_over import FirstMachine, Follower, Reconnect, Store
+from coreto.core.take_over import FirstMachine, FirstMachineFollower, Reconnect, StoreFirstMachine
 from coreto.launcher.data.lab_state import LabFile, LabState
 from coreto.launcher.lab.first_machine import roles_at
 from coreto.net.role_commands import Follow, decode_command
@@ -17,7 +17,7 @@ class Following:
     """Stores which first machine the server follows, and derives its orders from that. May be used from any thread."""
 
     def __init__(
-        self, file: LabFile, follower: Follower, own_rate: float | None, on_change: Callable[[], None]
+        self, file: LabFile, follower: FirstMachineFollower, own_rate: float | None, on_change: Callable[[], None]
     ) -> None:
         """`own_rate`: the server's `--client-rate`. `on_change` is called when `order` or `host` may have changed."""
         self._file = file
@@ -52,7 +52,7 @@ class Following:
             self._handle(lambda follower: follower.on_call(caller, time.monotonic()))
         return b""
 
-    def _handle(self, message: Callable[[Follower], Sequence[Store | Reconnect]]) -> None:
+    def _handle(self, message: Callable[[FirstMachineFollower], Sequence[StoreFirstMachine | Reconnect]]) -> None:
         """A message whose description cannot be stored counts as lost (T2). The first machine calls again."""
         with self._lock:
             follower = copy.copy(self._follower)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from coreto.core.take_over import Call, Claimant, FirstMachine, StepDown, Store, Survey
+from coreto.core.take_over import CallServer, Claimant, FirstMachine, StepDown, StoreFirstMachine, Survey
 from coreto.launcher.config.addresses import Addresses
 from coreto.launcher.config.description import LabPart
 from coreto.launcher.data.key_file import TEACHER_KEY_FILE, own_key
@@ -35,7 +35,7 @@ class Opening:
         founder = LabState(FirstMachine(cluster, "", 0, 0.0, "", (1, new_tie_break())))
         stored = read_lab_state(folder, cluster)
         self._file, self._state = LabFile(folder, say, stored), stored or founder
-        self._claimant = Claimant(Store(self._state.first, self._state.is_replaced), sealing_key(teacher))
+        self._claimant = Claimant(StoreFirstMachine(self._state.first, self._state.is_replaced), sealing_key(teacher))
         self._caller = Caller(context, self._key, teacher)
         self._thread = ThreadPoolExecutor(1, "coreto-caller")
         self._survey: Future[Survey] | None = None
@@ -82,13 +82,13 @@ class Opening:
         self.stop_calling()
         self._gatekeeper.stop()
 
-    def _perform(self, effects: Sequence[Store | StepDown | Call]) -> None:
+    def _perform(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
         """`StepDown` needs nothing here: the supervisor carries it out when it gets the new `part`. That is
         safe even if it cannot be stored."""
         for effect in effects:
-            if isinstance(effect, Store):
+            if isinstance(effect, StoreFirstMachine):
                 self._state = replace(self._state, first=effect.first, is_replaced=effect.is_replaced)
         if not self._file.store(self._state):
             return  # the next round tries again, and repeats the calls
-        if calls := [effect for effect in effects if isinstance(effect, Call)]:
+        if calls := [effect for effect in effects if isinstance(effect, CallServer)]:
             self._calls.append(self._thread.submit(self._caller.call, calls))
