@@ -8,7 +8,7 @@ import msgpack
 import pytest
 import zmq
 
-from coreto.core.consensus.bootstrap import PATIENCE
+from coreto.core.consensus.bootstrap import JOIN_TIMEOUT
 from coreto.journal.events import Halted
 from coreto.net.sockets import bound_socket
 from coreto.roles.reference import ReferenceRole
@@ -214,7 +214,7 @@ def test_server_halts_when_its_disk_fails(monkeypatch, peer, raw, server, ended,
 
 def test_new_server_reports_that_it_has_no_cluster(make, launch):
     role = launch(make(born=False))
-    wait_until(lambda: role.failure is not None, "it gives up", 2 * PATIENCE)
+    wait_until(lambda: role.failure is not None, "it gives up", 2 * JOIN_TIMEOUT)
     assert isinstance(role.failure, StoreError)
     assert "--genesis" in str(role.failure)
 

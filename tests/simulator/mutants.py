@@ -55,7 +55,7 @@ replace("no read before the start is known", dispatch, "_is_session_read", lambd
 replace("who lives knows where to join", Membership, "on_list", lambda self, rows: None)
 replace("who moved says where it is", Node, "change_address", lambda self, address: None)
 replace("adjustments to each server", ClockFollower, "on_adjust", lambda self, message, now: None)
-replace("protecting a name is a decision", requests, "DECISIONS", {"moderate"})
+replace("protecting a name is a decision", requests, "DECISION_KINDS", {"moderate"})
 replace("private messages stay with their owner", Owners, "owned_at", lambda self, user, index: True)
 replace("contested requests are not admitted", NameRequests, "_is_contested", lambda self, request, time: False)
 replace("an earlier code takes the name back", Owners, "_earlier_with", lambda self, user, code_hash: None)

@@ -120,7 +120,7 @@ def test_sender_with_a_damaged_row_repairs_itself_instead_of_passing_it_on(value
 
 @pytest.mark.parametrize("wrong", ["s2", "s3"], ids=["the third server", "the source"])
 def test_only_the_server_with_a_wrong_state_halts_after_a_snapshot(monkeypatch, wrong):
-    monkeypatch.setattr(audit, "MARK_EVERY", MESSAGES + 50)
+    monkeypatch.setattr(audit, "HASH_INTERVAL", MESSAGES + 50)
     monkeypatch.setattr(Checkers, "installed", lambda self, disk: None)
     monkeypatch.setattr(Checkers, "started", started_without_comparing)
     lab = Lab()
@@ -138,7 +138,7 @@ def started_without_comparing(checkers, node, started=Checkers.started):
 
 
 def test_copy_counts_again_once_the_others_have_confirmed_its_state(monkeypatch):
-    monkeypatch.setattr(audit, "MARK_EVERY", 50)
+    monkeypatch.setattr(audit, "HASH_INTERVAL", 50)
     lab = Lab()
     lab.s1.start()
     lab.wait(2)

@@ -68,7 +68,7 @@ class Persist(Effect, frozen=True):
     snapshot: SnapshotWrite | None = None
 
 
-def discarding_tables(checkpoint: int) -> Persist:
+def persist_discarding_tables(checkpoint: int) -> Persist:
     """Return the write that empties the derived tables, which have the state after the entry at `checkpoint`."""
     meta = ("is_copy", (0,)), ("rebuilds_to", (checkpoint,))
     return Persist(0, meta=meta, snapshot=SnapshotWrite(clear=True, install=(0, 0)))
@@ -167,9 +167,9 @@ EffectMaker = Callable[[float], Effect | Iterator[Effect]]
 """Creates effects when they are sent, so that Lamport values grow in the order of sending."""
 
 
-def make_effects(waiting: Iterable[EffectMaker | Effect], now: float) -> Iterator[Effect]:
+def make_effects(queued: Iterable[EffectMaker | Effect], now: float) -> Iterator[Effect]:
     """Yield the effects in order. The caller must perform each one before it takes the next."""
-    for item in waiting:
+    for item in queued:
         if isinstance(item, Effect):
             yield item
         elif isinstance(made := item(now), Effect):

@@ -119,9 +119,9 @@ class Founding(WithoutCluster):
         self._refuse_requests()
         for data in self._lines.from_reference():
             bootstrap.on_answer(data)
-        if bootstrap.is_gathering:
+        if bootstrap.announces_via_proxy:
             self._receive_introductions()
-        if bootstrap.excluded:
+        if bootstrap.is_excluded:
             raise StoreError(
                 _(
                     "A cluster without {name} is already running here: start {name} without --genesis to join it, or "
@@ -135,16 +135,16 @@ class Founding(WithoutCluster):
             )
             self.addresses = bootstrap.addresses
             return
-        request = bootstrap.due(now)
+        request = bootstrap.due_request(now)
         if request is not None:
             self._lines.to_reference(request, *self._stamps())
-            if bootstrap.is_gathering:
-                self._lines.publish(BOOTSTRAP_TOPIC, msgspec.msgpack.encode(bootstrap.introduce()))
+            if bootstrap.announces_via_proxy:
+                self._lines.publish(BOOTSTRAP_TOPIC, msgspec.msgpack.encode(bootstrap.next_announcement()))
 
     def _receive_introductions(self) -> None:
         for raw in self._lines.heard(BOOTSTRAP_TOPIC):
             try:
-                self._bootstrap.on_introduction(msgspec.msgpack.decode(raw, type=MemberAnnouncement))
+                self._bootstrap.on_announcement(msgspec.msgpack.decode(raw, type=MemberAnnouncement))
             except MALFORMED:
                 continue
 
@@ -179,19 +179,19 @@ class Joining(WithoutCluster):
             self.bootstrap_record = BootstrapRecord(
                 self._name, self._replica, newcomer.cluster, newcomer.initial_config, 0
             )
-        elif newcomer.is_refused:
+        elif newcomer.has_other_version:
             raise StoreError(Sentence("other_version"))
-        elif newcomer.is_late(now) and newcomer.questions():
+        elif newcomer.has_timed_out(now) and newcomer.server_requests():
             raise StoreError(
                 _(
                     "The reference answers, but this machine cannot reach the servers at {addresses}. If that is not "
                     "the room's network (a VPN, for example), type /invite server {host} on the first machine. "
                     "Otherwise check its firewall with `coreto doctor`.",
-                    addresses=", ".join(address for address, _request in newcomer.questions()),
+                    addresses=", ".join(address for address, _request in newcomer.server_requests()),
                     host=host_of(self._reference),
                 )
             )
-        elif newcomer.is_late(now):
+        elif newcomer.has_timed_out(now):
             raise StoreError(
                 _(
                     "No cluster was found through the reference {address}. Check that the cluster is running, that "
@@ -201,9 +201,9 @@ class Joining(WithoutCluster):
                     connected=self._lines.reference_address,
                 )
             )
-        elif newcomer.due(now, reaches_broker=self._lines.reaches_broker()):
+        elif newcomer.begin_round_if_due(now, reaches_broker=self._lines.reaches_broker()):
             self._lines.to_reference(ListServers(), *self._stamps())
-            for address, request in newcomer.questions():
+            for address, request in newcomer.server_requests():
                 self._question += 1
                 self._lines.to_member(address, self._question, request, *self._stamps())
 

@@ -11,7 +11,7 @@ from operator import itemgetter
 from coreto.core.chat.tables import TABLES
 from coreto.core.consensus.outbox import ServerIdentity
 from coreto.core.consensus.peer_memory import is_peer_memory_key
-from coreto.core.effects import Persist, RepairWrite, SnapshotWrite, discarding_tables
+from coreto.core.effects import Persist, RepairWrite, SnapshotWrite, persist_discarding_tables
 from coreto.core.interfaces import DamagedRange, DamageError, Key, Value
 from coreto.core.server.node import StoredState
 from coreto.wire.log import Batch, Config, Epoch, Voter, may_hold_config, slice_batch
@@ -92,7 +92,7 @@ class Disk:
         )
 
     def discard_tables(self) -> None:
-        self.sync(discarding_tables(int(self.meta.get("checkpoint", (0, 0))[0])))
+        self.sync(persist_discarding_tables(int(self.meta.get("checkpoint", (0, 0))[0])))
 
     def known_voters(self, stored: StoredState) -> list[Voter]:
         """Return all current and former voters, each with its last known address."""

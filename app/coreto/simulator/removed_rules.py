@@ -15,7 +15,7 @@ from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat, Outcome
 from coreto.core.client.inbox import Inbox
 from coreto.core.consensus import candidacy, election, membership, replica, tenure
-from coreto.core.consensus.audit import DivergenceCheck
+from coreto.core.consensus.audit import StateHashes
 from coreto.core.consensus.candidacy import Candidacy
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.handover import Asker, Giver
@@ -28,8 +28,8 @@ from coreto.core.consensus.replica import Replica, Role
 from coreto.core.consensus.tenure import Tenure
 from coreto.core.server import publisher
 from coreto.core.server.node import Node
-from coreto.core.server.requests import Requests, State
-from coreto.core.server.teacher_decisions import Decisions
+from coreto.core.server.requests import RequestState, RequestTable
+from coreto.core.server.teacher_decisions import TeacherDecisions
 from coreto.simulator.cluster import Server
 from coreto.simulator.disk import Disk
 from coreto.simulator.virtual_time import CLOCK_START
@@ -125,8 +125,8 @@ def _forget_from_the_damage_on(_original: Any, disk: Disk) -> tuple[()]:
     return ()
 
 
-@instead("D5 only what is proved", Repair, "_take")
-def _mend_with_anything(original: Any, repair: Repair, batches: Sequence[Batch], _commit: int) -> bool:
+@instead("D5 only what is proved", Repair, "_accept_batches")
+def _repair_with_anything(original: Any, repair: Repair, batches: Sequence[Batch], _commit: int) -> bool:
     """Accept entries for a damaged range even if they are not committed."""
     return bool(original(repair, batches, 1 << 60))
 
@@ -278,7 +278,7 @@ replace("C3 check-quorum", Tenure, "has_quorum", lambda self, now: True)
 # Answer a linearizable read from the local state, without asking a majority.
 replace("linear reads by ReadIndex", Tenure, "confirmed", property(lambda self: 1 << 60))
 # Ignore differences between the states of servers.
-replace("states are compared", DivergenceCheck, "contradicts", lambda self, mark: False)
+replace("states are compared", StateHashes, "contradicts", lambda self, mark: False)
 
 
 # Requests from clients.
@@ -329,12 +329,12 @@ def _claim_it_was_not_logged(original: Any, dispatch: Dispatch, request: Any, co
     original(dispatch, request, "no_coordinator" if code == "unknown" else code, now)
 
 
-@instead("a lost forward is in doubt", Requests, "_doubt_lost_forwards")
-def _forget_lost_forwards(_original: Any, requests: Requests, now: float) -> None:
+@instead("a lost forward is in doubt", RequestTable, "_doubt_lost_forwards")
+def _forget_lost_forwards(_original: Any, requests: RequestTable, now: float) -> None:
     """If a write was forwarded to a coordinator that is then lost, treat the write as never sent."""
     current = requests._coordinator()
     for item in [item for item in requests._forwarded.values() if item.sent_to != current]:
-        assert item.state is State.FORWARDED
+        assert item.state is RequestState.FORWARDED
         requests._hold(item, now)
 
 
@@ -374,7 +374,7 @@ replace(
 )
 
 
-@instead("M2 one voter at a time", Membership, "_with")
+@instead("M2 one voter at a time", Membership, "_config_with")
 def _add_all_learners(_original: Any, members: Membership, _replica: str) -> Config:
     learners = [Voter(replica, learner.name, learner.address) for replica, learner in members.learners.items()]
     return Config((*members._log.config.voters, *learners))
@@ -391,8 +391,8 @@ replace("M3 ten minutes", membership, "REPLACE_AFTER", 1.0)
 # The teacher's decisions.
 
 # Judge a write at once, although the log has decisions that are not applied.
-replace("decisions are applied first", Decisions, "are_applied", lambda self: True)
+replace("decisions are applied first", TeacherDecisions, "are_applied", lambda self: True)
 # Wait for the coordinator's own decisions, but not for those of its predecessors.
-replace("inherited decisions are applied first", Decisions, "_latest_unapplied", lambda self: 0)
+replace("inherited decisions are applied first", TeacherDecisions, "_find_last_unapplied", lambda self: 0)
 # Publish the text of a message although the teacher has hidden it since.
 replace("hidden is not published", publisher, "shown_text", lambda tables, index, user, text, catalogue: text)

@@ -13,7 +13,7 @@ import msgspec
 
 from coreto.core.consensus.outbox import ServerIdentity
 from coreto.core.consensus.peer_memory import is_peer_memory_key
-from coreto.core.effects import Persist, SnapshotWrite, discarding_tables
+from coreto.core.effects import Persist, SnapshotWrite, persist_discarding_tables
 from coreto.core.interfaces import DamagedRange, DamageError, Value
 from coreto.core.server.node import StoredState
 from coreto.store.database import (
@@ -249,7 +249,7 @@ class ServerStore:
 
     def discard_tables(self) -> None:
         """Empty the derived tables, so that the next start derives them from the log."""
-        self.persist(discarding_tables(int(self._value("checkpoint")[0])))
+        self.persist(persist_discarding_tables(int(self._value("checkpoint")[0])))
 
     def persist(self, persist: Persist) -> None:
         """Write the changes in one transaction and sync.

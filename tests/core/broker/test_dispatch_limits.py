@@ -10,7 +10,7 @@ from coreto.core.broker.dispatch import (
 from coreto.core.broker.rate_limit import BURST, REFUSAL_DELAY_MIN
 from coreto.core.broker.served_cluster import REPLACE_AFTER
 from coreto.core.framing import ITEMS_PER_FRAME
-from coreto.core.server.requests import LOST_START
+from coreto.core.server.requests import LOST_SESSION
 from coreto.core.settings import Settings
 from coreto.wire.broker_messages import write_backend
 from coreto.wire.envelope import read
@@ -179,7 +179,7 @@ def test_local_read_does_not_lower_the_minimum_index_of_later_reads():
 def test_reads_continue_while_the_broker_registers_again(broker):
     """The index that clients have seen is kept."""
     broker.request(WRITE)
-    broker.answer("a", 1, LOST_START)
+    broker.answer("a", 1, LOST_SESSION)
     min_indexes(broker)
     broker.request(READ)
     assert min_indexes(broker) == [START]

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from coreto.core.application_clock import ApplicationClock
 from coreto.core.consensus.context import Environment
-from coreto.core.consensus.repair import ASK_AGAIN, Repair
+from coreto.core.consensus.repair import RETRY_INTERVAL, Repair
 from coreto.core.effects import AskReference, Connect, Persist, Report, SendPeer
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
@@ -104,7 +104,7 @@ class Patient:
 
     def ask_again(self) -> list[tuple[str, int, int]]:
         self.asked()
-        self.turn(ASK_AGAIN)
+        self.turn(RETRY_INTERVAL)
         return self.asked()
 
     def _perform(self) -> None:

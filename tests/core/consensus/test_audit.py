@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.audit import MARK_EVERY, MARKS_MAX, NO_MARK, DivergenceCheck
+from coreto.core.consensus.audit import HASH_INTERVAL, HASHES_MAX, NO_STATE_HASH, StateHashes
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Ack, Append
@@ -10,13 +10,13 @@ from tests.support.machines import Server, config_of, entry, epoch, establish, f
 
 FIVE = config_of("abcde")
 VOTERS = ("a", "b", "c")
-AT, GOOD, BAD = MARK_EVERY, 7, 8
+AT, GOOD, BAD = HASH_INTERVAL, 7, 8
 
 
 @pytest.fixture
 def audit():
     """Server `a` with the mark GOOD."""
-    own = DivergenceCheck()
+    own = StateHashes()
     own.record(AT, GOOD)
     return own
 
@@ -25,9 +25,9 @@ def audit():
 
 
 def test_state_hash_is_recorded_after_every_thousand_entries():
-    audit = DivergenceCheck()
+    audit = StateHashes()
     audit.record(AT - 1, GOOD)
-    assert audit.latest == NO_MARK
+    assert audit.latest == NO_STATE_HASH
     audit.record(AT, GOOD)
     assert audit.latest == (AT, GOOD)
 
@@ -35,7 +35,7 @@ def test_state_hash_is_recorded_after_every_thousand_entries():
 def test_state_hash_is_agreed_on_when_a_majority_reports_it(audit):
     audit.record_peer("r-b", (AT, GOOD))
     audit.count("r-a", FIVE)
-    assert audit.agreed == NO_MARK, "two of five"
+    assert audit.agreed == NO_STATE_HASH, "two of five"
     audit.record_peer("r-c", (AT, GOOD))
     audit.count("r-a", FIVE)
     assert audit.agreed == (AT, GOOD)
@@ -45,21 +45,21 @@ def test_state_hash_is_not_agreed_on_without_a_majority(audit):
     for name, digest in (("b", GOOD), ("c", BAD), ("d", BAD)):
         audit.record_peer(f"r-{name}", (AT, digest))
     audit.count("r-a", FIVE)
-    assert audit.agreed == NO_MARK
+    assert audit.agreed == NO_STATE_HASH
     assert not audit.contradicts(audit.agreed)
 
 
 def test_half_of_the_voters_is_not_a_majority(audit):
     audit.record_peer("r-b", (AT, GOOD))
     audit.count("r-a", config_of("abcd"))
-    assert audit.agreed == NO_MARK
+    assert audit.agreed == NO_STATE_HASH
 
 
 def test_state_hash_of_a_learner_does_not_count_towards_the_majority(audit):
     audit.record_peer("r-x", (AT, GOOD))
     audit.record_peer("r-y", (AT, GOOD))
     audit.count("r-a", FIVE)
-    assert audit.agreed == NO_MARK
+    assert audit.agreed == NO_STATE_HASH
 
 
 def test_majority_can_agree_on_a_hash_that_differs_from_ours(audit):
@@ -80,7 +80,7 @@ def test_agreed_state_hash_is_never_replaced_by_an_earlier_one(audit):
 
 def test_state_hash_that_cannot_be_compared_does_not_count_as_different(audit):
     assert not audit.contradicts((2 * AT, BAD))
-    for place in range(2, MARKS_MAX + 2):
+    for place in range(2, HASHES_MAX + 2):
         audit.record(place * AT, GOOD)
     assert not audit.contradicts((AT, BAD))
     assert audit.contradicts((2 * AT, BAD))
@@ -93,7 +93,7 @@ def log_to(index):
     return make_batch(1, epoch(1, "c"), [entry(login(n + 1), n) for n in range(index)], 0)
 
 
-def append(*batches, prev=POSITION_ZERO, commit=0, mark=NO_MARK):
+def append(*batches, prev=POSITION_ZERO, commit=0, mark=NO_STATE_HASH):
     message = Append(epoch=epoch(1, "c"), prev=prev, batches=batches, commit=commit, published=0, nonce=1, mark=mark)
     return from_peer("c", message)
 
@@ -167,7 +167,7 @@ def test_coordinator_sends_the_agreed_state_hash(coordinator):
 
 def test_coordinator_does_not_send_a_state_hash_before_a_majority_reports_it(coordinator):
     coordinator.turn(DEFAULTS.heartbeat)
-    assert {message.mark for _, message in coordinator.said(Append)} == {NO_MARK}
+    assert {message.mark for _, message in coordinator.said(Append)} == {NO_STATE_HASH}
 
 
 def test_coordinator_with_a_different_state_halts(coordinator):

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.consensus.peer_memory import SENDERS_MAX, TAKEN_MAX, DuplicateFilter
+from coreto.core.consensus.peer_memory import NUMBERS_MAX, SENDERS_MAX, DuplicateFilter
 
 
 def test_each_message_number_from_a_sender_is_accepted_once():
@@ -25,11 +25,11 @@ def test_message_number_that_arrives_after_a_higher_one_is_accepted():
 def test_message_number_below_all_remembered_ones_is_rejected():
     """It cannot be distinguished from a repeated one."""
     once = DuplicateFilter()
-    assert all(once.admits("a", number) for number in range(2, TAKEN_MAX + 3))
+    assert all(once.admits("a", number) for number in range(2, NUMBERS_MAX + 3))
     assert not once.admits("a", 1)
     assert not once.admits("a", 2)
     assert not once.admits("a", 3)
-    assert once.admits("a", TAKEN_MAX + 3)
+    assert once.admits("a", NUMBERS_MAX + 3)
 
 
 def test_least_recently_active_sender_is_removed_first():

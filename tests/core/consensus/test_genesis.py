@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coreto.core.consensus.bootstrap import ASK_AGAIN, REPEATS, ClusterBootstrap
+from coreto.core.consensus.bootstrap import ANNOUNCEMENT_REPEATS, RETRY_INTERVAL, ClusterBootstrap
 from coreto.wire.log import Config, Voter
 from coreto.wire.services import RankRequest
 
@@ -17,10 +17,10 @@ def genesis():
 
 
 def test_new_server_repeats_its_request_until_it_has_the_set_of_founding_servers(genesis):
-    assert genesis.due(5.0) == RankRequest("a", "tcp://h:1", "r-a", 0, 3)
-    assert genesis.due(5.0) is None
-    assert genesis.deadline() == 5.0 + ASK_AGAIN
-    assert genesis.due(5.0 + ASK_AGAIN) is not None
+    assert genesis.due_request(5.0) == RankRequest("a", "tcp://h:1", "r-a", 0, 3)
+    assert genesis.due_request(5.0) is None
+    assert genesis.deadline() == 5.0 + RETRY_INTERVAL
+    assert genesis.due_request(5.0 + RETRY_INTERVAL) is not None
 
 
 def test_only_the_first_set_of_founding_servers_is_accepted(genesis):
@@ -28,7 +28,7 @@ def test_only_the_first_set_of_founding_servers_is_accepted(genesis):
     genesis.on_answer({"rank": 9, "genesis": [["r-a", "a"], ["r-x", "x"]]})
     assert genesis.config == Config((Voter("r-a", "a"), Voter("r-b", "b"), Voter("r-c", "c")))
     assert genesis.rank == 2
-    assert genesis.due(99.0) is None
+    assert genesis.due_request(99.0) is None
 
 
 def test_all_members_compute_the_same_cluster_id():
@@ -49,15 +49,15 @@ def test_different_sets_of_founding_servers_have_different_cluster_ids(genesis):
 
 def test_server_missing_from_the_set_of_founding_servers_is_excluded_from_the_cluster(genesis):
     genesis.on_answer({"genesis": ROWS[1:]})
-    assert genesis.excluded
+    assert genesis.is_excluded
     assert genesis.config is None
-    assert genesis.due(99.0) is None
+    assert genesis.due_request(99.0) is None
 
 
 @pytest.mark.parametrize("data", [{}, {"genesis": 5}, {"genesis": None}, {"waiting": 2}])
 def test_answer_without_a_set_of_founding_servers_changes_nothing(genesis, data):
     genesis.on_answer(data)
-    assert (genesis.config, genesis.excluded) == (None, False)
+    assert (genesis.config, genesis.is_excluded) == (None, False)
 
 
 # Behind an external reference.
@@ -71,14 +71,14 @@ def blank(names, count):
     return servers
 
 
-def converse(servers, rounds=3 * REPEATS, lost=lambda: False):
+def converse(servers, rounds=3 * ANNOUNCEMENT_REPEATS, lost=lambda: False):
     """Let the servers publish one after the other; a message may be lost on its way to another server."""
     for _round in range(rounds):
         for server in servers:
-            said = server.introduce()
+            said = server.next_announcement()
             for other in servers:
                 if other is not server and other.config is None and not lost():
-                    other.on_introduction(said)
+                    other.on_announcement(said)
 
 
 def test_servers_with_an_external_reference_find_each_other():
@@ -100,7 +100,7 @@ def test_lost_messages_never_lead_to_two_new_clusters(random, share):
 def test_fourth_server_is_excluded_when_a_cluster_of_three_is_created():
     servers = blank("abcd", 3)
     converse(servers)
-    assert [server.excluded for server in servers] == [False, False, False, True]
+    assert [server.is_excluded for server in servers] == [False, False, False, True]
 
 
 def test_servers_wait_until_there_are_enough_to_found_a_cluster():

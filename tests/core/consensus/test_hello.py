@@ -4,7 +4,7 @@
 import msgspec
 import pytest
 
-from coreto.core.consensus.peer_memory import HELLO_AGAIN
+from coreto.core.consensus.peer_memory import HELLO_RETRY_INTERVAL
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
@@ -59,7 +59,7 @@ def test_hello_is_repeated_to_voters_that_do_not_answer(b):
     life = life_of(b)
     b.hear(answer("a", life))
     hellos(b)
-    b.wait(HELLO_AGAIN + 0.1)
+    b.wait(HELLO_RETRY_INTERVAL + 0.1)
     assert set(hellos(b)) == {"c"}
 
 
@@ -68,19 +68,19 @@ def test_coordinator_sends_hello_to_a_voter_that_does_not_answer():
     b = Server("b", VOTERS, rank=3)
     establish(b, "a", "c", rank=3)
     hellos(b)
-    for _ in range(round((DEFAULTS.quorum_timeout + HELLO_AGAIN) / DEFAULTS.heartbeat) + 2):
+    for _ in range(round((DEFAULTS.quorum_timeout + HELLO_RETRY_INTERVAL) / DEFAULTS.heartbeat) + 2):
         b.turn(DEFAULTS.heartbeat)
         b.hear(*(from_peer("a", Ack(epoch=m.epoch, match=0, nonce=m.nonce)) for to, m in b.said(Append) if to == "a"))
     assert set(hellos(b)) == {"c"}
 
 
 def test_candidate_sends_hello_to_voters_that_have_not_sent_a_promise():
-    patient = msgspec.structs.replace(DEFAULTS, quorum_timeout=2 * HELLO_AGAIN)
+    patient = msgspec.structs.replace(DEFAULTS, quorum_timeout=2 * HELLO_RETRY_INTERVAL)
     b = Server("b", ("a", "b", "c", "d"), rank=2, settings=patient)
     stand(b, "a", "c", rank=2)
     hellos(b)
     b.hear(promise(b, "c"))
-    b.wait(HELLO_AGAIN)
+    b.wait(HELLO_RETRY_INTERVAL)
     assert b.plays(Role.CANDIDATE)
     assert set(hellos(b)) == {"a", "d"}
 
@@ -141,7 +141,7 @@ def test_single_voter_needs_no_answer_to_its_hello():
 def test_learner_regularly_sends_hello_to_the_voters():
     """It may have become a voter before it learns of that."""
     server = Server("x", VOTERS, greeted=False)
-    server.wait(2 * HELLO_AGAIN + 0.1)
+    server.wait(2 * HELLO_RETRY_INTERVAL + 0.1)
     assert hellos(server) == [*VOTERS] * 3
 
 

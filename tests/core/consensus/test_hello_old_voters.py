@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.peer_memory import HELLO_AGAIN
+from coreto.core.consensus.peer_memory import HELLO_RETRY_INTERVAL
 from coreto.wire.log import POSITION_ZERO, make_batch
 from coreto.wire.peer import Append, Call, Hello, HelloAnswer, Prepare, Promise
 from tests.core.consensus.group import Group
@@ -58,7 +58,7 @@ def test_three_of_five_elect_although_one_of_them_knows_neither_of_the_others():
 
 
 def accepted(server, name, **fields):
-    server.wait(HELLO_AGAIN + 0.1)
+    server.wait(HELLO_RETRY_INTERVAL + 0.1)
     life = server.said(Hello)[-1][1].nonce
     server.hear(from_peer(name, HelloAnswer(life=life, known=True, promised=epoch(0), match=0, **fields)))
 
@@ -94,5 +94,5 @@ def test_voters_of_another_server_count_only_if_its_log_is_better(last, voters, 
 def test_voters_of_a_better_log_are_greeted_although_they_never_stand():
     a = Server("a", "abc", rank=1, greeted=False)
     accepted(a, "d", last=position(1, 3), config=config_of("abcde"))
-    a.wait(HELLO_AGAIN)
+    a.wait(HELLO_RETRY_INTERVAL)
     assert {to for to, _ in a.said(Hello)} == {"b", "c", "e"}

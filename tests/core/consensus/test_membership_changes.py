@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from coreto.core.consensus.handover import LAG_MAX
-from coreto.core.consensus.membership import MISSING_AFTER, REPLACE_AFTER, VOTERS_AUTOMATIC
+from coreto.core.consensus.membership import AUTOMATIC_VOTERS_MAX, MISSING_AFTER, REPLACE_AFTER
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import MembersChanged, VoterMissing
@@ -342,7 +342,7 @@ def test_coordinator_does_not_add_a_sixth_voter_automatically():
         lead.settle()
     lead.learn("x")
     lead.pass_time(1.0)
-    assert len(lead.replicas) == VOTERS_AUTOMATIC
+    assert len(lead.replicas) == AUTOMATIC_VOTERS_MAX
 
 
 def test_voter_that_has_been_down_for_a_long_time_is_replaced_by_a_learner(lead):

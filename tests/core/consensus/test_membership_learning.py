@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.membership import JOIN_AGAIN, JOIN_SOON
+from coreto.core.consensus.membership import JOIN_INTERVAL, JOIN_RETRY_INTERVAL
 from coreto.core.consensus.replica import Role
 from coreto.core.effects import Connect
 from coreto.core.settings import DEFAULTS
@@ -44,7 +44,7 @@ def follow(server, seconds, step=0.1):
 
 def test_learner_without_a_coordinator_sends_a_join_request_to_every_known_voter(x):
     assert joins(x) == ["a", "b", "c"]
-    x.wait(JOIN_SOON + 0.05)
+    x.wait(JOIN_RETRY_INTERVAL + 0.05)
     assert joins(x) == ["a", "b", "c"]
 
 
@@ -60,9 +60,9 @@ def test_join_request_is_addressed_to_any_replica_at_the_address(x):
 
 def test_learner_repeats_its_join_request_only_to_the_coordinator(x):
     x.hear(append())
-    follow(x, JOIN_SOON + 0.1)
+    follow(x, JOIN_RETRY_INTERVAL + 0.1)
     joins(x)
-    follow(x, 2 * JOIN_AGAIN)
+    follow(x, 2 * JOIN_INTERVAL)
     assert set(joins(x)) == {"c"}
 
 
@@ -81,11 +81,11 @@ def test_learner_without_a_coordinator_also_sends_join_requests_to_servers_liste
     """All voters that the learner knows may have been replaced."""
     x.node.on_list(LISTED, x.time.now)
     joins(x)
-    x.wait(JOIN_SOON + 0.05)
+    x.wait(JOIN_RETRY_INTERVAL + 0.05)
     assert joins(x) == ["a", "b", "c", "n1"]
     x.hear(append())
     joins(x)
-    follow(x, 2 * JOIN_AGAIN)
+    follow(x, 2 * JOIN_INTERVAL)
     assert set(joins(x)) == {"c"}
 
 
@@ -169,7 +169,7 @@ def test_learner_becomes_a_voter_as_soon_as_it_has_the_configuration_entry(x):
     voters = Config((*config_of(VOTERS).voters, *config_of("x").voters))
     x.hear(append(make_batch(1, epoch(1, "c"), [entry(voters)], 0)))
     joins(x)
-    follow(x, 2 * JOIN_AGAIN)
+    follow(x, 2 * JOIN_INTERVAL)
     assert joins(x) == []
     x.wait(DEFAULTS.suspect_high + 1.0)
     assert {to for to, _ in x.said(Call)} == {"a", "b", "c"}
@@ -207,7 +207,7 @@ def test_voter_stops_sending_join_requests_when_it_hears_from_the_coordinator():
     denied(server, live=True)
     server.hear(append())
     joins(server)
-    follow(server, 2 * JOIN_AGAIN)
+    follow(server, 2 * JOIN_INTERVAL)
     assert joins(server) == []
 
 

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from coreto.core.consensus.repair import ASK_AGAIN
+from coreto.core.consensus.repair import RETRY_INTERVAL
 from coreto.journal.events import LogDamaged
 from coreto.wire.log import POSITION_ZERO
 from coreto.wire.peer import Append, Call, Hello, Join, MendAsk, MendGive, Prepare
@@ -36,9 +36,9 @@ def test_damaged_server_requests_only_the_damaged_entries(patient):
 
 def test_request_for_damaged_entries_is_repeated(patient):
     patient.asked()
-    patient.turn(ASK_AGAIN / 2)
+    patient.turn(RETRY_INTERVAL / 2)
     assert patient.asked() == []
-    patient.turn(ASK_AGAIN)
+    patient.turn(RETRY_INTERVAL)
     assert patient.asked() == [("a", 5, 8), ("c", 5, 8)]
 
 

@@ -7,7 +7,7 @@ import pytest
 from coreto.core.application_clock import ApplicationClock
 from coreto.core.broker.rate_limit import BURST, REFUSAL_DELAY_MIN
 from coreto.core.broker.served_cluster import REPLACE_AFTER
-from coreto.core.consensus.bootstrap import name_cluster
+from coreto.core.consensus.bootstrap import cluster_id_of
 from coreto.core.effects import Persist, ReplyTo, Report, TableWrite
 from coreto.core.reference.registry import EXTERNAL_MAX, SERVERS_MAX, Registry
 from coreto.core.settings import DEFAULTS, Settings
@@ -338,7 +338,7 @@ def test_server_without_the_cluster_key_cannot_found_a_cluster(reference):
     assert blank(reference, "d")["waiting"] == 1
 
 
-@pytest.mark.parametrize("cluster", ["", name_cluster(["r-a", "r-b", "r-c"])], ids=["earlier version", "this version"])
+@pytest.mark.parametrize("cluster", ["", cluster_id_of(["r-a", "r-b", "r-c"])], ids=["earlier version", "this version"])
 def test_no_other_cluster_is_formed_while_the_first_one_is_alive(reference, cluster):
     """M0."""
     for name in "abc":

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from coreto.core.consensus.bootstrap import PATIENCE, REFERENCE_PATIENCE, ClusterDiscovery
+from coreto.core.consensus.bootstrap import JOIN_TIMEOUT, JOIN_TIMEOUT_WITHOUT_REFERENCE, ClusterDiscovery
 from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Epoch
 from coreto.wire.peer import Append, HelloAnswer, Join, JoinRefused, Leave
 from tests.support.machines import Server, establish, from_peer
@@ -98,13 +98,13 @@ def test_newcomer_joins_a_cluster_of_the_same_version():
     newcomer = ClusterDiscovery(0.0)
     newcomer.on_members(members(apply=APPLY_VERSION))
     assert newcomer.cluster == "c1"
-    assert not newcomer.is_refused
+    assert not newcomer.has_other_version
 
 
 def test_newcomer_does_not_join_a_cluster_of_a_different_version():
     newcomer = ClusterDiscovery(0.0)
     newcomer.on_members(members(apply=OTHER))
-    assert newcomer.is_refused
+    assert newcomer.has_other_version
     assert newcomer.initial_config is None
 
 
@@ -113,8 +113,8 @@ def test_newcomer_waits_longer_after_each_unanswered_request():
     newcomer = ClusterDiscovery(0.0)
     newcomer.on_list([{"name": "a", "rank": 1, "addr": "tcp://10.0.0.1:5601"}])
     asked, now = [], 0.0
-    while not newcomer.is_late(now):
-        assert newcomer.due(now)
+    while not newcomer.has_timed_out(now):
+        assert newcomer.begin_round_if_due(now)
         asked.append(now)
         now = newcomer.deadline()
     waited = [later - earlier for earlier, later in itertools.pairwise(asked)]
@@ -125,8 +125,8 @@ def test_newcomer_waits_longer_after_each_unanswered_request():
 def gives_up_at(*, reaches_broker, reference_from):
     """Return when a newcomer gives up, if the reference answers from this time on, and lists a server that is down."""
     newcomer, now = ClusterDiscovery(0.0), 0.0
-    while not newcomer.is_late(now):
-        if newcomer.due(now, reaches_broker=reaches_broker) and now >= reference_from:
+    while not newcomer.has_timed_out(now):
+        if newcomer.begin_round_if_due(now, reaches_broker=reaches_broker) and now >= reference_from:
             newcomer.on_list([{"name": "a", "rank": 1, "addr": "tcp://10.0.0.1:5601"}])
         now += 0.1
     return now
@@ -134,7 +134,12 @@ def gives_up_at(*, reaches_broker, reference_from):
 
 @pytest.mark.parametrize(
     ("reaches_broker", "reference_from", "expected"),
-    [(False, 1e9, PATIENCE), (True, 0.0, PATIENCE), (True, 100.0, 100 + PATIENCE), (True, 1e9, REFERENCE_PATIENCE)],
+    [
+        (False, 1e9, JOIN_TIMEOUT),
+        (True, 0.0, JOIN_TIMEOUT),
+        (True, 100.0, 100 + JOIN_TIMEOUT),
+        (True, 1e9, JOIN_TIMEOUT_WITHOUT_REFERENCE),
+    ],
 )
 def test_newcomer_that_reaches_the_broker_outlasts_a_reference_that_is_down(reaches_broker, reference_from, expected):
     assert gives_up_at(reaches_broker=reaches_broker, reference_from=reference_from) == pytest.approx(expected, abs=1)

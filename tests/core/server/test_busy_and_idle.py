@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.consensus.replica import Role
 from coreto.core.effects import Publish, SendBroker
-from coreto.core.server.timer_pause import PAUSE
+from coreto.core.server.timer_pause import PAUSE_SECONDS
 from coreto.core.settings import DEFAULTS
 from coreto.wire.broker_messages import Answers, Ready, RegisterSession, WorkItem
 from coreto.wire.envelope import read
@@ -13,7 +13,7 @@ from coreto.wire.peer import Ack, Append
 from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, request
 
 VOTERS = ("a", "b", "c")
-BRIEF = PAUSE / 1000
+BRIEF = PAUSE_SECONDS / 1000
 
 
 def append(follower, count=1):
@@ -44,7 +44,7 @@ def test_busy_follower_stores_and_acknowledges_at_once_and_applies_a_moment_late
     node = busy.node
     assert busy.said(Ack)[-1][1].match == node.log.durable == node.log.last.index
     assert node.chat.applied < node.replica.commit
-    assert node.deadline() <= busy.time.now + PAUSE
+    assert node.deadline() <= busy.time.now + PAUSE_SECONDS
     busy.time.now = node.deadline()
     busy.turn()
     assert node.chat.applied == node.replica.commit
@@ -64,15 +64,15 @@ def test_busy_follower_notices_a_broken_connection_at_once(busy):
 def test_timers_run_however_long_a_server_is_busy(busy):
     readies(busy)
     for _ in range(100):
-        busy.time.now += PAUSE / 2
+        busy.time.now += PAUSE_SECONDS / 2
         append(busy)
-    assert len(readies(busy)) >= int(50 * PAUSE / (DEFAULTS.heartbeat + PAUSE))
+    assert len(readies(busy)) >= int(50 * PAUSE_SECONDS / (DEFAULTS.heartbeat + PAUSE_SECONDS))
 
 
 def test_follower_under_light_load_applies_at_once():
     server = Server("a", VOTERS, rank=1)
     for _ in range(2 * DEFAULTS.busy_after):
-        server.time.now += 2 * PAUSE
+        server.time.now += 2 * PAUSE_SECONDS
         append(server)
         assert server.node.chat.applied == server.node.replica.commit
 

@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.core.effects import AskReference, Connect
-from coreto.core.server.heartbeats import LIST_AGAIN, LIST_MISSING
+from coreto.core.server.heartbeats import LIST_REFRESH_INTERVAL, LIST_RETRY_INTERVAL
 from coreto.core.settings import DEFAULTS
 from coreto.wire.broker_messages import Ready
 from coreto.wire.log import POSITION_ZERO, Config, Voter, make_batch
@@ -153,11 +153,11 @@ def lists_asked(server, seconds):
 
 def test_server_list_is_requested_often_while_an_address_is_unknown():
     server = Server("b", VOTERS, rank=2, look_up=True)
-    assert lists_asked(server, 10 * LIST_MISSING) >= 8
+    assert lists_asked(server, 10 * LIST_RETRY_INTERVAL) >= 8
     told(server, row("a", "at a"))
-    assert lists_asked(server, 10 * LIST_MISSING) >= 8, "one is missing still"
+    assert lists_asked(server, 10 * LIST_RETRY_INTERVAL) >= 8, "one is missing still"
     told(server, row("a", "at a"), row("c", "at c"))
-    assert lists_asked(server, LIST_AGAIN - 0.1) == 0
+    assert lists_asked(server, LIST_REFRESH_INTERVAL - 0.1) == 0
     assert lists_asked(server, 0.2) == 1, "a server may come back elsewhere"
 
 

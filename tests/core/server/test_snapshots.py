@@ -146,7 +146,7 @@ def test_lost_part_is_asked_for_again():
 
 def test_sender_that_restarts_refuses_and_the_log_is_applied():
     pair = Pair()
-    pair.run_until(lambda: pair.b.node.snapshot.received)
+    pair.run_until(lambda: pair.b.node.snapshot.received_bytes)
     pair.a.start()
     pair.finish()
     assert pair.steps == ["begun", "refused"]
@@ -154,7 +154,7 @@ def test_sender_that_restarts_refuses_and_the_log_is_applied():
 
 def test_receiver_that_crashes_keeps_no_page():
     pair = Pair()
-    pair.run_until(lambda: pair.b.node.snapshot.received > 500)
+    pair.run_until(lambda: pair.b.node.snapshot.received_bytes > 500)
     assert pair.b.disk._staged
     pair.b.start()
     assert not pair.b.disk._staged
@@ -162,7 +162,7 @@ def test_receiver_that_crashes_keeps_no_page():
 
 
 def test_silent_sender_is_given_up(monkeypatch):
-    monkeypatch.setattr(snapshot_receiver, "PATIENCE", 1.0)
+    monkeypatch.setattr(snapshot_receiver, "PROGRESS_TIMEOUT", 1.0)
     pair = Pair()
     pair.alter = lambda message: None if isinstance(message, SnapshotPart) else message
     pair.finish()
@@ -172,7 +172,7 @@ def test_silent_sender_is_given_up(monkeypatch):
 def test_receiver_that_is_too_slow_for_the_changes_is_forgotten(monkeypatch):
     monkeypatch.setattr(snapshot_sender, "CHANGES_MAX", 10)
     pair = Pair()
-    pair.run_until(lambda: pair.b.node.snapshot.received)
+    pair.run_until(lambda: pair.b.node.snapshot.received_bytes)
     pair.write(20)
     assert pair.a.node.chat.tables._tracked == []
     pair.finish()

@@ -1,6 +1,6 @@
 """What a server reports about its log, for the page."""
 
-from coreto.core.server.state_reports import ENTRIES_MAX, REPORTS_AT_ONCE
+from coreto.core.server.state_reports import ENTRIES_MAX, REPORT_BURST
 from coreto.journal.traffic_events import LogChanged
 from tests.support.lenses import scripted
 
@@ -37,6 +37,6 @@ def test_busy_server_skips_reports_and_still_reports_the_end_of_its_log():
     writes = [command for number in range(150) for command in (f"propose s1 user{number}", "run 0.001")]
     events, stage = scripted(1, *writes, "run 1")
     reports = reports_of("s1", events)
-    assert len(reports) < 1.3 * REPORTS_AT_ONCE
+    assert len(reports) < 1.3 * REPORT_BURST
     assert reports[-1].commit == reports[-1].last == stage.servers["s1"].node.log.last.index > 150
     assert max(len(report.entries) for report in reports) == ENTRIES_MAX

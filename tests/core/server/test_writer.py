@@ -13,7 +13,7 @@ from coreto.core.consensus.peer_memory import PeerMemory
 from coreto.core.consensus.replica import Replica
 from coreto.core.effects import Persist
 from coreto.core.lamport import Lamport
-from coreto.core.server.disk_writer import FLUSH_ALONE, DiskWriter
+from coreto.core.server.disk_writer import FORCED_FLUSH_FACTOR, DiskWriter
 from coreto.core.server.snapshot_receiver import SnapshotReceiver
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
@@ -84,8 +84,8 @@ def test_many_derived_rows_are_written_with_the_next_disk_write(desk):
 
 
 def test_large_number_of_derived_rows_is_written_to_disk_immediately(desk):
-    desk.apply(MANY * FLUSH_ALONE)
-    assert len(desk.write(0.0).tables) == MANY * FLUSH_ALONE + CHECKSUM
+    desk.apply(MANY * FORCED_FLUSH_FACTOR)
+    assert len(desk.write(0.0).tables) == MANY * FORCED_FLUSH_FACTOR + CHECKSUM
 
 
 def test_derived_rows_are_written_to_disk_after_the_maximum_delay(desk):

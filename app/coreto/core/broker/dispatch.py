@@ -38,7 +38,7 @@ from coreto.core.deadlines import Deadlines
 from coreto.core.effects import Effect, EffectMaker, Probe, ReplyTo, Report, Route, SendServer, make_effects
 from coreto.core.framing import ITEMS_PER_FRAME
 from coreto.core.lamport import Lamport
-from coreto.core.server.requests import DEFINITE, FINAL, LOST_START
+from coreto.core.server.requests import DEFINITE_REFUSALS, FINAL_CODES, LOST_SESSION
 from coreto.core.settings import Settings
 from coreto.journal.events import BrokerOpened, ClusterRefused, ServerLost
 from coreto.texts import Catalogue
@@ -374,15 +374,17 @@ class Dispatch:
         if request is None:
             return
         # No server logs a write that is not allowed.
-        if item.code in FINAL or (item.code == "bad_request" and (request.number < 0 or len(request.copies) == 1)):
+        if item.code in FINAL_CODES or (
+            item.code == "bad_request" and (request.number < 0 or len(request.copies) == 1)
+        ):
             self._finish(request, item.body, item.index)
             return
         copy = _copy_of(request, item, link)
         if copy is None:
             return
-        if item.code == LOST_START and request.start == self._start:
+        if item.code == LOST_SESSION and request.start == self._start:
             self._start = 0
-        if item.code in DEFINITE:
+        if item.code in DEFINITE_REFUSALS:
             copy.refused = True
             request.code, request.body = item.code, item.body
         else:

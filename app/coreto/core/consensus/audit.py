@@ -1,6 +1,6 @@
 """Compares the states of the servers: the same log must produce the same state (replication.md §10).
 
-Theory of operation. The state hash covers every change that was applied. After every `MARK_EVERY` entries each server
+Theory of operation. The state hash covers every change that was applied. After every `HASH_INTERVAL` entries each server
 records a mark: the index and the hash. It sends its latest mark to the coordinator with the next ACK. Once a majority
 has the same hash at an index, APPEND carries that mark. A server with a different hash there has applied an entry
 wrongly, because of a bug or faulty memory. It halts without changing its files.
@@ -17,14 +17,14 @@ from collections import Counter
 from coreto.wire.log import Config
 from coreto.wire.peer import Mark
 
-MARK_EVERY = 1_000
+HASH_INTERVAL = 1_000
 """Number of entries between two marks."""
-MARKS_MAX = 16
+HASHES_MAX = 16
 """Maximum marks that a server keeps."""
-NO_MARK: Mark = (0, 0)
+NO_STATE_HASH: Mark = (0, 0)
 
 
-class DivergenceCheck:
+class StateHashes:
     """The marks (index and state hash) of one server, and the latest mark of each other server."""
 
     def __init__(self, *, is_copy: bool = False) -> None:
@@ -32,21 +32,21 @@ class DivergenceCheck:
         self.is_disputed = False
         """Whether two voters have different hashes at an index after `agreed`."""
         self._own: dict[int, int] = {}
-        self.latest: Mark = NO_MARK
+        self.latest: Mark = NO_STATE_HASH
         self._received: dict[str, tuple[Mark, bool]] = {}
         """The latest mark of each peer, and whether the peer is a copy."""
         self._counted: Config | None = None
         """The configuration in the latest call of `count`, or None if a mark has changed since then."""
-        self.agreed: Mark = NO_MARK
+        self.agreed: Mark = NO_STATE_HASH
         """The latest mark that a majority agrees on."""
 
     def record(self, index: int, digest: int) -> None:
         """Record that the entry at `index` was applied, and that the state hash is `digest` now."""
-        if index % MARK_EVERY == 0:
+        if index % HASH_INTERVAL == 0:
             self._own[index] = digest
             self.latest = (index, digest)
             self._counted = None
-            if len(self._own) > MARKS_MAX:
+            if len(self._own) > HASHES_MAX:
                 del self._own[min(self._own)]
 
     def record_peer(self, peer: str, mark: Mark, *, is_copy: bool = False) -> None:

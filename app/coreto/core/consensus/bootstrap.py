@@ -24,19 +24,19 @@ import msgspec
 from coreto.wire.log import APPLY_VERSION, Config, Voter
 from coreto.wire.services import Members, RankRequest, Request, read_address
 
-ASK_AGAIN = 0.3
+RETRY_INTERVAL = 0.3
 """Seconds between two rounds of requests. The pause between requests to servers doubles each time."""
 ADDRESSES_MAX = 16
 """Maximum servers asked in one round."""
 BOOTSTRAP_TOPIC = b"coreto.genesis"
 """The topic on which servers introduce themselves if the reference is external."""
-REPEATS = 4
+ANNOUNCEMENT_REPEATS = 4
 """Number of times that a server publishes the complete set before it starts."""
-KNOWN_MAX = 64
+KNOWN_SERVERS_MAX = 64
 """Maximum servers that are remembered until the set is complete."""
-PATIENCE = 12.0
+JOIN_TIMEOUT = 12.0
 """Seconds until a new server reports that it cannot find a cluster."""
-REFERENCE_PATIENCE = 600.0
+JOIN_TIMEOUT_WITHOUT_REFERENCE = 600.0
 """The same, while the cluster is there and only its reference is down."""
 
 
@@ -59,7 +59,7 @@ class ClusterBootstrap:
         self._published_sets: dict[str, frozenset[str]] = {}
         self._published = 0
         """Number of times that we have published the complete set."""
-        self.is_gathering = False
+        self.announces_via_proxy = False
         """Whether the servers introduce themselves, because the reference is external."""
         self.addresses: tuple[str, ...] = ()
         """Replica id and address of each member, alternating. Only used with an external reference."""
@@ -68,7 +68,7 @@ class ClusterBootstrap:
         self.config: Config | None = None
         """The voters of the new cluster, once the set is known."""
         self.rank = 0
-        self.excluded = False
+        self.is_excluded = False
         """Whether the set is complete and does not contain us."""
         self.present = 0
         """Number of servers that wait for the new cluster, including us."""
@@ -79,13 +79,13 @@ class ClusterBootstrap:
     @property
     def cluster(self) -> str:
         assert self.config is not None
-        return name_cluster(voter.replica for voter in self.config.voters)
+        return cluster_id_of(voter.replica for voter in self.config.voters)
 
-    def due(self, now: float) -> RankRequest | None:
+    def due_request(self, now: float) -> RankRequest | None:
         """Return the next request to the reference, or None if none is due."""
-        if self.config is not None or self.excluded or now < self._ask_at:
+        if self.config is not None or self.is_excluded or now < self._ask_at:
             return None
-        self._ask_at = now + ASK_AGAIN
+        self._ask_at = now + RETRY_INTERVAL
         return self._request
 
     def deadline(self) -> float:
@@ -101,16 +101,16 @@ class ClusterBootstrap:
             if isinstance(present, int):
                 self.present = present
             elif isinstance(rank, int):
-                self.is_gathering, self.rank = True, rank
+                self.announces_via_proxy, self.rank = True, rank
             return
-        voters = tuple(Voter(row[0], row[1]) for row in rows if is_member(row))
+        voters = tuple(Voter(row[0], row[1]) for row in rows if _is_voter_row(row))
         if self._replica not in {voter.replica for voter in voters}:
-            self.excluded = True
+            self.is_excluded = True
             return
         self.config = Config(voters)
         self.rank = rank if isinstance(rank, int) else 0
 
-    def introduce(self) -> MemberAnnouncement:
+    def next_announcement(self) -> MemberAnnouncement:
         """Return the introduction to publish now."""
         others = [row for replica, row in self._known.items() if replica != self._me[0]]
         if len(self._members()) == self._count:
@@ -119,11 +119,11 @@ class ClusterBootstrap:
         self._form_if_agreed()
         return MemberAnnouncement(self._count, (self._me, *others))
 
-    def on_introduction(self, message: MemberAnnouncement) -> None:
-        if message.count != self._count or not message.members or len(message.members) > KNOWN_MAX:
+    def on_announcement(self, message: MemberAnnouncement) -> None:
+        if message.count != self._count or not message.members or len(message.members) > KNOWN_SERVERS_MAX:
             return
         for row in message.members:
-            if len(self._known) < KNOWN_MAX:
+            if len(self._known) < KNOWN_SERVERS_MAX:
                 self._known.setdefault(row[0], row)
         self.present = len(self._members())
         self._published_sets[message.members[0][0]] = frozenset(_first(message.members, self._count))
@@ -139,8 +139,8 @@ class ClusterBootstrap:
         if any(self._published_sets.get(member) != frozenset(members) for member in members):
             return
         if self._me[0] not in members:
-            self.excluded = True
-        elif self._published >= REPEATS:
+            self.is_excluded = True
+        elif self._published >= ANNOUNCEMENT_REPEATS:
             rows = [self._known[member] for member in sorted(members)]
             self.config = Config(tuple(Voter(replica, name) for replica, name, _address in rows))
             self.addresses = tuple(part for replica, _name, address in rows for part in (replica, address))
@@ -152,43 +152,43 @@ class ClusterDiscovery:
 
     def __init__(self, now: float) -> None:
         self._ask_at = float("-inf")
-        self._pause = ASK_AGAIN
-        self._until = now + PATIENCE
-        self._until_max = now + REFERENCE_PATIENCE
+        self._pause = RETRY_INTERVAL
+        self._until = now + JOIN_TIMEOUT
+        self._until_max = now + JOIN_TIMEOUT_WITHOUT_REFERENCE
         self._has_list = False
         """Whether the reference has answered since the latest round of requests."""
         self.waits_for_reference = False
         self._addresses: list[str] = []
         self.cluster = ""
-        self.is_refused = False
+        self.has_other_version = False
         """Whether the cluster uses a different `APPLY_VERSION`."""
         self.initial_config: Config | None = None
 
     def deadline(self) -> float:
         return self._ask_at
 
-    def is_late(self, now: float) -> bool:
+    def has_timed_out(self, now: float) -> bool:
         """Whether the search for a cluster has taken too long."""
         return self.initial_config is None and now >= self._until
 
-    def due(self, now: float, *, reaches_broker: bool = False) -> bool:
+    def begin_round_if_due(self, now: float, *, reaches_broker: bool = False) -> bool:
         """Return whether it is time to ask the reference and the servers again.
 
         If the broker accepts our connection, host and key are right. Then a reference that does not answer is down, and
-        that time does not count against `PATIENCE`.
+        that time does not count against `JOIN_TIMEOUT`.
         """
         if now < self._ask_at:
             return False
         self.waits_for_reference, self._has_list = reaches_broker and not self._has_list, False
         if self.waits_for_reference:
-            self._until = min(now + PATIENCE, self._until_max)
-            self._pause = min(self._pause, PATIENCE / 4)
+            self._until = min(now + JOIN_TIMEOUT, self._until_max)
+            self._pause = min(self._pause, JOIN_TIMEOUT / 4)
         self._ask_at = now + self._pause
         if self._addresses:
             self._pause *= 2  # a slow server needs time, and a new request replaces an unanswered one
         return True
 
-    def questions(self) -> list[tuple[str, Request]]:
+    def server_requests(self) -> list[tuple[str, Request]]:
         """Return addresses of servers, each with the request to send there."""
         return [(address, Members()) for address in self._addresses]
 
@@ -204,14 +204,14 @@ class ClusterDiscovery:
         if self.initial_config is not None or not isinstance(cluster, str) or not cluster or not isinstance(rows, list):
             return
         if data.get("apply", APPLY_VERSION) != APPLY_VERSION:
-            self.is_refused = True
+            self.has_other_version = True
             return
-        voters = tuple(Voter(row[0], row[1]) for row in rows if is_member(row))
+        voters = tuple(Voter(row[0], row[1]) for row in rows if _is_voter_row(row))
         if voters:
             self.cluster, self.initial_config = cluster, Config(voters)
 
 
-def name_cluster(replicas: Iterable[str]) -> str:
+def cluster_id_of(replicas: Iterable[str]) -> str:
     """Return the id of a new cluster: a hash of its sorted replica ids."""
     return hashlib.sha256("".join(sorted(replicas)).encode()).hexdigest()[:32]
 
@@ -220,6 +220,6 @@ def _first(members: Iterable[tuple[str, str, str]], count: int) -> list[str]:
     return [replica for replica, _name, _address in sorted(members, key=lambda row: (row[1], row[0]))[:count]]
 
 
-def is_member(row: object) -> bool:
+def _is_voter_row(row: object) -> bool:
     """Whether a received row is a (replica id, name) pair."""
     return isinstance(row, list) and len(row) == 2 and all(isinstance(item, str) for item in row)

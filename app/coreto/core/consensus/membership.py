@@ -40,21 +40,21 @@ from coreto.wire.refusal import RefusalError
 
 LEARNERS_MAX = 64
 """Maximum learners of a coordinator."""
-VOTERS_AUTOMATIC = 5
+AUTOMATIC_VOTERS_MAX = 5
 """The coordinator adds voters automatically up to this number."""
-GUIDES_MAX = 16
+LISTED_SERVERS_MAX = 16
 """Maximum servers that a learner asks for the address of the coordinator."""
 LEARNER_TIMEOUT = 5.0
 """The coordinator removes a learner that has sent nothing for this many seconds."""
-JOIN_AGAIN = 1.0
+JOIN_INTERVAL = 1.0
 """Seconds between two JOINs from one learner."""
-LOOK_AGAIN = 0.05
+CHECK_INTERVAL = 0.05
 """Seconds between two checks whether the voters should change."""
-JOIN_SOON = 0.2
+JOIN_RETRY_INTERVAL = 0.2
 """Seconds between two JOINs while we do not hear from a coordinator."""
 NAME_GRACE = 5.0
 """For this many seconds after its first JOIN, a server may have the same name as the one that it replaces."""
-VOTERS_LEFT_MIN = 3
+REMAINING_VOTERS_MIN = 3
 """The coordinator keeps at least this many voters when it removes a dead one."""
 MISSING_AFTER = 60.0
 """Seconds without a reply after which a voter is reported as missing."""
@@ -67,7 +67,7 @@ class Learner(msgspec.Struct):
 
     name: str
     address: str
-    heard_at: float
+    last_join_at: float
 
 
 class Membership:
@@ -85,12 +85,12 @@ class Membership:
         self._addresses = addresses
         self._join = Join(name=context.identity.name, address=address, is_streamed=replica.is_streamed)
         self._next_join = float("-inf")
-        self._next_look = float("-inf")
+        self._next_check_at = float("-inf")
         self._learners: dict[str, Learner] = {}
         self._listed: list[tuple[str, str, str]] = []
         """Replica id, name and address of the live servers, from the reference's list."""
-        self._missing: set[str] = set()
-        self._asked: dict[str, float] = {}
+        self._reported_missing: set[str] = set()
+        self._first_join_at: dict[str, float] = {}
         """The time of each new server's first JOIN."""
         self._superseded: set[str] = set()
         """The voters under whose name another replica has sent JOIN since we last heard a coordinator."""
@@ -147,20 +147,20 @@ class Membership:
         tenure = self._replica.tenure
         if tenure is None:
             self._learners.clear()
-            self._asked.clear()
-            self._missing.clear()
-        elif now >= self._next_look:
-            self._next_look = now + LOOK_AGAIN
+            self._first_join_at.clear()
+            self._reported_missing.clear()
+        elif now >= self._next_check_at:
+            self._next_check_at = now + CHECK_INTERVAL
             self._check_members(tenure, now)
 
     def _check_members(self, tenure: Tenure, now: float) -> None:
         for replica in self._unresponsive_learners(now):
-            del self._learners[replica], self._asked[replica]
+            del self._learners[replica], self._first_join_at[replica]
         self._forget_refused(now)
         self._report_missing(tenure, now)
         voters = {voter.replica for voter in self._log.config.voters}
         tenure.learners = tuple(replica for replica in self._learners if replica not in voters)
-        config = self._due_change(now) if self._may_change else None
+        config = self._automatic_change(now) if self._may_change else None
         if config is not None:
             self._propose(config, now)
 
@@ -174,7 +174,7 @@ class Membership:
             for replica, name, address in told
             if isinstance(replica, str) and isinstance(name, str) and isinstance(address, str)
             if replica not in ("", self._identity.replica) and address
-        ][:GUIDES_MAX]
+        ][:LISTED_SERVERS_MAX]
 
     def on_refused(self, message: JoinRefused) -> None:
         if message.sender == self._replica.coordinator or not self._replica.coordinator:
@@ -213,7 +213,7 @@ class Membership:
         know."""
         coordinator = self._replica.coordinator
         hears = self._replica.is_live(now) and coordinator
-        self._next_join = now + (JOIN_AGAIN if hears else JOIN_SOON)
+        self._next_join = now + (JOIN_INTERVAL if hears else JOIN_RETRY_INTERVAL)
         others = [] if hears and self._knows_coordinator else [v.replica for v in self._log.config.voters]
         for peer in dict.fromkeys([*others, *([coordinator] if hears else [])]):
             if peer != self._identity.replica:
@@ -229,12 +229,12 @@ class Membership:
     def on_join(self, message: Join, now: float) -> None:
         """Accept a learner. A follower answers with the coordinator's address instead."""
         if self._replica.tenure is None:
-            self._send_elsewhere(message, now)
+            self._redirect_join(message, now)
             return
         if self._replica.tenure.is_voter(message.sender):
             return
         known = self._learners.get(message.sender)
-        if known is None and len(self._asked) >= LEARNERS_MAX:
+        if known is None and len(self._first_join_at) >= LEARNERS_MAX:
             return
         # Connect even if nothing seems to have changed: a late HELLO may have led us to an old address of the learner.
         self._connect(message.sender, message.name, message.address)
@@ -245,18 +245,18 @@ class Membership:
             rule = "log_in_stream" if self._replica.is_streamed else "log_on_disk"
             self._outbox.send(message.sender, JoinRefused(rule=rule))
             return
-        since = self._asked.setdefault(message.sender, now)
-        if self._is_taken(message, since):
+        since = self._first_join_at.setdefault(message.sender, now)
+        if self._is_name_taken(message, since):
             self._learners.pop(message.sender, None)
             self._outbox.send(message.sender, JoinRefused(rule="name_taken"))
         else:
             self._learners[message.sender] = Learner(message.name, message.address, now)
-            self._next_look = now
+            self._next_check_at = now
 
     def on_leave(self, message: Leave) -> None:
         """Remove a learner that has sent LEAVE."""
         self._learners.pop(message.sender, None)
-        self._asked.pop(message.sender, None)
+        self._first_join_at.pop(message.sender, None)
 
     def _connect(self, replica: str, name: str, address: str) -> None:
         """Connect to a peer whose address arrived in a message."""
@@ -265,7 +265,7 @@ class Membership:
             self._addresses[replica] = address
         self._outbox.emit(Connect(replica, name, address))
 
-    def _send_elsewhere(self, message: Join, now: float) -> None:
+    def _redirect_join(self, message: Join, now: float) -> None:
         coordinator, is_live = self._replica.coordinator, self._replica.is_live(now)
         if not is_live and message.sender not in self._log.voters:
             # The sender may have become a voter while we were down, and need our answers to win an election.
@@ -286,17 +286,17 @@ class Membership:
         impossible now.
         """
         namesakes = self._voters_named(name)
-        if index := self._uncommitted(name) if namesakes else 0:
+        if index := self._uncommitted_change_index(name) if namesakes else 0:
             return index
-        if not self._live(now).isdisjoint(namesakes) or self._identity.replica in namesakes:
+        if not self._active_peers(now).isdisjoint(namesakes) or self._identity.replica in namesakes:
             return 0
         replica = self._live_learner(name, now)
         if not replica:
             raise RefusalError("learner_unknown", name=name)
         if not self._has_caught_up(replica):
-            raise RefusalError("learner_behind", name=name, count=self._behind(replica))
-        self._check_may_change()
-        return self._propose(self._with(replica), now)
+            raise RefusalError("learner_behind", name=name, count=self._entries_behind(replica))
+        self._require_no_change_in_progress()
+        return self._propose(self._config_with(replica), now)
 
     def remove(self, name: str, now: float) -> int:
         """Propose to remove the voter `name`, and return the log index of the change.
@@ -305,13 +305,13 @@ class Membership:
         """
         found = self._voters_named(name)
         if not found:
-            return self._uncommitted(name)
-        config = self._without(found[0])
-        live = self._answering(now) | {self._identity.replica}
+            return self._uncommitted_change_index(name)
+        config = self._config_without(found[0])
+        live = self._answering_peers(now) | {self._identity.replica}
         left = [voter for voter in config.voters if voter.replica in live]
         if 2 * len(left) <= len(config.voters):
             raise RefusalError("promote_first" if self.learner_names() else "too_few_left", name=name)
-        self._check_may_change()
+        self._require_no_change_in_progress()
         return self._propose(config, now)
 
     # Changes.
@@ -323,18 +323,22 @@ class Membership:
 
     def _voters_named(self, name: str) -> list[str]:
         """Return the replica id of the voter `name`, if there is one. Raise `RefusalError` while there are two."""
-        found = [voter.replica for voter in self._log.config.voters if voter.name == name]
-        if len(found) > 1:
+        namesakes = [voter.replica for voter in self._log.config.voters if voter.name == name]
+        if len(namesakes) > 1:
             raise RefusalError("change_under_way")
-        return found
+        return namesakes
 
-    def _uncommitted(self, name: str) -> int:
+    def _uncommitted_change_index(self, name: str) -> int:
         """Return the log index of an uncommitted change that adds or removes `name`, or 0 if there is none."""
         commit = self._replica.commit
         index, config = self._log.config_above(commit)
-        return index if config and _names(config, name) != _names(self._log.config_at(commit), name) else 0
+        return (
+            index
+            if config and _has_voter_named(config, name) != _has_voter_named(self._log.config_at(commit), name)
+            else 0
+        )
 
-    def _check_may_change(self) -> None:
+    def _require_no_change_in_progress(self) -> None:
         if not self._may_change:
             raise RefusalError("change_under_way")
 
@@ -343,40 +347,42 @@ class Membership:
         self._outbox.report(MembersChanged(role="server", name=self._identity.name, voters=names))
         return self._replica.propose_config(now, config)
 
-    def _due_change(self, now: float) -> Config | None:
+    def _automatic_change(self, now: float) -> Config | None:
         voters = self._log.config.voters
         names = {voter.name: voter.replica for voter in voters}
         for voter in voters:
             if names[voter.name] != voter.replica:
-                return self._without(voter.replica)
-        live = self._live(now) | {self._identity.replica}
-        for replica in self._promotable(now):
+                return self._config_without(voter.replica)
+        live = self._active_peers(now) | {self._identity.replica}
+        for replica in self._promotable_learners(now):
             twin = names.get(self._learners[replica].name)
-            if len(voters) < self._wanted if twin is None else twin not in live:
-                return self._with(replica)
-        dead = self._long_dead(now)
-        if dead and len(voters) > max(self._wanted, VOTERS_LEFT_MIN):
-            return self._without(dead)
-        fresh = next(self._promotable(now), None) if dead and len(voters) == self._wanted else None
-        return self._with(fresh) if fresh else None
+            if len(voters) < self._target_voter_count if twin is None else twin not in live:
+                return self._config_with(replica)
+        dead = self._long_dead_voter(now)
+        if dead and len(voters) > max(self._target_voter_count, REMAINING_VOTERS_MIN):
+            return self._config_without(dead)
+        fresh = next(self._promotable_learners(now), None) if dead and len(voters) == self._target_voter_count else None
+        return self._config_with(fresh) if fresh else None
 
     @property
-    def _wanted(self) -> int:
-        return min(len(self._log.initial_config.voters), VOTERS_AUTOMATIC)
+    def _target_voter_count(self) -> int:
+        return min(len(self._log.initial_config.voters), AUTOMATIC_VOTERS_MAX)
 
-    def _promotable(self, now: float) -> Iterator[str]:
+    def _promotable_learners(self, now: float) -> Iterator[str]:
         for replica, learner in self._learners.items():
             is_new = self._has_caught_up(replica) and not self._log.was_voter(replica)
-            if is_new and self._may_vote(replica) and replica == self._live_learner(learner.name, now):
+            if is_new and self._may_promote_automatically(replica) and replica == self._live_learner(learner.name, now):
                 yield replica
 
-    def _may_vote(self, replica: str) -> bool:
+    def _may_promote_automatically(self, replica: str) -> bool:
         """Whether the coordinator is allowed to make a learner a voter automatically."""
         learner = self._learners[replica]
-        former = [voter for voter in self._log.config.voters if voter.name == learner.name]
+        namesakes = [voter for voter in self._log.config.voters if voter.name == learner.name]
         # We know no address for servers that were started together with us.
-        places = [self._addresses.get(voter.replica) or voter.address or self._join.address for voter in former]
-        return not self._settings.votes_by_hand or _machine(learner.address) in map(_machine, places)
+        old_addresses = [
+            self._addresses.get(voter.replica) or voter.address or self._join.address for voter in namesakes
+        ]
+        return not self._settings.votes_by_hand or _host_of(learner.address) in map(_host_of, old_addresses)
 
     def _live_learner(self, name: str, now: float) -> str:
         """Return the replica id of the learner `name`, or an empty string if none answers.
@@ -385,29 +391,29 @@ class Membership:
         answered most recently.
         """
         tenure = self._replica.tenure
-        found = [replica for replica in self._live(now) if replica in self._learners]
+        found = [replica for replica in self._active_peers(now) if replica in self._learners]
         named = [replica for replica in found if self._learners[replica].name == name]
         return max(named, key=lambda replica: (tenure.answered_at(replica), replica), default="") if tenure else ""
 
     def _has_caught_up(self, replica: str) -> bool:
         """Whether the learner has nearly the whole log on disk."""
-        behind = self._behind(replica)
+        behind = self._entries_behind(replica)
         # Before its first reply, a learner counts as lacking the whole log, which may be short.
         return behind <= LAG_MAX and behind < self._log.last.index
 
-    def _behind(self, replica: str) -> int:
+    def _entries_behind(self, replica: str) -> int:
         tenure = self._replica.tenure
         return self._log.last.index - (tenure.match_of(replica) if tenure else 0)
 
-    def _long_dead(self, now: float) -> str:
+    def _long_dead_voter(self, now: float) -> str:
         tenure = self._replica.tenure
         assert tenure is not None
         dead = (v.replica for v in self._log.config.voters if now > tenure.answered_at(v.replica) + REPLACE_AFTER)
         return next(dead, "")
 
     def _unresponsive_learners(self, now: float) -> list[str]:
-        heard = self._live(now)
-        late = (replica for replica, learner in self._learners.items() if now > learner.heard_at + LEARNER_TIMEOUT)
+        heard = self._active_peers(now)
+        late = (replica for replica, learner in self._learners.items() if now > learner.last_join_at + LEARNER_TIMEOUT)
         return [replica for replica in late if replica not in heard]
 
     def _report_missing(self, tenure: Tenure, now: float) -> None:
@@ -415,52 +421,56 @@ class Membership:
         voters = self._log.config.voters
         missing = [voter for voter in voters if voter.replica not in answering]
         for voter in missing if self._replica.role is Role.COORDINATOR else ():
-            if voter.replica not in self._missing:
+            if voter.replica not in self._reported_missing:
                 name, left = self._identity.name, len(voters) - len(missing)
                 event = VoterMissing(role="server", name=name, voter=voter.name, answering=left, voters=len(voters))
                 self._outbox.report(event)
-        self._missing = {voter.replica for voter in missing}
+        self._reported_missing = {voter.replica for voter in missing}
 
     def _forget_refused(self, now: float) -> None:
         """Forget the time of the first JOIN of each server that was refused because of its name."""
-        for replica in [replica for replica in self._asked if replica not in self._learners]:
-            if now > self._asked[replica] + NAME_GRACE + LEARNER_TIMEOUT:
-                del self._asked[replica]
+        for replica in [replica for replica in self._first_join_at if replica not in self._learners]:
+            if now > self._first_join_at[replica] + NAME_GRACE + LEARNER_TIMEOUT:
+                del self._first_join_at[replica]
 
-    def _is_taken(self, message: Join, since: float) -> bool:
-        """Whether another live server has the learner's name. `since`: the time of the learner's first JOIN."""
+    def _is_name_taken(self, message: Join, first_join_at: float) -> bool:
+        """Whether another live server has the learner's name. `first_join_at`: the time of the learner's first JOIN."""
         tenure = self._replica.tenure
         assert tenure is not None
         for voter in self._log.config.voters:
             if voter.name == message.name and voter.replica != message.sender:
-                answered = tenure.answered_at(voter.replica)
-                return voter.replica == self._identity.replica or since + NAME_GRACE < answered < float("inf")
+                replied_at = tenure.answered_at(voter.replica)
+                return voter.replica == self._identity.replica or first_join_at + NAME_GRACE < replied_at < float("inf")
         return any(
-            learner.name == message.name and self._asked[replica] < since and since + NAME_GRACE < learner.heard_at
+            learner.name == message.name
+            and self._first_join_at[replica] < first_join_at
+            and first_join_at + NAME_GRACE < learner.last_join_at
             for replica, learner in self._learners.items()
         )
 
-    def _live(self, now: float) -> set[str]:
+    def _active_peers(self, now: float) -> set[str]:
         tenure = self._replica.tenure
         return tenure.heard(now) if tenure else set()
 
-    def _answering(self, now: float) -> set[str]:
-        """Like `_live`, but without the benefit of the doubt: the coordinator before us is usually down. Until our noop
+    def _answering_peers(self, now: float) -> set[str]:
+        """Like `_active_peers`, but without the benefit of the doubt: the coordinator before us is usually down. Until our noop
         is committed, no answer is due, and no change is possible."""
         tenure = self._replica.tenure
-        return {peer for peer in self._live(now) if tenure and (tenure.has_answered(peer) or not tenure.established)}
+        return {
+            peer for peer in self._active_peers(now) if tenure and (tenure.has_answered(peer) or not tenure.established)
+        }
 
-    def _with(self, replica: str) -> Config:
+    def _config_with(self, replica: str) -> Config:
         learner = self._learners[replica]
         return Config((*self._log.config.voters, Voter(replica, learner.name, learner.address)))
 
-    def _without(self, replica: str) -> Config:
+    def _config_without(self, replica: str) -> Config:
         return Config(tuple(voter for voter in self._log.config.voters if voter.replica != replica))
 
 
-def _machine(address: str) -> str:
+def _host_of(address: str) -> str:
     return address.rpartition(":")[0]
 
 
-def _names(config: Config, name: str) -> bool:
+def _has_voter_named(config: Config, name: str) -> bool:
     return any(voter.name == name for voter in config.voters)

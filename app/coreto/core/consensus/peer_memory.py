@@ -30,11 +30,11 @@ from coreto.journal.events import ClusterRefused
 from coreto.wire.log import EPOCH_ZERO, POSITION_ZERO, Config, Epoch, Position, majority
 from coreto.wire.peer import Hello, HelloAnswer, PeerMessage
 
-HELLO_AGAIN = 1.0
+HELLO_RETRY_INTERVAL = 1.0
 """Seconds between HELLOs to a voter that does not answer, once a majority has accepted ours."""
 PEERS_MAX = 256
 """Maximum peers that are remembered. Later ones are ignored."""
-_KEY = "peer "
+_KEY_PREFIX = "peer "
 
 
 class PeerDiskState(msgspec.Struct):
@@ -53,10 +53,12 @@ class PeerMemory:
     def __init__(self, rows: Iterable[tuple[str, Value]]) -> None:
         """`rows`: the rows read from disk, in the format of `take_changes`."""
         self._peers: dict[str, PeerDiskState] = {}
-        self._changed: set[str] = set()
+        self._changed_peers: set[str] = set()
         for key, (incarnation, nonce, counter, replica, match) in rows:
             promised = Epoch(int(counter), str(replica))
-            self._peers[key.removeprefix(_KEY)] = PeerDiskState(int(incarnation), int(nonce), promised, int(match))
+            self._peers[key.removeprefix(_KEY_PREFIX)] = PeerDiskState(
+                int(incarnation), int(nonce), promised, int(match)
+            )
 
     def record(self, peer: str, incarnation: int, promised: Epoch, match: int) -> None:
         """Remember the state of a peer's disk: the epoch that the peer has promised, and the last log index that it has
@@ -64,41 +66,47 @@ class PeerMemory:
 
         Do nothing if we have not accepted a HELLO from the peer since it last started.
         """
-        known = self._peers.get(peer)
-        if known is not None and known.incarnation == incarnation and (promised, match) > (known.promised, known.match):
-            known.promised, known.match = promised, match
-            self._changed.add(peer)
+        remembered = self._peers.get(peer)
+        if (
+            remembered is not None
+            and remembered.incarnation == incarnation
+            and (promised, match) > (remembered.promised, remembered.match)
+        ):
+            remembered.promised, remembered.match = promised, match
+            self._changed_peers.add(peer)
 
     def check_hello(self, hello: Hello) -> HelloAnswer:
-        """Answer a peer's HELLO. The field `known` of the answer is False if the state on the peer's disk is older than
+        """Answer a peer's HELLO. The field `remembered` of the answer is False if the state on the peer's disk is older than
         the one that we remember."""
-        known = self._peers.get(hello.sender) or PeerDiskState()
-        same = (hello.incarnation, hello.nonce) == (known.incarnation, known.nonce)
-        accepted = same or not self._is_older(hello, known)
+        remembered = self._peers.get(hello.sender) or PeerDiskState()
+        same = (hello.incarnation, hello.nonce) == (remembered.incarnation, remembered.nonce)
+        accepted = same or not self._is_older(hello, remembered)
         if accepted and (hello.sender in self._peers or len(self._peers) < PEERS_MAX):
-            known.incarnation, known.nonce = hello.incarnation, hello.nonce
-            self._peers[hello.sender] = known
-            self._changed.add(hello.sender)
-        return HelloAnswer(life=hello.nonce, known=accepted, promised=known.promised, match=known.match)
+            remembered.incarnation, remembered.nonce = hello.incarnation, hello.nonce
+            self._peers[hello.sender] = remembered
+            self._changed_peers.add(hello.sender)
+        return HelloAnswer(life=hello.nonce, known=accepted, promised=remembered.promised, match=remembered.match)
 
     def take_changes(self) -> list[tuple[str, Value]]:
         """Return the changed rows, for the next disk write."""
-        rows: list[tuple[str, Value]] = [(_KEY + peer, self._row(self._peers[peer])) for peer in sorted(self._changed)]
-        self._changed.clear()
+        rows: list[tuple[str, Value]] = [
+            (_KEY_PREFIX + peer, self._row(self._peers[peer])) for peer in sorted(self._changed_peers)
+        ]
+        self._changed_peers.clear()
         return rows
 
-    def _is_older(self, hello: Hello, known: PeerDiskState) -> bool:
-        if hello.incarnation <= known.incarnation or hello.promised < known.promised:
+    def _is_older(self, hello: Hello, remembered: PeerDiskState) -> bool:
+        if hello.incarnation <= remembered.incarnation or hello.promised < remembered.promised:
             return True
-        return hello.promised == known.promised and hello.last < known.match
+        return hello.promised == remembered.promised and hello.last < remembered.match
 
-    def _row(self, known: PeerDiskState) -> Value:
-        return (known.incarnation, known.nonce, *known.promised, known.match)
+    def _row(self, remembered: PeerDiskState) -> Value:
+        return (remembered.incarnation, remembered.nonce, *remembered.promised, remembered.match)
 
 
 def is_peer_memory_key(key: str) -> bool:
     """Whether this key belongs to a row of `PeerMemory`."""
-    return key.startswith(_KEY)
+    return key.startswith(_KEY_PREFIX)
 
 
 class HelloHandshake:
@@ -144,7 +152,7 @@ class HelloHandshake:
         if now < self._next:
             return
         hurried = not self.done and self._me in self._log.voters
-        self._next = now + (self._settings.prepare_again if hurried else HELLO_AGAIN)
+        self._next = now + (self._settings.prepare_again if hurried else HELLO_RETRY_INTERVAL)
         for peer in sorted({*self._unanswered(), *unresponsive(now)}):
             self._outbox.send(peer, self._hello)
 
@@ -212,16 +220,16 @@ class MessageFilter:
         """Whether a message was sent after its sender's last restart."""
         if isinstance(message, Hello):
             return True  # `PeerMemory` checks it
-        known = self._lives.get(message.sender, 0)
-        if message.incarnation < known:
+        remembered = self._lives.get(message.sender, 0)
+        if message.incarnation < remembered:
             return False
-        if known and message.incarnation > known:
+        if remembered and message.incarnation > remembered:
             self._introduction.greet_again(message.sender)
         self._lives[message.sender] = message.incarnation
         return True
 
 
-TAKEN_MAX = 4096
+NUMBERS_MAX = 4096
 """Maximum request numbers that are remembered for each sender."""
 SENDERS_MAX = 256
 """Maximum senders that are remembered."""
@@ -254,7 +262,7 @@ class DuplicateFilter:
         if number <= taken.floor or number in taken.numbers:
             return False
         taken.numbers[number] = None
-        if len(taken.numbers) > TAKEN_MAX:
+        if len(taken.numbers) > NUMBERS_MAX:
             oldest, _ = taken.numbers.popitem(last=False)
             taken.floor = max(taken.floor, oldest)
         return True

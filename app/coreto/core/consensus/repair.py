@@ -37,7 +37,7 @@ from coreto.wire.log import Batch, Epoch, Voter, is_intact
 from coreto.wire.peer import Join, MendAsk, MendGive, PeerMessage
 from coreto.wire.services import ListServers, read_address
 
-ASK_AGAIN = 0.2
+RETRY_INTERVAL = 0.2
 """Seconds between two requests to all peers."""
 
 
@@ -58,16 +58,16 @@ class Repair:
         be committed. `promised`: the newest epoch that this server has promised."""
         self._identity = identity
         self._log = log
-        self._commit = commit
+        self._commit_index = commit
         self._promised = promised
         self._peers = [voter for voter in voters if voter.replica != identity.replica]
         self._addresses = {voter.replica: voter.address for voter in self._peers}
-        self._look_up = environment.look_up
-        self._damages = list(damages)
+        self._asks_reference = environment.look_up
+        self._damaged_ranges = list(damages)
         self._outbox = outbox = Outbox(identity, environment.lamport, environment.clock)
         self._join = Join(name=identity.name, address=environment.address, is_streamed=environment.is_streamed)
-        self._ask_at = float("-inf")
-        self._waits_for = 0
+        self._next_request_at = float("-inf")
+        self._awaited_write = 0
         self._differs_at = 0
         """An index at which our log differs from the committed log, or 0 if none is known."""
         self._begin_range()
@@ -79,28 +79,28 @@ class Repair:
     @property
     def done(self) -> bool:
         """Whether everything is repaired."""
-        return not self._damages
+        return not self._damaged_ranges
 
     def deadline(self) -> float:
-        return self._ask_at
+        return self._next_request_at
 
     def tick(self, now: float) -> None:
         """If a request is due, ask all peers for copies of the next damaged entries."""
-        if now >= self._ask_at and self._damages:
-            self._ask(now)
+        if now >= self._next_request_at and self._damaged_ranges:
+            self._request_entries(now)
 
     def on_peer(self, message: PeerMessage, now: float) -> None:
         """Accept entries from a peer if they are provably correct."""
         if message.cluster != self._identity.cluster or not isinstance(message, MendGive):
             return
-        if self._damages and not self._waits_for and self._take(message.batches, message.commit):
-            self._ask_at = now
+        if self._damaged_ranges and not self._awaited_write and self._accept_batches(message.batches, message.commit):
+            self._next_request_at = now
 
     def on_list(self, rows: list[Any]) -> None:
         """Connect to peers whose address in the reference's list is new to us."""
-        found = {row.get("name"): read_address(row) for row in rows if isinstance(row, dict)}
+        listed_addresses = {row.get("name"): read_address(row) for row in rows if isinstance(row, dict)}
         for voter in self._peers:
-            address = found.get(voter.name, "")
+            address = listed_addresses.get(voter.name, "")
             if address not in ("", self._addresses[voter.replica]):
                 self._addresses[voter.replica] = address
                 self._outbox.emit(Connect(voter.replica, voter.name, address))
@@ -112,9 +112,9 @@ class Repair:
     def persisted(self, number: int, now: float) -> None:
         """Request copies of the next damaged entries, now that the repaired ones are on disk."""
         self._outbox.persisted(number)
-        if number == self._waits_for:
-            self._waits_for = 0
-            self._ask_at = now
+        if number == self._awaited_write:
+            self._awaited_write = 0
+            self._next_request_at = now
 
     def take(self, now: float) -> Iterator[Effect]:
         """Return all effects in order."""
@@ -124,97 +124,102 @@ class Repair:
     # One range.
 
     def _begin_range(self) -> None:
-        if self._damages:
-            self._at, self._before = self._damages[0].first, self._damages[0].before
-        self._unproved: list[Batch] = []
+        if self._damaged_ranges:
+            self._next_index, self._previous_crc = self._damaged_ranges[0].first, self._damaged_ranges[0].before
+        self._unverified_batches: list[Batch] = []
 
-    def _ask(self, now: float) -> None:
-        self._ask_at = now + ASK_AGAIN
-        damage = self._damages[0]
-        if self._look_up:
+    def _request_entries(self, now: float) -> None:
+        self._next_request_at = now + RETRY_INTERVAL
+        damage = self._damaged_ranges[0]
+        if self._asks_reference:
             self._outbox.ask_reference(ListServers())
         for voter in self._peers:
-            self._outbox.send(voter.replica, MendAsk(after=self._at + self._held - 1, upto=damage.last))
+            self._outbox.send(
+                voter.replica, MendAsk(after=self._next_index + self._unverified_count - 1, upto=damage.last)
+            )
             self._outbox.send(voter.replica, self._join)
 
     @property
-    def _held(self) -> int:
-        return sum(batch.count for batch in self._unproved)
+    def _unverified_count(self) -> int:
+        return sum(batch.count for batch in self._unverified_batches)
 
-    def _take(self, batches: Sequence[Batch], commit: int) -> bool:
+    def _accept_batches(self, batches: Sequence[Batch], commit: int) -> bool:
         """Use the received entries if they are the next ones that we need. Return whether the repair has made
         progress."""
-        damage, chain = self._damages[0], self._unproved[-1].chain if self._unproved else self._before
-        expected = self._at + self._held
+        damage, chain = (
+            self._damaged_ranges[0],
+            self._unverified_batches[-1].chain if self._unverified_batches else self._previous_crc,
+        )
+        expected = self._next_index + self._unverified_count
         for batch in batches:
             if batch.first != expected or batch.last > damage.last:
                 return False
             if not is_intact(batch, chain):
                 # The entries received before may be from the end of a log that has been replaced since.
-                self._unproved = []
+                self._unverified_batches = []
                 return expected == damage.first and commit >= batch.last and self._step_back()
             expected, chain = batch.last + 1, batch.chain
         if not batches:
             return False
-        self._unproved.extend(batches)
+        self._unverified_batches.extend(batches)
         if self._differs_at:
-            return self._replace_ours(commit)
+            return self._replace_diverged_suffix(commit)
         if commit >= expected - 1 or (expected > damage.last and chain == damage.chain):
-            self._mend(chain)
+            self._repair_range(chain)
         elif expected > damage.last:
-            self._unproved = []
+            self._unverified_batches = []
             return False
         return True
 
     def _step_back(self) -> bool:
         """Extend the damaged range by the batch before it, and return True. If that batch is committed, change nothing
         and return False."""
-        damage = self._damages[0]
+        damage = self._damaged_ranges[0]
         batch = self._log.batch_at(damage.first - 1)
-        if batch is None or batch.first <= self._commit:
+        if batch is None or batch.first <= self._commit_index:
             return False
         before = self._log.batch_at(batch.first - 1)
         self._differs_at = damage.first - 1
-        self._damages[0] = DamagedRange(
+        self._damaged_ranges[0] = DamagedRange(
             batch.first, damage.last, before.chain if before is not None else 0, damage.chain
         )
         self._begin_range()
         return True
 
-    def _replace_ours(self, commit: int) -> bool:
+    def _replace_diverged_suffix(self, commit: int) -> bool:
         """Replace our entries with the received ones once these reach the index at which our log differs from the
         committed log. If one of the received entries is not committed, replace nothing and return False."""
-        last = self._unproved[-1].last
+        last = self._unverified_batches[-1].last
         if commit < last:
-            self._unproved = []
+            self._unverified_batches = []
             return False
         if last >= self._differs_at:
-            self._write(last, cut=True)
-            self._end()
+            self._persist_repair(last, cut=True)
+            self._finish()
         return True
 
-    def _mend(self, chain: int) -> None:
-        damage, last = self._damages[0], self._unproved[-1].last
+    def _repair_range(self, chain: int) -> None:
+        damage, last = self._damaged_ranges[0], self._unverified_batches[-1].last
         ends = last == damage.last
         replaced = ends and damage.chain is not None and chain != damage.chain
-        self._write(last, cut=replaced)
+        self._persist_repair(last, cut=replaced)
         if ends:
-            del self._damages[0]
+            del self._damaged_ranges[0]
             self._begin_range()
         else:
-            self._at, self._before, self._unproved = last + 1, chain, []
-        if replaced or not self._damages:
-            self._end()
+            self._next_index, self._previous_crc, self._unverified_batches = last + 1, chain, []
+        if replaced or not self._damaged_ranges:
+            self._finish()
 
-    def _write(self, last: int, *, cut: bool) -> None:
+    def _persist_repair(self, last: int, *, cut: bool) -> None:
         """On disk, replace our entries up to `last` with the received ones. If `cut` is true, also remove all entries
         after `last`."""
         if cut:
             self._outbox.remember("promised", (self._promised.counter, self._promised.replica + "\0"))
-        self._waits_for = number = self._outbox.next_number
-        mend = RepairWrite(self._at, last, tuple(self._unproved))
+        self._awaited_write = number = self._outbox.next_number
+        mend = RepairWrite(self._next_index, last, tuple(self._unverified_batches))
         self._outbox.persist(Persist(number, (last + 1,) if cut else (), repairs=(mend,)))
 
-    def _end(self) -> None:
-        self._damages.clear()
+    def _finish(self) -> None:
+        self._damaged_ranges.clear()
         self._outbox.report(LogMended(role="server", name=self._identity.name))

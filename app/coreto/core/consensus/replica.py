@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import Enum
 
-from coreto.core.consensus.audit import NO_MARK
+from coreto.core.consensus.audit import NO_STATE_HASH
 from coreto.core.consensus.candidacy import Candidacy, adopt_batch
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
@@ -82,7 +82,7 @@ class Replica:
         """Whether our state is far behind our log. Then we do not ask to take over."""
         self.is_rebuilding = False
         """Whether we derive discarded tables again (D9). Meanwhile we vote, but leave coordinating to others."""
-        self.mark = NO_MARK
+        self.mark = NO_STATE_HASH
         """Our latest mark (see `core.consensus.audit`), sent with every ACK."""
         self.is_copy = False
         """Whether that mark rests on an unconfirmed snapshot."""

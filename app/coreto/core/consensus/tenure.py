@@ -20,7 +20,7 @@ from collections.abc import Callable
 from math import inf
 from operator import attrgetter
 
-from coreto.core.consensus.audit import NO_MARK
+from coreto.core.consensus.audit import NO_STATE_HASH
 from coreto.core.consensus.context import Context
 from coreto.core.settings import IN_FLIGHT_MAX
 from coreto.wire.log import Batch, Config, Epoch, Position, majority
@@ -70,7 +70,7 @@ class Tenure:
         self.published = 0
         self.rank = 0
         """Our rank, sent with every APPEND."""
-        self.mark = NO_MARK
+        self.mark = NO_STATE_HASH
         """The latest mark of a majority (see `core.consensus.audit`), sent with every APPEND."""
         self.is_disputed = False
         """Whether the voters differ at a later mark; sent with it."""

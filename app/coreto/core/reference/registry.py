@@ -32,7 +32,7 @@ from coreto.core.application_clock import ApplicationClock
 from coreto.core.broker.rate_limit import RateLimit
 from coreto.core.broker.served_cluster import ServedCluster
 from coreto.core.chat.replies import error_data
-from coreto.core.consensus.bootstrap import name_cluster
+from coreto.core.consensus.bootstrap import cluster_id_of
 from coreto.core.effects import Effect, EffectMaker, Persist, ReplyTo, Report, Route, TableWrite, make_effects
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
@@ -271,7 +271,7 @@ class Registry:
     def _check_cluster(self, request: RankRequest | Heartbeat, now: float, *, is_trusted: bool) -> None:
         """Raise `RefusalError` if the sender belongs to a cluster that is not served."""
         # Earlier versions send no cluster id.
-        cluster = request.cluster or (name_cluster(self._genesis) if request.replica in self._genesis else "")
+        cluster = request.cluster or (cluster_id_of(self._genesis) if request.replica in self._genesis else "")
         if not cluster or not is_trusted:
             return
         # A server sends heartbeats only after it got a rank.
@@ -348,7 +348,7 @@ class Registry:
         self._genesis = {replica: name for name, replica in self._waiting.items()}
         self._waiting = {}
         self._changed.extend(TableWrite("genesis", (r,), (n,)) for r, n in self._genesis.items())
-        self._served.serve(name_cluster(self._genesis), now)
+        self._served.serve(cluster_id_of(self._genesis), now)
 
 
 def _seen_from_here(address: str, machine: str) -> str:

@@ -30,7 +30,7 @@ CHANGES_MAX = 16
 """Maximum requests that wait for a membership change."""
 
 
-class _Change(msgspec.Struct, frozen=True):
+class _PendingChange(msgspec.Struct, frozen=True):
     entry: Position
     origin: Origin
     incoming: Incoming
@@ -59,10 +59,10 @@ class AdminRequests:
         self._outbox = context.outbox
         self._catalogue = context.catalogue
         self._has_older_forms = context.settings.older_forms
-        self._changes: list[_Change] = []
-        self._announced = ""
+        self._pending_changes: list[_PendingChange] = []
+        self._announced_coordinator = ""
         """The coordinator in the latest announcement on the topic `servers`."""
-        self._is_claim = False
+        self._is_announced_by_outsider = False
         """Whether the latest announcement cannot be from one of our voters."""
         self.started_at = 0.0
 
@@ -70,19 +70,19 @@ class AdminRequests:
         """Remember the name of an announced coordinator; `status` reports it (protocol.md §2)."""
         if announcement.cluster not in ("", self._identity.cluster):
             return
-        self._announced = printable(announcement.coordinator)
+        self._announced_coordinator = printable(announcement.coordinator)
         ours = {voter.name for voter in self._log.config.voters}
-        self._is_claim = not announcement.epoch or announcement.coordinator not in ours
+        self._is_announced_by_outsider = not announcement.epoch or announcement.coordinator not in ours
 
-    def take(self, origin: Origin, incoming: Incoming, now: float) -> bool:
+    def try_answer(self, origin: Origin, incoming: Incoming, now: float) -> bool:
         """Answer a request about this server; return False for any other request."""
         request = incoming.request
         if isinstance(request, Promote | Remove):
             if self._needs_forwarding(origin, incoming):
                 return False
-            self._change(origin, incoming, request, now)
+            self._start_change(origin, incoming, request, now)
             return True
-        data = self._data(incoming, origin, now)
+        data = self._reply_data(incoming, origin, now)
         if data is None and incoming.refusal is None and incoming.service in ("rank", "list", "heartbeat"):
             data = error_data("bad_request", "reference_only", self._catalogue, service=incoming.service)
         if data is not None:
@@ -91,9 +91,9 @@ class AdminRequests:
 
     def tick(self, now: float) -> None:
         """Answer the requests for membership changes that are now committed or lost."""
-        if not self._changes:
+        if not self._pending_changes:
             return
-        waiting, self._changes = self._changes, []
+        waiting, self._pending_changes = self._pending_changes, []
         for change in waiting:
             held = self._log.holds(change.entry)
             if held and self._replica.commit >= change.entry.index and not self._membership.is_replacing:
@@ -101,7 +101,7 @@ class AdminRequests:
             elif not held or not self._replica.coordinates:
                 self._answer(change.origin, change.incoming, error_data("unknown", "unknown", self._catalogue))
             else:
-                self._changes.append(change)
+                self._pending_changes.append(change)
 
     def coordinator_name(self) -> str:
         """Return the name of the coordinator, or an empty string if none is known."""
@@ -130,8 +130,8 @@ class AdminRequests:
             "cluster": members["cluster"],
             "rank": self._election.rank,
             "coordinator": members["coordinator"],
-            "announced": self._announced,
-            "conflict": self._conflict(members["coordinator"]),
+            "announced": self._announced_coordinator,
+            "conflict": self._conflict_warning(members["coordinator"]),
             "epoch": replica.epoch.counter,
             "epoch_id": replica.epoch.replica,
             "promised": replica.promised.counter,
@@ -146,14 +146,14 @@ class AdminRequests:
             "no_quorum": replica.lacks_quorum(now),
             "uptime": now - self.started_at,
             "moderation": current_decisions(self._chat.tables, for_teacher=for_teacher),
-            **self._name_requests(now, for_teacher=for_teacher),
+            **self._name_request_status(now, for_teacher=for_teacher),
             **({"older_forms": True} if self._has_older_forms else {}),
             **(
                 {"lost_disks": lost_disks, "has_lost_majority": self._membership.has_lost_majority}
                 if lost_disks
                 else {}
             ),
-            **self._copies(now),
+            **self._replication_status(now),
             **self._berkeley.status(now),
         }
 
@@ -164,13 +164,13 @@ class AdminRequests:
         is_joining = replica.role is Role.FOLLOWER and not self._membership.is_committed_voter
         return replica.role.value if replica.is_voter and not is_joining else "learner"
 
-    def _name_requests(self, now: float, *, for_teacher: bool) -> dict[str, Any]:
+    def _name_request_status(self, now: float, *, for_teacher: bool) -> dict[str, Any]:
         """Return the number of open requests for names, if there are any. The teacher also gets the requests."""
         requests = self._chat.owners.requests
         listed = requests.listed(self._clock.read(now)) if requests.by_user else []
         return {"requested": len(listed), **({"requests": listed} if for_teacher else {})} if listed else {}
 
-    def _copies(self, now: float) -> dict[str, Any]:
+    def _replication_status(self, now: float) -> dict[str, Any]:
         """Return the name of every other voter, the number of entries that it lacks, and the seconds since its last
         answer. `silences` has those seconds for the learners too. Return nothing unless this server is the
         coordinator."""
@@ -185,7 +185,7 @@ class AdminRequests:
 
     # Kinds of requests.
 
-    def _data(self, incoming: Incoming, origin: Origin, now: float) -> dict[str, Any] | None:
+    def _reply_data(self, incoming: Incoming, origin: Origin, now: float) -> dict[str, Any] | None:
         match request := incoming.request:
             case Clock():
                 return self._clock_data(request, origin, incoming.source, now)
@@ -226,34 +226,36 @@ class AdminRequests:
         is_from_teacher = incoming.source == TEACHER and incoming.level == "linear"
         return is_at_open_port and is_from_teacher and not self._replica.coordinates
 
-    def _change(self, origin: Origin, incoming: Incoming, request: Promote | Remove, now: float) -> None:
+    def _start_change(self, origin: Origin, incoming: Incoming, request: Promote | Remove, now: float) -> None:
         try:
-            index = self._propose(incoming.source, request, now)
+            index = self._propose_change(incoming.source, request, now)
         except RefusalError as refusal:
             # With this code the broker sends the request to the next coordinator.
             code = "no_coordinator" if refusal.rule == "not_coordinator" else "ok"
             self._answer(origin, incoming, refusal_data(refusal, self._catalogue), code)
             return
         if index:
-            self._changes.append(_Change(self._log.position_at(index), origin, incoming))
+            self._pending_changes.append(_PendingChange(self._log.position_at(index), origin, incoming))
         else:
             self._answer(origin, incoming, {"status": "OK", **self.members()})
 
-    def _propose(self, source: str, request: Promote | Remove, now: float) -> int:
+    def _propose_change(self, source: str, request: Promote | Remove, now: float) -> int:
         if source != TEACHER:
             raise RefusalError("teacher_only")
         if not self._replica.coordinates:
             raise RefusalError("not_coordinator", name=self.coordinator_name() or "?")
-        if len(self._changes) >= CHANGES_MAX:
+        if len(self._pending_changes) >= CHANGES_MAX:
             raise RefusalError("overloaded")
         change = self._membership.promote if isinstance(request, Promote) else self._membership.remove
         return change(request.server, now)
 
-    def _conflict(self, established: str) -> str:
+    def _conflict_warning(self, established: str) -> str:
         """Return a warning if an external server claims to be the coordinator, otherwise an empty string."""
-        if not established or not self._is_claim or self._announced == established:
+        if not established or not self._is_announced_by_outsider or self._announced_coordinator == established:
             return ""
-        return self._catalogue.sentence("announced_other", announced=self._announced, coordinator=established)
+        return self._catalogue.sentence(
+            "announced_other", announced=self._announced_coordinator, coordinator=established
+        )
 
     def _answer(self, origin: Origin, incoming: Incoming, data: dict[str, Any], code: str = "ok") -> None:
         self._outbox.answer(origin, incoming, {**data, "server": self._identity.name}, code)

@@ -19,7 +19,7 @@ from coreto.core.consensus.peer_memory import PeerMemory
 from coreto.core.effects import Persist, TableWrite
 from coreto.core.server.snapshot_receiver import SnapshotReceiver
 
-FLUSH_ALONE = 16
+FORCED_FLUSH_FACTOR = 16
 """Once `flush_entries` times this many entries have been applied, rows of derived tables are written even if nothing
 else is."""
 
@@ -35,36 +35,36 @@ class DiskWriter:
         self._is_streamed = is_streamed
         self._chat = chat
         self._tables = chat.tables
-        self._memory = memory
+        self._peer_memory = memory
         self._outbox = context.outbox
-        self._many = context.settings.flush_entries
-        self._longest = context.settings.flush_after
-        self._waiting_since = inf
+        self._flush_entries = context.settings.flush_entries
+        self._flush_after = context.settings.flush_after
+        self._oldest_change_at = inf
         """The time of the oldest unwritten change, or infinity if there is none."""
-        self._is_busy = False
+        self._is_writing = False
 
     def write(self, now: float, commit: int, published: int) -> bool:
         """Write the changes to disk, unless a disk write is under way. Return whether changes are left for another disk
         write."""
         waiting = max(1, self._chat.applied - self._tables.checkpoint) if self._tables.has_changes else 0
         dirty = self._log.has_writes or self._outbox.has_meta or self._snapshot.write is not None
-        self._waiting_since = min(self._waiting_since, now) if waiting or dirty else inf
-        is_late = now >= self._waiting_since + self._longest
+        self._oldest_change_at = min(self._oldest_change_at, now) if waiting or dirty else inf
+        is_late = now >= self._oldest_change_at + self._flush_after
         is_urgent = dirty and (not self._is_streamed or self._outbox.awaits_disk)
-        if self._is_busy or not (is_urgent or is_late or waiting >= self._many * FLUSH_ALONE):
+        if self._is_writing or not (is_urgent or is_late or waiting >= self._flush_entries * FORCED_FLUSH_FACTOR):
             return dirty
-        self._is_busy = True
+        self._is_writing = True
         number = self._outbox.next_number
         writes: tuple[TableWrite, ...] = ()
-        if is_late or waiting >= self._many or not waiting:
-            self._waiting_since = inf
+        if is_late or waiting >= self._flush_entries or not waiting:
+            self._oldest_change_at = inf
             writes = self._tables.take_writes(number, self._chat.applied, self._chat.digest)
             self._outbox.remember("checkpoint", (self._tables.checkpoint, self._tables.digest))
             self._outbox.remember("commit", (commit,))
             self._outbox.remember("published", (published,))
-            for key, value in self._memory.take_changes():
+            for key, value in self._peer_memory.take_changes():
                 self._outbox.remember(key, value)
-        snapshot = self._snapshot.take_write(number, now)
+        snapshot = self._snapshot.take_pending_write(number, now)
         self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes, snapshot=snapshot))
         return False
 
@@ -76,14 +76,14 @@ class DiskWriter:
 
     def hurry(self) -> None:
         """Write the rows of derived tables as soon as possible, because they take much memory."""
-        self._waiting_since = -inf
+        self._oldest_change_at = -inf
 
     def deadline(self) -> float:
         """Return the time at which `write` must be called next, or infinity while a disk write is under way."""
-        return inf if self._is_busy else self._waiting_since + self._longest
+        return inf if self._is_writing else self._oldest_change_at + self._flush_after
 
     def persisted(self, number: int) -> None:
-        self._is_busy = False
+        self._is_writing = False
         self._log.persisted(number)
         self._tables.persisted(number)
         self._outbox.persisted(number)

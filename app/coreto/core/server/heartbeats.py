@@ -20,9 +20,9 @@ from coreto.wire.broker_messages import Ready
 from coreto.wire.log import Config, Epoch, Voter
 from coreto.wire.services import Heartbeat, ListServers, RankRequest, read_address
 
-LIST_MISSING = 0.2
+LIST_RETRY_INTERVAL = 0.2
 """Seconds between two requests for the list of servers while the address of a voter is unknown."""
-LIST_AGAIN = 2.0
+LIST_REFRESH_INTERVAL = 2.0
 """Seconds between two requests for the list while all addresses are known."""
 READY_IDLE = 2.5
 """Heartbeat intervals between two READYs of an idle server."""
@@ -97,7 +97,7 @@ class Heartbeats:
             is_meant = row.get("replica", voter.replica) == voter.replica
             if is_meant and address not in ("", known):
                 self._connect(voter, address)
-        self._next_list = now + (LIST_MISSING if self._is_missing() else LIST_AGAIN)
+        self._next_list = now + (LIST_RETRY_INTERVAL if self._is_missing() else LIST_REFRESH_INTERVAL)
 
     def deadline(self) -> float:
         if self._is_idle:
@@ -119,7 +119,7 @@ class Heartbeats:
             self._next_reference = now + self._settings.reference_heartbeat
             self._ask_reference()
         if self._look_up and now >= self._next_list:
-            self._next_list = now + LIST_MISSING
+            self._next_list = now + LIST_RETRY_INTERVAL
             self._outbox.ask_reference(ListServers())
 
     def report_change(self, now: float) -> None:

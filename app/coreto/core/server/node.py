@@ -20,7 +20,7 @@ from coreto.core.chat.checksums import WrongTablesError
 from coreto.core.chat.tables import Tables
 from coreto.core.chat.word_index import Indexer
 from coreto.core.clocks.berkeley import Berkeley
-from coreto.core.consensus.audit import DivergenceCheck
+from coreto.core.consensus.audit import StateHashes
 from coreto.core.consensus.context import Context, Environment
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.log import MachineLog, TruncationError
@@ -35,7 +35,7 @@ from coreto.core.server.admin_requests import AdminRequests
 from coreto.core.server.disk_writer import DiskWriter
 from coreto.core.server.heartbeats import Heartbeats
 from coreto.core.server.publisher import Publisher
-from coreto.core.server.requests import Requests
+from coreto.core.server.requests import RequestTable
 from coreto.core.server.snapshot_receiver import SnapshotReceiver
 from coreto.core.server.snapshot_sender import SnapshotSender
 from coreto.core.server.state_reports import StateReports
@@ -138,9 +138,9 @@ class Node:
         self.replica.published = stored.published
         self.replica.is_rebuilding = stored.checkpoint < stored.rebuilds_to
         self._indexer = Indexer(self.chat, self.log, settings.search_segment)
-        self.requests = Requests(context, self.replica, self.chat, self._indexer)
+        self.requests = RequestTable(context, self.replica, self.chat, self._indexer)
         self._create_components(context, stored, environment)
-        self._audit = DivergenceCheck(is_copy=stored.is_copy)
+        self._audit = StateHashes(is_copy=stored.is_copy)
         self._duplicates = DuplicateFilter()
         self._promised_before = stored.promised
         """The epoch that we had promised before the last restart. Requests forwarded in this epoch are ignored, because
@@ -479,7 +479,7 @@ class Node:
             Refuse: self.replica.on_refuse,
             MendAsk: self.replica.on_mend_ask,
             MendGive: lambda _message, _now: None,
-            SnapshotAsk: self._snapshot_sender.on_ask,
+            SnapshotAsk: self._snapshot_sender.on_request,
             SnapshotSent: self.snapshot.on_sent,
             SnapshotPart: self.snapshot.on_part,
             SnapshotRefused: self.snapshot.on_refused,
@@ -583,7 +583,7 @@ class Node:
     def _take(
         self, origin: Origin, incoming: Incoming, key: RequestKey | None, left: float, min_index: int, now: float
     ) -> None:
-        if incoming.is_write or not self._inquiries.take(origin, incoming, now):
+        if incoming.is_write or not self._inquiries.try_answer(origin, incoming, now):
             self.berkeley.count_request()
             self.requests.take(origin, incoming, key, left, min_index, now)
 

@@ -24,16 +24,16 @@ from coreto.core.settings import REPUBLISH_MAX
 from coreto.wire.log import ChannelCommand, Command, Entry, MarkedCommand
 from coreto.wire.publication import Publication
 
-_MESSAGES = ("publish", "message")
-_CHANGES = {"topic": "topic_changed", "rename": "channel_renamed", "remove": "channel_removed"}
+_MESSAGE_KINDS = ("publish", "message")
+_CHANGE_SENTENCES = {"topic": "topic_changed", "rename": "channel_renamed", "remove": "channel_removed"}
 """The sentence for each change of a channel."""
 
 
 class Publisher:
     """Publishes stored messages in the order of the log."""
 
-    def __init__(self, context: Context, shared: SharedLog, chat: Chat) -> None:
-        self._shared = shared
+    def __init__(self, context: Context, consensus: SharedLog, chat: Chat) -> None:
+        self._consensus = consensus
         self._log = context.log
         self._chat = chat
         self._outbox = context.outbox
@@ -43,24 +43,24 @@ class Publisher:
     def publish(self, executed: Sequence[AppliedEntry]) -> None:
         """Publish all stored messages that have not been published yet. `executed`: the entries that were just
         applied."""
-        shared, applied = self._shared, self._chat.applied
-        if not shared.is_established or shared.published >= applied or applied < shared.own_noop.index:
+        consensus, applied = self._consensus, self._chat.applied
+        if not consensus.is_established or consensus.published >= applied or applied < consensus.own_noop.index:
             return
-        first = max(shared.published, applied - REPUBLISH_MAX) + 1
+        first = max(consensus.published, applied - REPUBLISH_MAX) + 1
         if first <= applied - len(executed):
-            for index, seq, topic, entry in sorted(self._look_up(first, applied)):
+            for index, seq, topic, entry in sorted(self._inherited_messages(first, applied)):
                 self._publish_message(index, seq, topic, entry)
         else:
             for index, entry, outcome in executed:
                 # A retry has the outcome of the first attempt.
                 if outcome and outcome.position == index >= first and outcome.code == "ok":
                     self._publish_entry(index, outcome.seq, entry)
-        shared.published = applied
+        consensus.published = applied
 
     def _publish_entry(self, index: int, seq: int, entry: Entry) -> None:
         command = entry.body
         assert isinstance(command, Command)
-        if command.kind in _MESSAGES:
+        if command.kind in _MESSAGE_KINDS:
             self._publish_message(index, seq, command.target, entry)
         elif isinstance(command, ChannelCommand) and command.change != "create" and self._publishes_changes:
             self._publish_change(index, entry, command)
@@ -79,18 +79,18 @@ class Publisher:
         user, channel = command.user, command.target
         if is_withheld(self._chat.tables, index, user, command.text):
             return
-        rule = "topic_removed" if command.change == "topic" and not command.text else _CHANGES[command.change]
+        rule = "topic_removed" if command.change == "topic" and not command.text else _CHANGE_SENTENCES[command.change]
         text = self._catalogue.sentence(rule, user=user, channel=channel, text=command.text)
         stamps = message_id(command, index), entry.time, entry.lamport
         self._outbox.publish(Publication(channel, False, user, text, 0, index, *stamps, command.change))
 
-    def _look_up(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:
+    def _inherited_messages(self, first: int, last: int) -> Iterator[tuple[int, int, str, Entry]]:
         """Yield (index, seq, topic, entry) for each message that an earlier coordinator may not have published. The
         topic is the name that the channel has now."""
         entries = dict(self._log.entries(first, last))
         most: Counter[str] = Counter()  # no topic has more messages among these entries
         for command in (entry.body for entry in entries.values() if isinstance(entry.body, Command)):
-            if command.kind in _MESSAGES:
+            if command.kind in _MESSAGE_KINDS:
                 most[command.target] += 1
             elif isinstance(command, ChannelCommand) and command.change == "rename":
                 most[command.text] = max(most[command.text], most[command.target])  # the command may have been refused

@@ -28,7 +28,7 @@ from coreto.core.consensus.context import Context
 from coreto.core.consensus.outbox import Origin, PeerOrigin
 from coreto.core.deadlines import Deadlines
 from coreto.core.interfaces import SharedLog
-from coreto.core.server.teacher_decisions import DECISIONS, Decisions
+from coreto.core.server.teacher_decisions import DECISION_KINDS, TeacherDecisions
 from coreto.core.server.uncertain_writes import UncertainWrites
 from coreto.core.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
 from coreto.wire.log import EPOCH_ZERO, Command, Epoch, ModerateCommand, RequestKey
@@ -36,20 +36,20 @@ from coreto.wire.peer import Forward, Result
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import TEACHER, DirectText, Incoming, Moderate, Refused
 
-DEFINITE = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request"})
+DEFINITE_REFUSALS = frozenset({"no_quorum", "no_coordinator", "overloaded", "bad_request"})
 """Codes of definite refusals: the refused copy is certainly not in the log."""
 
-LIFE_SHIFT = 32
+INCARNATION_SHIFT = 32
 """Bits for the number of requests between two restarts."""
 
-LOST_START = "lost_start"
+LOST_SESSION = "lost_start"
 """Code for a broker whose run number is no longer in the log. The broker must request a new one."""
 
-FINAL = frozenset({"ok", "refused"})
+FINAL_CODES = frozenset({"ok", "refused"})
 """For a write, these codes mean that its log entry was applied."""
 
 
-class State(Enum):
+class RequestState(Enum):
     """The state of an open request."""
 
     HELD = "held"
@@ -58,7 +58,7 @@ class State(Enum):
     READING = "reading"
 
 
-class Open(msgspec.Struct, eq=False):
+class PendingRequest(msgspec.Struct, eq=False):
     """One open request."""
 
     number: int
@@ -67,7 +67,7 @@ class Open(msgspec.Struct, eq=False):
     key: RequestKey | None
     deadline: float
     min_index: int
-    state: State = State.HELD
+    state: RequestState = RequestState.HELD
     command: Command | None = None
     sent_to: str = ""
     sent_in: Epoch = EPOCH_ZERO
@@ -89,7 +89,7 @@ class Open(msgspec.Struct, eq=False):
     """For a forbidden write: the epoch in which the majority was asked."""
 
 
-class Requests:
+class RequestTable:
     """The table of open requests."""
 
     def __init__(self, context: Context, shared: SharedLog, chat: Chat, indexer: Indexer) -> None:
@@ -102,15 +102,15 @@ class Requests:
         self._settings = context.settings
         self._catalogue = context.catalogue
         self._moderation = Moderation(chat.tables)
-        self._decisions = Decisions(shared, context.log, chat)
-        self._open: dict[int, Open] = {}
-        self._held: dict[int, Open] = {}
-        self._reading: dict[int, Open] = {}
-        self._forwarded: dict[int, Open] = {}
-        self._proposed: dict[int, Open] = {}
-        self._to_propose: list[Open] = []
+        self._decisions = TeacherDecisions(shared, context.log, chat)
+        self._open: dict[int, PendingRequest] = {}
+        self._held: dict[int, PendingRequest] = {}
+        self._reading: dict[int, PendingRequest] = {}
+        self._forwarded: dict[int, PendingRequest] = {}
+        self._proposed: dict[int, PendingRequest] = {}
+        self._to_propose: list[PendingRequest] = []
         self._deadlines: Deadlines[int] = Deadlines(self._open.__contains__)
-        self._count = context.identity.incarnation << LIFE_SHIFT
+        self._count = context.identity.incarnation << INCARNATION_SHIFT
         """The latest request number. A restart does not reuse numbers, because a RESULT may arrive late."""
         self._doubts = UncertainWrites()
         self._own_start = 0
@@ -131,7 +131,7 @@ class Requests:
         """Accept a request to write or read chat data. The request must be answered within `left` seconds."""
         self._count += 1
         wanted = max(min_index, incoming.min_index)
-        item = Open(self._count, origin, incoming, key, now + left, wanted)
+        item = PendingRequest(self._count, origin, incoming, key, now + left, wanted)
         if isinstance(incoming.request, Refused):
             self._finish(item, "bad_request", refusal_data(incoming.request, self._catalogue))
         elif len(self._open) >= REQUESTS_HELD_MAX:
@@ -149,7 +149,7 @@ class Requests:
         if item is None or item.sent_to != message.sender:
             return
         if (
-            message.code not in DEFINITE
+            message.code not in DEFINITE_REFUSALS
             or not item.incoming.is_write
             or (message.code in ("bad_request", "overloaded") and not item.doubtful)
         ):
@@ -187,12 +187,12 @@ class Requests:
         assert isinstance(command, Command), index
         return command
 
-    def _fail_ignored(self, item: Open, start: int) -> None:
+    def _fail_ignored(self, item: PendingRequest, start: int) -> None:
         """Answer a write with an error, because its log entry was ignored."""
         known = self._chat.tables.get("starts", (start,)) is not None
         if not known and self._own_start == start:
             self._own_start = 0
-        self._fail(item, "unknown" if known else LOST_START)
+        self._fail(item, "unknown" if known else LOST_SESSION)
 
     # Once in each iteration.
 
@@ -226,7 +226,7 @@ class Requests:
         if not self._to_propose:
             return
         items, self._to_propose = self._to_propose, []
-        self._decisions.is_one_accepted = False
+        self._decisions.has_queued_decision = False
         for at in range(0, len(items), BATCH_ENTRIES_MAX):
             self._propose_batch(items[at : at + BATCH_ENTRIES_MAX], now)
 
@@ -236,9 +236,9 @@ class Requests:
             item = self._open.get(number)
             if item is None or item.due > now:
                 continue
-            if item.state is State.READING and now < item.deadline:
+            if item.state is RequestState.READING and now < item.deadline:
                 self._forward_read(item, now)
-            elif item.state is State.HELD or not item.incoming.is_write:
+            elif item.state is RequestState.HELD or not item.incoming.is_write:
                 self._give_up(item, "no_coordinator")
             else:
                 self._fail(item, "unknown")
@@ -246,13 +246,13 @@ class Requests:
     def deadline(self) -> float:
         return self._deadlines.earliest()
 
-    def _set_due(self, item: Open, moment: float) -> None:
+    def _set_due(self, item: PendingRequest, moment: float) -> None:
         item.due = moment
         self._deadlines.add(moment, item.number)
 
     # Writes.
 
-    def _write(self, item: Open, now: float) -> None:
+    def _write(self, item: PendingRequest, now: float) -> None:
         self._held.pop(item.number, None)
         if self._shared.takes_commands:
             if self._shared.lacks_quorum(now):
@@ -268,7 +268,7 @@ class Requests:
         else:
             self._hold(item, now)
 
-    def _admit(self, item: Open, now: float) -> None:
+    def _admit(self, item: PendingRequest, now: float) -> None:
         """Propose a write, unless a decision of the teacher forbids it, or its name is somebody else's."""
         if isinstance(item.incoming.request, Moderate):
             if item.incoming.source == TEACHER:
@@ -280,7 +280,7 @@ class Requests:
         else:
             self._hold(item, now)
 
-    def _judge(self, item: Open, now: float) -> None:
+    def _judge(self, item: PendingRequest, now: float) -> None:
         try:
             self._chat.owners.check(item.incoming)
             if isinstance(request := item.incoming.request, DirectText) and request.warn:
@@ -299,7 +299,7 @@ class Requests:
         else:
             self._accept(item)
 
-    def _may_refuse(self, item: Open, now: float) -> bool:
+    def _may_refuse(self, item: PendingRequest, now: float) -> bool:
         """Whether our state is current, as for a linear read. Otherwise another coordinator may have opened the class,
         or an entry that we have not applied may be an earlier attempt of this write."""
         if not self._shared.is_established:
@@ -311,22 +311,22 @@ class Requests:
             return False
         return _identify(item) not in map(_identify, (*self._proposed.values(), *self._to_propose))
 
-    def _accept(self, item: Open) -> None:
-        if item.incoming.service in DECISIONS:
-            self._decisions.is_one_accepted = True
-        item.state = State.PROPOSED
+    def _accept(self, item: PendingRequest) -> None:
+        if item.incoming.service in DECISION_KINDS:
+            self._decisions.has_queued_decision = True
+        item.state = RequestState.PROPOSED
         self._set_due(item, item.deadline)
         self._to_propose.append(item)
 
-    def _refuse(self, item: Open, refusal: RefusalError) -> None:
+    def _refuse(self, item: PendingRequest, refusal: RefusalError) -> None:
         # For the broker it is like a malformed request: this copy is not in the log, and it sends no other.
         self._finish(item, "bad_request", error_data("refused", refusal.rule, self._catalogue, **refusal.fields))
 
-    def _hold(self, item: Open, now: float) -> None:
+    def _hold(self, item: PendingRequest, now: float) -> None:
         if item.doubtful and item.key is None:
             self._fail(item, "unknown")
             return
-        item.state = State.HELD
+        item.state = RequestState.HELD
         item.sent_to = ""
         self._forwarded.pop(item.attempt, None)
         self._held[item.number] = item
@@ -335,11 +335,11 @@ class Requests:
         if item.due != item.hold_until:
             self._set_due(item, item.hold_until)
 
-    def _forward(self, item: Open, now: float) -> None:
+    def _forward(self, item: PendingRequest, now: float) -> None:
         self._count += 1
-        item.state, item.attempt = State.FORWARDED, self._count
+        item.state, item.attempt = RequestState.FORWARDED, self._count
         self._forwarded[item.attempt] = item
-        self._doubts.begin(item.key if item.incoming.is_write else None, now)
+        self._doubts.add(item.key if item.incoming.is_write else None, now)
         item.sent_to, item.sent_in = self._coordinator(), self._shared.epoch
         left = int((item.deadline - now) * 1000)
         self._set_due(item, item.deadline)
@@ -371,16 +371,16 @@ class Requests:
             if item.number in self._open:
                 self._give_up(item, "no_coordinator")
         self._to_propose = []
-        self._decisions.is_one_accepted = False
+        self._decisions.has_queued_decision = False
         for item in self._proposed.values():
             if item.number in self._open:
                 self._fail(item, "unknown")
         self._proposed = {}
         self._own_start = 0
 
-    def _propose_batch(self, items: list[Open], now: float) -> None:
+    def _propose_batch(self, items: list[PendingRequest], now: float) -> None:
         commands: list[Command] = []
-        places: list[tuple[int, Open]] = []
+        places: list[tuple[int, PendingRequest]] = []
         first = self._log.last.index + 1
         for item in items:
             if item.number not in self._open:
@@ -389,9 +389,9 @@ class Requests:
                 item.key = self._own_key(first, commands)
             item.command = command_for(item.incoming, item.key, self._chat, self._log)
             index = first + len(commands)
-            if item.command.kind in DECISIONS:
+            if item.command.kind in DECISION_KINDS:
                 self._decisions.proposed(index)
-            self._doubts.begin(item.key, now)
+            self._doubts.add(item.key, now)
             places.append((index, item))
             commands.append(item.command)
         if commands:
@@ -409,8 +409,8 @@ class Requests:
 
     # Reads.
 
-    def _read(self, item: Open, now: float) -> None:
-        item.state = State.READING
+    def _read(self, item: PendingRequest, now: float) -> None:
+        item.state = RequestState.READING
         self._reading[item.number] = item
         if item.incoming.level == "session" and is_past_the_end(item.incoming.request, self._chat):
             # Either we are behind, or the channel was created again. Only the coordinator knows which.
@@ -421,7 +421,7 @@ class Requests:
         if item.number in self._open:
             self._set_due(item, min(now + self._settings.read_wait, item.deadline))
 
-    def _start_linear(self, item: Open, now: float) -> bool:
+    def _start_linear(self, item: PendingRequest, now: float) -> bool:
         if not self._shared.is_established:
             self._forward_read(item, now)
             return False
@@ -429,7 +429,7 @@ class Requests:
         item.question = self._shared.ask_majority(now)
         return True
 
-    def _try_read(self, item: Open) -> None:
+    def _try_read(self, item: PendingRequest) -> None:
         if item.incoming.level != "local" and self._chat.applied < item.min_index:
             return
         if item.incoming.level == "linear":
@@ -441,7 +441,7 @@ class Requests:
         data = answer_read(item.incoming, self._chat, self._log, self._indexer, self._catalogue)
         self._finish(item, "ok", {**data, "index": self._chat.applied}, self._chat.applied)
 
-    def _forward_read(self, item: Open, now: float) -> None:
+    def _forward_read(self, item: PendingRequest, now: float) -> None:
         self._reading.pop(item.number, None)
         if isinstance(item.origin, PeerOrigin) or not self._coordinator():
             self._give_up(item, "no_quorum" if self._shared.lacks_quorum(now) else "no_coordinator")
@@ -450,15 +450,15 @@ class Requests:
 
     # Writes in doubt.
 
-    def _end_doubt(self, item: Open) -> None:
+    def _end_doubt(self, item: PendingRequest) -> None:
         """Record that a refused write cannot be committed any more. Do nothing if another copy of it may still be
         committed."""
-        moving = (State.PROPOSED, State.FORWARDED)
+        moving = (RequestState.PROPOSED, RequestState.FORWARDED)
         others = (o for o in self._open.values() if o is not item and o.key == item.key and o.state in moving)
         if not item.doubtful and not any(others):
-            self._doubts.end(item.key)
+            self._doubts.discard(item.key)
 
-    def _may_move_on(self, item: Open) -> bool:
+    def _may_move_on(self, item: PendingRequest) -> bool:
         """Whether there is a coordinator, possibly this server, that has not refused this request."""
         if self._shared.takes_commands:
             return True
@@ -470,28 +470,28 @@ class Requests:
         """Return the replica id of the coordinator that we follow, or an empty string if we follow none."""
         return "" if self._shared.coordinates else self._shared.coordinator
 
-    def _give_up(self, item: Open, code: str) -> None:
+    def _give_up(self, item: PendingRequest, code: str) -> None:
         self._fail(item, "unknown" if item.doubtful else code)
 
-    def _fail(self, item: Open, code: str) -> None:
+    def _fail(self, item: PendingRequest, code: str) -> None:
         """Answer a request with an error."""
-        if code in DEFINITE and item.incoming.is_write and self._doubts.holds(item.key):
+        if code in DEFINITE_REFUSALS and item.incoming.is_write and self._doubts.may_commit(item.key):
             code = "unknown"  # another copy of the write may still be committed
-        shown = "unknown" if code == LOST_START else code
+        shown = "unknown" if code == LOST_SESSION else code
         self._finish(item, code, error_data(shown, shown, self._catalogue))
 
-    def _finish(self, item: Open, code: str, data: dict[str, Any] | bytes, index: int = 0) -> None:
+    def _finish(self, item: PendingRequest, code: str, data: dict[str, Any] | bytes, index: int = 0) -> None:
         """Answer a request with `data`. If `data` is bytes, it is a complete reply from the coordinator, and is sent
         unchanged."""
         self._forget(item)
-        if code in FINAL:
-            self._doubts.end(item.key)
+        if code in FINAL_CODES:
+            self._doubts.discard(item.key)
         if isinstance(data, dict):
             epoch = self._shared.epoch
             data |= {"server": self._name, "epoch": epoch.counter, "epoch_id": epoch.replica}
         self._outbox.answer(item.origin, item.incoming, data, code, index)
 
-    def _forget(self, item: Open) -> None:
+    def _forget(self, item: PendingRequest) -> None:
         self._open.pop(item.number, None)
         if self._held or self._reading or self._forwarded:
             self._held.pop(item.number, None)
@@ -499,7 +499,7 @@ class Requests:
             self._forwarded.pop(item.attempt, None)
 
 
-def _identify(item: Open) -> object:
+def _identify(item: PendingRequest) -> object:
     """Return a value that is equal for all attempts of one write. An id alone is not enough: a client can send any
     request with it."""
     if item.incoming.id:

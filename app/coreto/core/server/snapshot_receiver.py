@@ -36,9 +36,9 @@ PROBE_SECONDS = 0.5
 """A link is fast enough for a snapshot if it brings `snapshot_behind` entries in this time: about 25 Mbit/s."""
 PAGE_BYTES_MAX = 64 * 1024 * 1024
 """Maximum bytes of one page. A usual page is one part."""
-ASK_AGAIN_MIN, ASK_AGAIN_MAX = 0.25, 4.0
+RESEND_INTERVAL_MIN, RESEND_INTERVAL_MAX = 0.25, 4.0
 """A request is repeated after twice the time that the previous part took, within these seconds."""
-PATIENCE, PATIENCE_WITH_FORMER = 15.0, 1.0
+PROGRESS_TIMEOUT, FORMER_COORDINATOR_TIMEOUT = 15.0, 1.0
 """Seconds without progress after which we give up: while the sender is our coordinator, and after that."""
 RETRY_FIRST, RETRY_MAX = 1.0, 60.0
 """Seconds until another attempt; they double with each failure."""
@@ -63,8 +63,8 @@ class Download:
         """The parts of a page that is not complete."""
         self.end: SnapshotEnd | None = None
         self.log_length = 0
-        self.progress_at = self.reported_at = self.ask_at = now
-        self.ask_again = ASK_AGAIN_MIN
+        self.progress_at = self.reported_at = self.next_request_at = now
+        self.resend_interval = RESEND_INTERVAL_MIN
 
 
 class SnapshotReceiver:
@@ -87,16 +87,16 @@ class SnapshotReceiver:
         self._download: Download | None = None
         self._attempts = 0
         self._retry_at = inf if replica.is_streamed else -inf
-        self._retry_after = RETRY_FIRST
+        self._retry_delay = RETRY_FIRST
         self.write: SnapshotWrite | None = None
         """What the next disk write must include."""
-        self._installs_with = 0
+        self._install_write_number = 0
         """The number of the disk write that installs the snapshot, once it has begun."""
         self.is_active = False
         """Whether a snapshot is on its way, or we measure the link for one. Meanwhile no entries are applied."""
 
     @property
-    def received(self) -> int:
+    def received_bytes(self) -> int:
         """Bytes of the snapshot so far."""
         return self._download.size if self._download else 0
 
@@ -137,7 +137,7 @@ class SnapshotReceiver:
         download.checksum = crc32(part.body, download.checksum)
         download.page += part.body
         is_intact = download.checksum == part.checksum and len(download.page) <= PAGE_BYTES_MAX
-        rows = _rows_of(download.page) if is_intact and part.ends_page else ()
+        rows = _decode_page(download.page) if is_intact and part.ends_page else ()
         if not is_intact or rows is None:
             self._give_up("damaged", now)
             return
@@ -146,8 +146,8 @@ class SnapshotReceiver:
             download.page.clear()
         download.number, download.losses = download.number + 1, 0
         download.size += len(part.body)
-        download.ask_again = min(max(2 * (now - download.progress_at), ASK_AGAIN_MIN), ASK_AGAIN_MAX)
-        download.progress_at = download.ask_at = now
+        download.resend_interval = min(max(2 * (now - download.progress_at), RESEND_INTERVAL_MIN), RESEND_INTERVAL_MAX)
+        download.progress_at = download.next_request_at = now
 
     def on_sent(self, message: SnapshotSent, now: float) -> None:
         """Ask for another copy of a part that should have arrived before this message (N3)."""
@@ -156,7 +156,7 @@ class SnapshotReceiver:
             return
         if (message.number, message.losses) == (download.number, download.losses):
             download.losses += 1
-            download.ask_at = now
+            download.next_request_at = now
 
     def on_refused(self, message: SnapshotRefused, now: float) -> None:
         download = self._download
@@ -168,14 +168,14 @@ class SnapshotReceiver:
         download = self._download
         if download is None:
             return self._probe_until
-        return inf if download.end is not None or self.write is not None else download.ask_at
+        return inf if download.end is not None or self.write is not None else download.next_request_at
 
     def tick(self, now: float) -> None:
         """Ask for the next part, install a complete snapshot, or give up."""
         download, replica = self._download, self._replica
         if download is None and self.is_active and (now >= self._probe_until or replica.role is not Role.FOLLOWER):
-            self._apply_log(now)
-        if download is None or self._installs_with or (self.write is not None and self.write.install):
+            self._fall_back_to_log(now)
+        if download is None or self._install_write_number or (self.write is not None and self.write.install):
             return
         if download.end is not None and self._log.durable > download.log_length:
             download.log_length, download.progress_at = self._log.durable, now
@@ -184,38 +184,38 @@ class SnapshotReceiver:
             self._give_up("candidate", now)
         elif download.end is not None and min(self._log.durable, replica.commit) >= download.end.position.index:
             self._install(download.end, now)
-        elif now > download.progress_at + (PATIENCE_WITH_FORMER if may_be_gone else PATIENCE):
+        elif now > download.progress_at + (FORMER_COORDINATOR_TIMEOUT if may_be_gone else PROGRESS_TIMEOUT):
             self._give_up("silence", now)
         else:
-            self._ask_if_due(download, now)
+            self._request_part_if_due(download, now)
             if now >= download.reported_at + REPORT_SECONDS:
                 download.reported_at = now
                 self._report("progress", index=self._log.durable)
 
-    def take_write(self, number: int, now: float) -> SnapshotWrite | None:
+    def take_pending_write(self, number: int, now: float) -> SnapshotWrite | None:
         """Return what disk write `number` must include. The next part can travel while that is written."""
         write, self.write = self.write, None
         if write is not None and write.install:
-            self._installs_with = number
+            self._install_write_number = number
             self._outbox.remember("is_copy", (1,))
         elif write is not None and self._download is not None:
-            self._ask_if_due(self._download, now)
+            self._request_part_if_due(self._download, now)
         return write
 
     def persisted(self, number: int) -> bool:
         """Return whether the snapshot has replaced our tables with this disk write."""
-        if number != self._installs_with:
+        if number != self._install_write_number:
             return False
         assert self._download is not None
         assert self._download.end is not None
         self._report("installed", index=self._download.end.position.index)
         return True
 
-    def _ask_if_due(self, download: Download, now: float) -> None:
+    def _request_part_if_due(self, download: Download, now: float) -> None:
         if now >= self.deadline():
-            download.ask_at = now + download.ask_again
-            ask = SnapshotAsk(transfer=download.transfer, number=download.number, losses=download.losses)
-            self._outbox.send(download.source, ask)
+            download.next_request_at = now + download.resend_interval
+            request = SnapshotAsk(transfer=download.transfer, number=download.number, losses=download.losses)
+            self._outbox.send(download.source, request)
 
     def _install(self, end: SnapshotEnd, now: float) -> None:
         """Have the pages installed, if they were derived from the log that we have (N4)."""
@@ -232,12 +232,12 @@ class SnapshotReceiver:
         self._report("abandoned", reason=reason)
         self._download = None
         self.write = SnapshotWrite(clear=True)
-        self._apply_log(now)
+        self._fall_back_to_log(now)
 
-    def _apply_log(self, now: float) -> None:
+    def _fall_back_to_log(self, now: float) -> None:
         self.is_active = self._replica.awaits_snapshot = False
         self._probe_until = inf
-        self._retry_at, self._retry_after = now + self._retry_after, min(2 * self._retry_after, RETRY_MAX)
+        self._retry_at, self._retry_delay = now + self._retry_delay, min(2 * self._retry_delay, RETRY_MAX)
 
     def _report(self, step: str, *, index: int = 0, reason: str = "") -> None:
         assert self._download is not None
@@ -245,12 +245,18 @@ class SnapshotReceiver:
         name, source = self._identity.name, self._outbox.peer_names.get(sender) or self._log.name_of(sender)
         self._outbox.report(
             SnapshotChanged(
-                role="server", name=name, source=source, step=step, index=index, bytes=self.received, reason=reason
+                role="server",
+                name=name,
+                source=source,
+                step=step,
+                index=index,
+                bytes=self.received_bytes,
+                reason=reason,
             )
         )
 
 
-def _rows_of(page: bytearray) -> tuple[TableRows, ...] | None:
+def _decode_page(page: bytearray) -> tuple[TableRows, ...] | None:
     """Decode a page. Return None unless all its rows fit our tables."""
     try:
         pieces = read_page(page)

@@ -29,7 +29,7 @@ CHANGES_MAX = 50_000
 """Maximum changed rows that wait for one receiver. A receiver that is too slow for them has to begin again."""
 SCAN_ROWS_MAX = 1024
 """Maximum rows that are read at once."""
-FORGET_AFTER = 20.0
+TRANSFER_TIMEOUT = 20.0
 """Seconds without a request after which a transfer is forgotten."""
 
 
@@ -42,64 +42,64 @@ class Transfer:
         self._chat = chat
         self.changes = chat.tables.track()
         """The rows that have changed since the latest page was made."""
-        self._unread = [TableCursor(table) for table in TABLES]
-        self._page = memoryview(b"")
+        self._unread_tables = [TableCursor(table) for table in TABLES]
+        self._unsent_bytes = memoryview(b"")
         """The bytes of the latest page that have not been sent."""
         self._end: SnapshotEnd | None = None
         self.part = SnapshotPart(transfer=transfer, number=-1, body=b"", checksum=0, ends_page=True)
         """The latest part."""
         self.losses = -1
         """The `losses` of the latest request that was answered with that part."""
-        self.asked_at = 0.0
+        self.last_request_at = 0.0
 
     def advance(self) -> None:
         """Replace `part` with the next one."""
         self.losses = -1
-        page = self._page or memoryview(self._next_page())
-        body, self._page = bytes(page[: self._part_bytes * 2]), page[self._part_bytes * 2 :]
+        page = self._unsent_bytes or memoryview(self._next_page())
+        body, self._unsent_bytes = bytes(page[: self._part_bytes * 2]), page[self._part_bytes * 2 :]
         self.part = SnapshotPart(
             transfer=self.part.transfer,
             number=self.part.number + 1,
             body=body,
             checksum=crc32(body, self.part.checksum),
-            ends_page=not self._page,
-            end=None if self._page else self._end,
+            ends_page=not self._unsent_bytes,
+            end=None if self._unsent_bytes else self._end,
         )
 
     def close(self) -> None:
         self._chat.tables.untrack(self.changes)
-        if self._unread:
-            self._chat.tables.close(self._unread[0])
+        if self._unread_tables:
+            self._chat.tables.close(self._unread_tables[0])
 
     def _next_page(self) -> bytes:
         chat = self._chat
-        pieces = _encoded(self.changes)
+        pieces = _encode_changes(self.changes)
         for rows in self.changes.values():
             rows.clear()
-        pieces += self._read_on()
-        if not self._unread:
-            pieces += _encoded(chat.tables.unwritten)
+        pieces += self._read_next_rows()
+        if not self._unread_tables:
+            pieces += _encode_changes(chat.tables.unwritten)
             self._end = SnapshotEnd(self._log.position_at(chat.applied), self._log.chain_at(chat.applied), chat.digest)
             self.close()
         return write_rows(list(map(msgspec.Raw, pieces)))
 
-    def _read_on(self) -> list[bytes]:
+    def _read_next_rows(self) -> list[bytes]:
         """Return the next rows of the tables, about `snapshot_part_bytes` of them. A row of the search index can be
         larger than that, so the first read takes one row, and each further one twice as many."""
         pieces, size, limit = [], 0, 1
-        while self._unread and size < self._part_bytes:
-            cursor = self._unread[0]
+        while self._unread_tables and size < self._part_bytes:
+            cursor = self._unread_tables[0]
             rows = self._chat.tables.read_next(cursor, limit)
             if rows:
                 pieces.append(write_rows(TableRows(cursor.table, [key + value for key, value in rows])))
                 size += len(pieces[-1])
             if cursor.is_done:
-                del self._unread[0]
+                del self._unread_tables[0]
             limit = 1 if cursor.is_done else min(2 * limit, SCAN_ROWS_MAX)
         return pieces
 
 
-def _encoded(changes: Changes) -> list[bytes]:
+def _encode_changes(changes: Changes) -> list[bytes]:
     return [
         write_rows(
             TableRows(
@@ -122,7 +122,7 @@ class SnapshotSender:
         self._transfers: dict[str, Transfer] = {}
         """By the replica id of the receiver."""
 
-    def on_ask(self, message: SnapshotAsk, now: float) -> None:
+    def on_request(self, message: SnapshotAsk, now: float) -> None:
         """Send the next part, or a lost one again. Refuse a transfer that we do not know or have no room for."""
         transfer = self._transfers.get(message.sender)
         if transfer is not None and message.transfer < transfer.part.transfer:
@@ -132,7 +132,7 @@ class SnapshotSender:
         if transfer is None or message.number > transfer.part.number + (transfer.part.end is None):
             self._context.outbox.send(message.sender, SnapshotRefused(transfer=message.transfer))
             return
-        transfer.asked_at = now
+        transfer.last_request_at = now
         if message.number > transfer.part.number:
             transfer.advance()
         if message.number < transfer.part.number:
@@ -147,7 +147,10 @@ class SnapshotSender:
     def tick(self, now: float) -> None:
         """Forget the transfers whose receivers are silent or too slow."""
         for receiver, transfer in list(self._transfers.items()):
-            if now > transfer.asked_at + FORGET_AFTER or sum(map(len, transfer.changes.values())) > CHANGES_MAX:
+            if (
+                now > transfer.last_request_at + TRANSFER_TIMEOUT
+                or sum(map(len, transfer.changes.values())) > CHANGES_MAX
+            ):
                 self._transfers.pop(receiver).close()
 
     def _begin(self, message: SnapshotAsk) -> Transfer | None:

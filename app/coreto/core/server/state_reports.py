@@ -13,7 +13,7 @@ from coreto.wire.log import POSITION_ZERO, Command, Entry, Noop, PlaceCommand
 
 ENTRIES_MAX = 12
 """Number of entries at the end of the log that a report lists."""
-REPORTS_PER_SECOND, REPORTS_AT_ONCE = 30.0, 100.0
+REPORTS_PER_SECOND, REPORT_BURST = 30.0, 100.0
 """Limits for reports about the log. A busy server skips some states of its log, and reports the latest one later."""
 
 
@@ -30,20 +30,20 @@ class StateReports:
         self._entries: deque[LoggedEntry] = deque(maxlen=ENTRIES_MAX)
         self._last = POSITION_ZERO
         """The position of the last of `_entries`."""
-        self._progress = (-1, -1)
+        self._reported_indexes = (-1, -1)
         """The durable index and the commit index in the previous report."""
-        self._timer: tuple[str, float, int, str] | None = None
-        self._allowed, self._allowed_at = REPORTS_AT_ONCE, 0.0
+        self._reported_timer: tuple[str, float, int, str] | None = None
+        self._tokens, self._refilled_at = REPORT_BURST, 0.0
 
     def report(self, now: float) -> None:
         """Report what has changed since the previous call."""
         self._report_timer(now)
         log = self._log
-        progress = (log.durable, self._replica.commit)
+        indexes = (log.durable, self._replica.commit)
         has_grown = log.last != self._last
-        if (not has_grown and progress == self._progress) or not self._may_report(now):
+        if (not has_grown and indexes == self._reported_indexes) or not self._take_token(now):
             return
-        self._progress = progress
+        self._reported_indexes = indexes
         self._outbox.report(
             LogChanged(
                 role="server",
@@ -56,12 +56,12 @@ class StateReports:
             )
         )
 
-    def _may_report(self, now: float) -> bool:
-        self._allowed = min(REPORTS_AT_ONCE, self._allowed + (now - self._allowed_at) * REPORTS_PER_SECOND)
-        self._allowed_at = now
-        if self._allowed < 1:
+    def _take_token(self, now: float) -> bool:
+        self._tokens = min(REPORT_BURST, self._tokens + (now - self._refilled_at) * REPORTS_PER_SECOND)
+        self._refilled_at = now
+        if self._tokens < 1:
             return False
-        self._allowed -= 1
+        self._tokens -= 1
         return True
 
     def _read_entries(self) -> tuple[LoggedEntry, ...]:
@@ -74,15 +74,17 @@ class StateReports:
         for index, entry in log.entries(first, log.last.index):
             epoch = log.position_at(index).epoch
             owner = log.name_of(epoch.replica)
-            self._entries.append(LoggedEntry(epoch.counter, owner, entry.lamport, *_about(entry), round(entry.time, 3)))
+            self._entries.append(
+                LoggedEntry(epoch.counter, owner, entry.lamport, *_describe(entry), round(entry.time, 3))
+            )
         self._last = log.last
         return tuple(self._entries)
 
     def _report_timer(self, now: float) -> None:
         timer, value = self._current_timer()
         rank = self._election.rank
-        if (timer, value, rank, self.address) != self._timer:
-            self._timer = (timer, value, rank, self.address)
+        if (timer, value, rank, self.address) != self._reported_timer:
+            self._reported_timer = (timer, value, rank, self.address)
             seconds = value if timer in ("", "heartbeat") else max(0.0, value - now)
             host = self.address.removeprefix("tcp://").rpartition(":")[0] if self.address.startswith("tcp://") else ""
             self._outbox.report(
@@ -104,7 +106,7 @@ class StateReports:
         return ("election", election.deadline()) if math.isfinite(election.deadline()) else ("", 0.0)
 
 
-def _about(entry: Entry) -> tuple[str, str, str]:
+def _describe(entry: Entry) -> tuple[str, str, str]:
     """Return the kind, the user and the topic of an entry."""
     body = entry.body
     if isinstance(body, PlaceCommand):

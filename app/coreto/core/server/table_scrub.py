@@ -22,7 +22,7 @@ class TableScrub:
     """Verifies the tables when it is created, and then step by step. Raises `WrongTablesError` if one is damaged."""
 
     def __init__(self, tables: Tables, server: str) -> None:
-        self._head_start = sum(server.encode()) * STAGGER_SECONDS % STEP_SECONDS
+        self._stagger = sum(server.encode()) * STAGGER_SECONDS % STEP_SECONDS
         self._tables = tables
         self._cursors: list[TableCursor] = []
         """The tables that this pass has not finished."""
@@ -35,15 +35,15 @@ class TableScrub:
     def tick(self, now: float) -> None:
         """Take a step if one is due. This needs no deadline, because heartbeats wake a server often enough."""
         if now < self._stepped_at:
-            self._stepped_at = now - self._head_start
+            self._stepped_at = now - self._stagger
         if now >= self._stepped_at + (STEP_SECONDS if self._cursors else REST_SECONDS):
             self._stepped_at = now
             self._step()
 
     def _step(self) -> None:
         cursors = self._cursors = self._cursors or [TableCursor(table) for table in CHECKED]
-        left = STEP_ROWS
-        while cursors and left:
-            left -= len(self._tables.read_next(cursors[0], left))
+        remaining_rows = STEP_ROWS
+        while cursors and remaining_rows:
+            remaining_rows -= len(self._tables.read_next(cursors[0], remaining_rows))
             if cursors[0].is_done:
                 del cursors[0]

@@ -15,39 +15,41 @@ from coreto.core.consensus.log import MachineLog
 from coreto.core.interfaces import SharedLog
 from coreto.wire.log import POSITION_ZERO, Command
 
-DECISIONS = frozenset({"moderate", "protect"})
+DECISION_KINDS = frozenset({"moderate", "protect"})
 """The services, and kinds of commands, that change which writes are allowed."""
 INSPECTED_MAX = 4096
 """If more inherited entries than this are not applied, writes wait for all of them."""
 
 
-class Decisions:
+class TeacherDecisions:
     """Knows the latest decision in the coordinator's log."""
 
     def __init__(self, shared: SharedLog, log: MachineLog, chat: Chat) -> None:
-        self._shared = shared
+        self._consensus = shared
         self._log = log
         self._chat = chat
-        self._noop = POSITION_ZERO
-        """The noop of the epoch for which `_latest` holds."""
-        self._latest = 0
+        self._inspected_for = POSITION_ZERO
+        """The noop of the epoch for which `_last_decision_index` holds."""
+        self._last_decision_index = 0
         """No decision in the log has a greater index."""
-        self.is_one_accepted = False
+        self.has_queued_decision = False
         """Whether a decision is about to be proposed."""
 
     def are_applied(self) -> bool:
         """Whether the tables have every decision that a new entry would follow."""
-        if self._noop != self._shared.own_noop:
-            self._noop, self._latest = self._shared.own_noop, self._latest_unapplied()
-        return not self.is_one_accepted and self._chat.applied >= self._latest
+        if self._inspected_for != self._consensus.own_noop:
+            self._inspected_for, self._last_decision_index = self._consensus.own_noop, self._find_last_unapplied()
+        return not self.has_queued_decision and self._chat.applied >= self._last_decision_index
 
     def proposed(self, index: int) -> None:
         """Record that this coordinator has put a decision into the log."""
-        self._latest = index
+        self._last_decision_index = index
 
-    def _latest_unapplied(self) -> int:
+    def _find_last_unapplied(self) -> int:
         first, last = self._chat.applied + 1, self._log.last.index
         if last - first >= INSPECTED_MAX:
             return last
         bodies = ((index, entry.body) for index, entry in self._log.entries(first, last))
-        return max((index for index, body in bodies if isinstance(body, Command) and body.kind in DECISIONS), default=0)
+        return max(
+            (index for index, body in bodies if isinstance(body, Command) and body.kind in DECISION_KINDS), default=0
+        )

@@ -1,15 +1,15 @@
 """Lets a busy server skip the timers that need no exact time (hot-path.md).
 
 Theory of operation. Under load a server takes thousands of turns a second, and nearly all of them only pass entries on.
-After a run of such routine messages, its timers for elections, members, clocks and heartbeats run only once in `PAUSE`
-seconds. Any other input ends the pause at once. So a timer is at most `PAUSE` late, and only on a busy server.
+After a run of such routine messages, its timers for elections, members, clocks and heartbeats run only once in `PAUSE_SECONDS`
+seconds. Any other input ends the pause at once. So a timer is at most `PAUSE_SECONDS` late, and only on a busy server.
 """
 
 from __future__ import annotations
 
 from math import inf
 
-PAUSE = 0.01
+PAUSE_SECONDS = 0.01
 """Seconds; a tenth of the time between two heartbeats."""
 
 
@@ -23,23 +23,23 @@ class TimerPause:
         """Whether the timers pause."""
         self.until = -inf
         """When the timers must run again, if they pause."""
-        self._run = 0
+        self._routine_count = 0
         """Number of routine messages in a row."""
-        self._latest_at = -inf
+        self._last_routine_at = -inf
 
     def on_routine(self, now: float) -> None:
         """Note a message that only passes entries on."""
-        self._run = self._run + 1 if now < self._latest_at + PAUSE else 1
-        self._latest_at = now
-        self.is_on = self._run > self._busy_after and now < self.until
+        self._routine_count = self._routine_count + 1 if now < self._last_routine_at + PAUSE_SECONDS else 1
+        self._last_routine_at = now
+        self.is_on = self._routine_count > self._busy_after and now < self.until
 
     def end(self) -> None:
         """Let the timers run in this turn."""
-        self.is_on, self.until, self._run = False, -inf, 0
+        self.is_on, self.until, self._routine_count = False, -inf, 0
 
     def skips(self, now: float) -> bool:
         """Whether this turn skips the timers. Call this once in each turn, after handling the input."""
         if self.is_on and now < self.until:
             return True
-        self.is_on, self.until = False, now + PAUSE
+        self.is_on, self.until = False, now + PAUSE_SECONDS
         return False

@@ -6,7 +6,7 @@ from collections import OrderedDict
 
 from coreto.wire.log import RequestKey
 
-DOUBT_SECONDS = 5.0
+EXPIRY_SECONDS = 5.0
 """Seconds after which the key of a write is deleted, even if the result is still unknown."""
 
 
@@ -18,25 +18,25 @@ class UncertainWrites:
     """
 
     def __init__(self) -> None:
-        self._since: OrderedDict[tuple[int, int], float] = OrderedDict()
-        self._latest = float("-inf")
+        self._sent_at: OrderedDict[tuple[int, int], float] = OrderedDict()
+        self._expired_at = float("-inf")
         """When old keys were last deleted."""
 
-    def begin(self, key: RequestKey | None, now: float) -> None:
+    def add(self, key: RequestKey | None, now: float) -> None:
         """Record that a copy of the write with this key was proposed or forwarded."""
         if key is None:
             return
-        self._since[key.session_id, key.seq] = now
-        if now != self._latest:
-            self._latest = now
-            while next(iter(self._since.values())) < now - DOUBT_SECONDS:
-                self._since.popitem(last=False)
+        self._sent_at[key.session_id, key.seq] = now
+        if now != self._expired_at:
+            self._expired_at = now
+            while next(iter(self._sent_at.values())) < now - EXPIRY_SECONDS:
+                self._sent_at.popitem(last=False)
 
-    def end(self, key: RequestKey | None) -> None:
+    def discard(self, key: RequestKey | None) -> None:
         """Delete the key of a write whose log entry was applied or can no longer be committed."""
         if key is not None:
-            self._since.pop((key.session_id, key.seq), None)
+            self._sent_at.pop((key.session_id, key.seq), None)
 
-    def holds(self, key: RequestKey | None) -> bool:
+    def may_commit(self, key: RequestKey | None) -> bool:
         """Whether a copy of this write may still be committed."""
-        return key is not None and (key.session_id, key.seq) in self._since
+        return key is not None and (key.session_id, key.seq) in self._sent_at
