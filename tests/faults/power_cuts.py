@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 from coreto.launcher.cluster import Cluster
 from coreto.launcher.data.folder import DataFolder
-from coreto.store.copies import survey
+from coreto.store.copies import summarize_file
 from coreto.store.database import StoreError
 from coreto.store.reference import ReferenceStore
 from tests.faults.disk import DiskLog
@@ -134,7 +134,7 @@ def problems_after(cut: Cut) -> list[str]:
         problems.append(str(error))
     for folder in data.server_folders():
         try:
-            if survey(folder) is not None:
+            if summarize_file(folder) is not None:
                 copies.update({entry.content.text for entry in DiskLog(folder) if entry.content is not None})
         except StoreError as error:
             problems.append(str(error))

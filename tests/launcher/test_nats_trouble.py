@@ -14,9 +14,9 @@ from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config.addresses import NATS, Addresses
 from coreto.launcher.jetstream.nats import OWN, LogStream, NatsError, check_client, end_orphans
 from coreto.launcher.jetstream.nats_server import NatsServer, find_program
-from coreto.net.nats_address import read_addresses, shown
+from coreto.net.nats_address import read_addresses, without_logins
 from coreto.roles.nats_offline import NoStreamError
-from coreto.roles.nats_stream import Troubles
+from coreto.roles.nats_stream import ProblemFilter
 from coreto.texts import ExplainedError, Sentence
 from tests.support.advice import advised, follow
 from tests.support.nats import Nats
@@ -350,7 +350,7 @@ def test_process_that_has_the_id_of_a_former_nats_server_is_left_alone(tmp_path)
     ],
 )
 def test_addresses_are_read_as_people_write_them(text, servers):
-    assert shown(read_addresses(text)) == servers
+    assert without_logins(read_addresses(text)) == servers
 
 
 @pytest.mark.parametrize(
@@ -362,6 +362,6 @@ def test_text_that_is_no_list_of_addresses_is_refused(text):
 
 
 def test_problem_is_reported_only_if_it_lasts():
-    troubles, older = Troubles(), Sentence("stream_older")
+    troubles, older = ProblemFilter(), Sentence("stream_older")
     changes = [troubles.update(found, now) for now, found in enumerate([older, None, older, older, older, older, None])]
     assert changes == [False, False, False, False, True, False, True]

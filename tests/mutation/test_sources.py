@@ -34,11 +34,11 @@ def _one_address(monkeypatch):
 def sources(senders, *, owner=OWNER, bound="tcp://0.0.0.0:1", rate=0.0):
     """`senders`: the computer behind each connection."""
 
-    def machines(router, nameless):
+    def client_hosts(router, ignored_address):
         assert router == "router"
-        return SimpleNamespace(of=lambda name: "" if senders[name] == nameless else senders[name])
+        return SimpleNamespace(address_of=lambda name: "" if senders[name] == ignored_address else senders[name])
 
-    return Sources(SimpleNamespace(machines=machines), "router", [bound], rate, owner)
+    return Sources(SimpleNamespace(track_client_hosts=client_hosts), "router", [bound], rate, owner)
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_loopback_is_no_computer_where_everybody_is_there(bound, rate, source):
 
 
 def test_only_so_many_proofs_are_remembered(monkeypatch):
-    monkeypatch.setattr(sources_module, "WINDOWS_MAX", 2)
+    monkeypatch.setattr(sources_module, "VERIFIED_IDS_MAX", 2)
     senders = {OWNER.new_routing_id(): HERE for _ in range(3)}
     first, second, third = senders
     known = sources(senders)
@@ -78,7 +78,7 @@ def test_only_so_many_proofs_are_remembered(monkeypatch):
 
 
 class Entrance:
-    """A `ServerClients` between a node and lines that only take notes. A route is the result of `sender_of`."""
+    """A `ServerClients` between a node and sockets that only take notes. A route is the result of `sender_of`."""
 
     def __init__(self):
         self.taken, self.replies = [], []
@@ -96,7 +96,7 @@ class Entrance:
 
     def ask(self, route, service="login"):
         raw = write_request(service, {"user": "ana", "name": "s1"}, 0, NOW, "float")
-        self.clients.take((route, raw), NOW)
+        self.clients.on_request((route, raw), NOW)
 
 
 @pytest.mark.parametrize(

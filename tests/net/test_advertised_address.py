@@ -46,7 +46,7 @@ def test_address_returns_to_the_network_of_the_room(hosts, chosen, moments):
 
 def test_network_that_was_left_out_never_stands_in(hosts):
     hosts[:] = [WIFI, CABLE]
-    address = RoomAddress(WIFI, has_stand_ins=False)
+    address = RoomAddress(WIFI, allows_fallback=False)
     hosts[:] = [CABLE]
     assert address.current() == ""
     hosts[:] = [CABLE, LEASE]

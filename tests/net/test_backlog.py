@@ -19,12 +19,12 @@ class Paused(Worker):
         self.heard = []
         self.socket = self.listen(sockets.bound_socket(self._context, zmq.ROUTER, (), "", from_clients=True))
         self.socket.heartbeat_ivl = HEARTBEAT_MS
-        self.hosts = self.machines(self.socket)
+        self.hosts = self.track_client_hosts(self.socket)
         self.address = f"tcp://127.0.0.1:{self.socket.bind_to_random_port('tcp://127.0.0.1')}"
         self.pause()
 
     def turn(self, ready, now):
-        self.heard += [(self.hosts.of(name), int(body)) for name, body in self.receive(self.socket, 64)]
+        self.heard += [(self.hosts.address_of(name), int(body)) for name, body in self.receive(self.socket, 64)]
 
 
 def flood_and_leave():

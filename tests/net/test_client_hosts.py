@@ -15,22 +15,22 @@ def arrived(context, address, machines):
         dealer.connect(router.get_string(zmq.LAST_ENDPOINT))
         dealer.send(b"oi")
         assert router.poll(ARRIVE_MS)
-        ((connection, _),) = receive_all(router, 1, meet=machines.meet)
+        ((connection, _),) = receive_all(router, 1, on_first_frame=machines.register)
         return connection
 
 
 def test_address_of_the_machine_behind_a_tcp_connection_is_known(context):
     machines = ClientHosts()
-    assert machines.of(arrived(context, "tcp://127.0.0.1:*", machines)) == "127.0.0.1"
+    assert machines.address_of(arrived(context, "tcp://127.0.0.1:*", machines)) == "127.0.0.1"
 
 
 def test_connection_inside_the_process_has_no_address(context):
     machines = ClientHosts()
-    assert machines.of(arrived(context, "inproc://here", machines)) == ""
+    assert machines.address_of(arrived(context, "inproc://here", machines)) == ""
 
 
 def test_number_of_remembered_connections_is_limited():
     machines = ClientHosts()
     for number in range(CONNECTIONS_MAX + 1):
-        machines.meet(zmq.Frame(str(number).encode()))
+        machines.register(zmq.Frame(str(number).encode()))
     assert len(machines) == CONNECTIONS_MAX

@@ -13,8 +13,8 @@ from coreto.net.connection_limiter import (
     MEASURE_SECONDS,
     ConnectionLimiter,
     close_connection,
+    default_limits,
     has_open_address,
-    usual_limits,
 )
 from coreto.net.open_file_limit import files_max
 from coreto.net.sockets import bind, bound_socket, send
@@ -147,7 +147,7 @@ def test_address_counts_as_open_only_if_other_machines_can_reach_it():
 
 def test_one_machine_cannot_use_up_all_connections():
     most = min(4000, files_max() // 8)
-    limits = usual_limits(["tcp://0.0.0.0:5555"])
+    limits = default_limits(["tcp://0.0.0.0:5555"])
     assert not all(limits.add(number, "a") for number in range(most))
     assert limits.add(most, "b")
 

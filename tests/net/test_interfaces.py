@@ -65,7 +65,7 @@ def test_answers_of_macos(monkeypatch, flags, media, expected):
         return struct.pack("5i", 0x20, 0, media, 0x20, 0)
 
     monkeypatch.setattr(interfaces, "_ioctl", ioctl)
-    assert interfaces._on_macos("x", 1)[1:] == expected
+    assert interfaces._describe_on_macos("x", 1)[1:] == expected
 
 
 class IfRow(ctypes.Structure):
@@ -95,4 +95,4 @@ class IfRow(ctypes.Structure):
 def test_answers_of_windows(monkeypatch, kind, flags, status, expected):
     row = bytes(IfRow(type=kind, flags=flags, oper_status=status))
     monkeypatch.setattr(interfaces, "_get_if_entry", lambda _index: row)
-    assert (len(row), interfaces._on_windows("x", 1)[1:]) == (interfaces._IF_ROW2_BYTES, expected)
+    assert (len(row), interfaces._describe_on_windows("x", 1)[1:]) == (interfaces._IF_ROW2_BYTES, expected)

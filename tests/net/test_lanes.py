@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.faults.links import Delay, Drop, Duplicate, FaultTable, Reorder
-from coreto.net.links import HELD_MAX, OVERTAKEN_SECONDS, Lane
+from coreto.net.links import DELAYED_MAX, OVERTAKEN_SECONDS, Lane
 
 NOW = 100.0
 
@@ -20,11 +20,11 @@ def lane(faults):
 
 def put(lane, *texts, now=NOW):
     for text in texts:
-        lane.put([text], now)
+        lane.add([text], now)
 
 
 def due(lane, now):
-    return [frames[0] for frames in lane.due(now)]
+    return [frames[0] for frames in lane.pop_due(now)]
 
 
 def test_message_passes_immediately_if_no_fault_applies_to_it(lane):
@@ -85,8 +85,8 @@ def test_duplicated_message_passes_twice(lane, faults):
 
 def test_number_of_delayed_messages_is_limited(lane, faults):
     faults.put((Delay("s1", "s2", seconds=10.0),))
-    put(lane, *[b"x"] * (HELD_MAX + 5))
-    assert len(due(lane, NOW + 10.0)) == HELD_MAX
+    put(lane, *[b"x"] * (DELAYED_MAX + 5))
+    assert len(due(lane, NOW + 10.0)) == DELAYED_MAX
 
 
 def test_kind_of_a_message_is_recognised_by_the_service_name_in_its_last_frame(lane, faults):
@@ -95,7 +95,7 @@ def test_kind_of_a_message_is_recognised_by_the_service_name_in_its_last_frame(l
     faults.put((Drop("s1", "s2", kind="refuse"),))
     kept = write_peer(CallAnswer(round=1, rank=1, eligible=True, live_coordinator=False, counter_seen=0))
     lost = write_peer(Refuse(promised=(1, "a")))  # type: ignore[arg-type]
-    lane.put([b"route", kept], NOW)
-    lane.put([b"route", lost], NOW)
-    lane.put([b"route", b"\xff no message"], NOW)
-    assert [frames[-1] for frames in lane.due(NOW)] == [kept, b"\xff no message"]
+    lane.add([b"route", kept], NOW)
+    lane.add([b"route", lost], NOW)
+    lane.add([b"route", b"\xff no message"], NOW)
+    assert [frames[-1] for frames in lane.pop_due(NOW)] == [kept, b"\xff no message"]

@@ -109,9 +109,9 @@ def test_delayed_message_is_sent_when_it_is_due(faults, link, far):
     link.send(b"late")
     now = time.monotonic()
     assert 20.0 < link.deadline() - now <= 30.0
-    link.release(now)
+    link.send_due(now)
     assert not far.poll(QUIET_MS)
-    link.release(link.deadline())
+    link.send_due(link.deadline())
     assert heard(far, 1) == [b"late"]
     assert link.deadline() == float("inf")
 
@@ -146,7 +146,7 @@ def test_inproc_link_reconnects_to_a_restarted_peer(context, faults):
 
 def test_link_reports_each_send_and_each_reconnect(pair):
     told: list[zmq.Socket[bytes]] = []
-    link = Link(pair[0], FaultTable(), "s1", "s2", ADDRESS, sent=told.append)
+    link = Link(pair[0], FaultTable(), "s1", "s2", ADDRESS, on_sent=told.append)
     link.send(b"x")
     link.reconnect()
     assert told == [pair[0], pair[0]]

@@ -40,7 +40,7 @@ def arrives(socket, sender, wait_ms):
 
 def test_connection_with_the_cluster_key_is_accepted(guarded, key, address):
     router, place = address
-    with connected_socket(guarded, zmq.DEALER, place, patient=True, key=key) as sender:
+    with connected_socket(guarded, zmq.DEALER, place, queue_until_connected=True, key=key) as sender:
         assert arrives(router, sender, ARRIVE_MS)
 
 
@@ -59,7 +59,7 @@ def test_connection_inside_one_process_needs_no_key(guarded, router):
 def test_socket_with_a_key_refuses_all_connections_if_nothing_checks_their_keys(context, key):
     with inner_socket(context, zmq.ROUTER, [ANY_PORT], "--bind", key) as router:
         place = router.get_string(zmq.LAST_ENDPOINT)
-        with connected_socket(context, zmq.DEALER, place, patient=True, key=key) as sender:
+        with connected_socket(context, zmq.DEALER, place, queue_until_connected=True, key=key) as sender:
             assert not arrives(router, sender, WAIT_MS)
 
 
@@ -119,13 +119,13 @@ HERE, THERE = "tcp://127.0.0.1:5601", "tcp://127.0.0.1:5602"
 
 def test_proof_of_the_owners_secret_is_accepted_only_at_the_address_it_was_made_for():
     owner = OwnerSecret(b"s" * 32)
-    name = owner.name_connection(HERE)
-    assert owner.is_named(name, ["inproc://s1", "tcp://localhost:5601"])
-    assert not owner.is_named(name, [THERE]), "who listens at one port cannot use at another what comes there"
-    assert name != owner.name_connection(HERE)
+    name = owner.new_peer_id(HERE)
+    assert owner.is_valid_peer_id(name, ["inproc://s1", "tcp://localhost:5601"])
+    assert not owner.is_valid_peer_id(name, [THERE]), "who listens at one port cannot use at another what comes there"
+    assert name != owner.new_peer_id(HERE)
 
 
 def test_missing_or_forged_proof_of_the_owners_secret_is_rejected():
-    forged = OwnerSecret(b"o" * 32).name_connection(HERE)
+    forged = OwnerSecret(b"o" * 32).new_peer_id(HERE)
     for name in (b"", b"peer", b"peer" + bytes(32), b"x" * 36, forged):
-        assert not OwnerSecret(b"s" * 32).is_named(name, [HERE])
+        assert not OwnerSecret(b"s" * 32).is_valid_peer_id(name, [HERE])

@@ -76,7 +76,7 @@ def test_message_signalled_during_a_send_is_still_found(context, selector, repor
         far.send(b"oi")
         wait_until(lambda: near.get(zmq.EVENTS) & zmq.POLLIN, "it is told")
         if reports_sends:
-            selector.sent(near)
+            selector.mark_used(near)
         assert selector.wait(SECONDS) == {near}
         selector.remove(near)
 
@@ -97,4 +97,4 @@ def test_socket_is_not_checked_while_its_file_descriptor_reports_nothing(selecto
     monkeypatch.setattr(selector_module, "has_message", asked.append)
     selector.wait(0)
     assert asked in ([], [near])
-    assert (near in asked) == (near in selector._unreported)
+    assert (near in asked) == (near in selector._check_always)

@@ -37,7 +37,10 @@ def bound_to(made):
 def routed(context, address, *, from_clients=False):
     """A bound ROUTER and a DEALER connected to it."""
     bound = bound_socket(context, zmq.ROUTER, [address], "--bind", from_clients=from_clients)
-    with bound as router, connected_socket(context, zmq.DEALER, bound_to(router) or address, patient=True) as dealer:
+    with (
+        bound as router,
+        connected_socket(context, zmq.DEALER, bound_to(router) or address, queue_until_connected=True) as dealer,
+    ):
         yield router, dealer
 
 
@@ -114,7 +117,7 @@ def client_of(context, address):
 def test_one_socket_serves_several_addresses(context):
     with bound_socket(context, zmq.ROUTER, ["inproc://here", ANY_PORT], "--bind") as router:
         for address in ("inproc://here", bound_to(router)):
-            with connected_socket(context, zmq.DEALER, address, patient=True) as dealer:
+            with connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as dealer:
                 assert send(dealer, (b"", b"hello"))
                 assert router.poll(ARRIVE_MS)
                 link = router.recv_multipart()[0]
@@ -126,7 +129,7 @@ def test_one_socket_serves_several_addresses(context):
 @pytest.mark.parametrize("address", ["inproc://here", ANY_PORT])
 def test_sending_to_a_peer_that_has_gone_returns_a_failure(context, address):
     with bound_socket(context, zmq.ROUTER, [address], "--bind") as router:
-        with connected_socket(context, zmq.DEALER, bound_to(router) or address, patient=True) as dealer:
+        with connected_socket(context, zmq.DEALER, bound_to(router) or address, queue_until_connected=True) as dealer:
             send(dealer, (b"hello",))
             assert router.poll(ARRIVE_MS)
             link = router.recv_multipart()[0]
@@ -159,7 +162,10 @@ def test_slow_client_receives_all_its_answers(context):
 
 def test_message_to_an_unconnected_address_is_dropped_unless_the_socket_queues_it(context):
     address = free_address()
-    with client_of(context, address) as hasty, connected_socket(context, zmq.DEALER, address, patient=True) as patient:
+    with (
+        client_of(context, address) as hasty,
+        connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as patient,
+    ):
         assert not send(hasty, (b"now",))
         assert send(patient, (b"later",))
         with bound_socket(context, zmq.ROUTER, [address], "--bind") as router:
@@ -177,7 +183,7 @@ def test_publication_does_not_wait_for_a_proxy_that_is_down(context):
             wait_until(lambda: send(publisher, (text,)) and proxy.poll(20), "a publication")
             return proxy.recv()
 
-    with connected_socket(context, zmq.PUB, address, watch=zmq.EVENT_CONNECT_RETRIED) as publisher:
+    with connected_socket(context, zmq.PUB, address, monitor_events=zmq.EVENT_CONNECT_RETRIED) as publisher:
         with publisher.get_monitor_socket() as monitor:
             assert first_arrival(b"before") == b"before"
             while monitor.poll(0):

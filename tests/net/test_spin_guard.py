@@ -5,7 +5,7 @@ import time
 import pytest
 import zmq
 
-from coreto.net.spin_guard import FREE_TURNS, PAUSE_MAX, SpinGuard
+from coreto.net.spin_guard import FUTILE_TURNS_MAX, PAUSE_MAX, SpinGuard
 from coreto.net.worker import Worker
 from tests.support.waiting import wait_until
 
@@ -19,7 +19,7 @@ def pauses(turns):
 def test_past_deadline_or_unread_message_leads_to_growing_pauses(deadline, had_input):
     found = pauses([(1.0 + turn / 100, deadline, 0, had_input) for turn in range(2000)])
     assert found == sorted(found)
-    assert not any(found[:FREE_TURNS])
+    assert not any(found[:FUTILE_TURNS_MAX])
     assert found[20] == found[-1] == PAUSE_MAX
 
 
@@ -36,7 +36,7 @@ class Overdue(Worker):
 
 class Deaf(Worker):
     def open(self):
-        unread, sender = self.listen(self._context.socket(zmq.PAIR)), self.own(self._context.socket(zmq.PAIR))
+        unread, sender = self.listen(self._context.socket(zmq.PAIR)), self.close_on_stop(self._context.socket(zmq.PAIR))
         unread.bind("inproc://unread")
         sender.connect("inproc://unread")
         sender.send(b"oi")

@@ -37,7 +37,7 @@ def test_port_is_in_use_on_a_system_that_refuses_only_the_same_address(monkeypat
     with socket.create_server((theirs, port)):
         assert not is_free(ours, port)
         with pytest.raises(zmq.ZMQError):
-            sockets.bind_soon(AlwaysBinds(), f"tcp://{ours}:{port}")
+            sockets.bind_with_retries(AlwaysBinds(), f"tcp://{ours}:{port}")
 
 
 def test_listener_on_another_single_address_leaves_the_port_free():

@@ -77,10 +77,10 @@ def test_journal_omits_servers_started_by_another_system_user(context, launch, e
     broker.detailed = True
     launch(broker)
     who: dict[str, Any] = {"name": "s2", "replica": "id-s2", "cluster": "cluster", "incarnation": 1, "role": "follower"}
-    ready = Ready(**who, epoch=EPOCH_ZERO, commit=0, applied=0, proof=owner.name_connection(BROKER))
+    ready = Ready(**who, epoch=EPOCH_ZERO, commit=0, applied=0, proof=owner.new_peer_id(BROKER))
     with (
         FakeServer(context, address, "s1") as stranger,
-        connected_socket(context, zmq.DEALER, address, patient=True) as server,
+        connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as server,
     ):
         stranger.ready()
         assert not stranger.has_work()

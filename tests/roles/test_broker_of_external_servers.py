@@ -19,7 +19,7 @@ from tests.support.waiting import wait_until
 def alone(context, addresses, settings=DEFAULTS):
     """A broker without servers of ours."""
     fronts, foreign = [addresses[0]], [addresses[1]]
-    return BrokerRole(Shared(context, Catalogue("en"), settings=settings), fronts, [], foreign_backends=foreign)
+    return BrokerRole(Shared(context, Catalogue("en"), settings=settings), fronts, [], external_backends=foreign)
 
 
 @pytest.fixture

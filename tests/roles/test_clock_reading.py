@@ -11,24 +11,24 @@ from coreto.wire.peer import ClockAsk
 
 
 class OneQuestion:
-    """The lines of a server that has received one question for its clock, at `arrived`."""
+    """The sockets of a server that has received one question for its clock, at `arrived`."""
 
-    peers = SimpleNamespace(broken=lambda _ready: ())
+    peers = SimpleNamespace(read_disconnects=lambda _ready: ())
 
     def __init__(self) -> None:
         self.arrived = 0.0
 
-    def from_anybody(self) -> list[ClockAsk]:
+    def from_peer_port(self) -> list[ClockAsk]:
         self.arrived = time.monotonic()
         return [ClockAsk(epoch=Epoch(1, "r-a"), round=1, attempt=1)]
 
     def has_rare_input(self, _ready: object) -> bool:
         return True
 
-    def from_strangers(self, _ready: object) -> tuple[()]:
+    def from_external_peers(self, _ready: object) -> tuple[()]:
         return ()
 
-    from_broker = from_clients = from_foreign_broker = from_reference = announcements = lambda _self: ()
+    from_broker = from_client_port = from_external_broker = from_reference = announcements = lambda _self: ()
 
 
 class Listening:
@@ -52,9 +52,9 @@ class Listening:
 
 def test_clock_is_not_read_before_the_request_has_arrived():
     """Otherwise a pause between reading the clock and reading the socket would look like a clock error."""
-    lines, node = OneQuestion(), Listening()
+    sockets, node = OneQuestion(), Listening()
     before = time.monotonic()
     recorder = SimpleNamespace(detailed=False)
     store = SimpleNamespace(scrub=lambda _rows: None)
-    Serving(*cast("Any", (node, lines, store, None, recorder, None))).turn({cast("Any", "port")}, before)
-    assert node.heard_at >= lines.arrived >= before
+    Serving(*cast("Any", (node, sockets, store, None, recorder, None))).turn({cast("Any", "port")}, before)
+    assert node.heard_at >= sockets.arrived >= before

@@ -37,7 +37,7 @@ EPOCH = Epoch(1000, "stranger")
 
 
 def insider(context, kind, address, key):
-    return connected_socket(context, kind, address, patient=True, key=key)
+    return connected_socket(context, kind, address, queue_until_connected=True, key=key)
 
 
 # The broker's backend.

@@ -44,7 +44,7 @@ def test_broker_answers_in_the_chosen_dialect(context, launch, settings):
 def test_broker_of_external_servers_answers_in_the_chosen_dialect(context, launch, settings):
     address = free_address()
     backs = ["inproc://back"]
-    launch(BrokerRole(Shared(context, CATALOGUE, settings=settings), [address], [], foreign_backends=backs))
+    launch(BrokerRole(Shared(context, CATALOGUE, settings=settings), [address], [], external_backends=backs))
     assert_refused(context, address, settings)
 
 

@@ -6,7 +6,7 @@ import pytest
 import zmq
 
 from coreto.net.worker import Worker
-from coreto.roles.external_peers import STRANGERS_MAX, ExternalPeers
+from coreto.roles.external_peers import CONNECTIONS_MAX, ExternalPeers
 from tests.support.waiting import wait_until
 
 
@@ -15,7 +15,7 @@ def worker(context):
     """A worker without a thread; the test runs its iterations."""
     made = Worker("strangers", context)
     yield made
-    for socket in list(made._sockets):
+    for socket in list(made._owned_sockets):
         made.drop(socket)
 
 
@@ -59,7 +59,7 @@ def test_answer_is_returned_with_the_number_of_its_request(strangers, worker, st
         assert (empty, body) == (b"", b"what time is it")
         stub.send_multipart([who, b"", b"late"])
         assert answers(strangers, worker, 5.0) == [(number, b"late")]
-    assert len(worker._sockets) == 1
+    assert len(worker._owned_sockets) == 1
 
 
 def test_late_answer_does_not_count_as_an_answer_to_the_next_request(strangers, worker, stub):
@@ -88,7 +88,7 @@ def test_request_to_an_invalid_address_gets_no_answer(strangers, worker, nonsens
 
 
 def test_number_of_connections_is_limited(strangers, worker):
-    for port in range(1, 2 * STRANGERS_MAX):
+    for port in range(1, 2 * CONNECTIONS_MAX):
         strangers.ask(f"tcp://127.0.0.1:{port}", port, b"hello")
-    assert len(worker._sockets) == STRANGERS_MAX
+    assert len(worker._owned_sockets) == CONNECTIONS_MAX
     wait_until(lambda: answers(strangers, worker) == [], "nobody is there")

@@ -3,7 +3,7 @@
 import zmq
 
 from coreto.core.settings import DEFAULTS
-from coreto.net.security import Gatekeeper, make_key
+from coreto.net.security import ZapHandler, make_key
 from coreto.net.sockets import inner_socket
 from coreto.net.worker import Worker
 from coreto.roles.server_sockets import ServerAddresses, ServerSockets
@@ -31,7 +31,7 @@ def test_server_that_publishes_nothing_closes_its_connection_to_the_former_proxy
     key, base = make_key(), free_base_port()
     own, proxy, unused = (f"tcp://127.0.0.1:{base + offset}" for offset in range(3))
     with ending_context() as context:
-        gatekeeper, server = Gatekeeper(context, key), IdleServer("s1", context)
+        gatekeeper, server = ZapHandler(context, key), IdleServer("s1", context)
         server.addresses = ServerAddresses(
             bind=[own], advertise=own, reference=unused, broker="", proxy=proxy, proxy_sub="", peers={}, key=key
         )

@@ -6,7 +6,7 @@ import zmq
 from coreto.net.security import OwnerSecret
 from coreto.net.sockets import has_message, receive_all
 from coreto.net.worker import Worker
-from coreto.roles.peers import FIRST_MAX, PEERS_MAX, Peers
+from coreto.roles.peers import EARLY_MESSAGES_MAX, PEERS_MAX, Peers
 from coreto.roles.role import DRAIN_MAX
 from tests.support.sockets import free_address
 
@@ -24,9 +24,9 @@ class Idle(Worker):
 def peers(context):
     """Connections to a voter and to a learner."""
     made = Peers(Idle("s1", context), context, None)
-    made.kept = lambda: {VOTER}
-    made.meet(VOTER, "s2", NOWHERE.format("s2"))
-    made.meet(LEARNER, "s9", NOWHERE.format("s9"))
+    made.get_voters = lambda: {VOTER}
+    made.connect(VOTER, "s2", NOWHERE.format("s2"))
+    made.connect(LEARNER, "s9", NOWHERE.format("s9"))
     yield made
     made.close()
 
@@ -34,7 +34,7 @@ def peers(context):
 def test_connections_to_voters_are_kept_if_many_forged_peers_appear(peers):
     for number in range(2 * PEERS_MAX):
         peers.send(LEARNER, b"append")
-        peers.meet(f"forged {number}", f"x{number}", NOWHERE.format(number))
+        peers.connect(f"forged {number}", f"x{number}", NOWHERE.format(number))
     assert len(peers._peers) == PEERS_MAX
     assert peers.find("s2") == VOTER
     assert peers.find("s9") == LEARNER
@@ -60,21 +60,21 @@ def heard(peers, socket, count):
     while len(found) < count:
         ready = {each for each, _ in poller.poll(WAIT_MS)}
         assert ready, f"only {found} arrived"
-        assert not list(peers.broken(ready))
+        assert not list(peers.read_disconnects(ready))
         found += [frames[-1] for frames in receive_all(socket, DRAIN_MAX)]
     return found
 
 
 def test_first_message_on_a_new_connection_arrives(peers, far):
     socket, address = far
-    peers.meet("new", "s3", address)
+    peers.connect("new", "s3", address)
     peers.send("new", b"join elsewhere")
     assert heard(peers, socket, 1) == [b"join elsewhere"]
 
 
 def test_first_message_arrives_if_the_peer_accepts_the_connection_late(peers, context):
     address = free_address()
-    peers.meet("new", "s3", address)
+    peers.connect("new", "s3", address)
     peers.send("new", b"join elsewhere")
     with context.socket(zmq.ROUTER) as late:
         late.bind(address)
@@ -84,14 +84,14 @@ def test_first_message_arrives_if_the_peer_accepts_the_connection_late(peers, co
 def test_peer_with_the_same_address_keeps_its_connection(peers, far):
     socket, address = far
     for number in range(3):
-        peers.meet("new", "s3", address)
+        peers.connect("new", "s3", address)
         peers.send("new", b"%d" % number)
     assert heard(peers, socket, 3) == [b"0", b"1", b"2"]
 
 
 def test_messages_arrive_in_order_if_the_connection_opens_between_them(peers, far):
     socket, address = far
-    peers.meet("new", "s3", address)
+    peers.connect("new", "s3", address)
     peers.send("new", b"0")
     peers._peers["new"].monitor.poll(WAIT_MS)
     has_message(peers._peers["new"].dealer)
@@ -102,7 +102,7 @@ def test_messages_arrive_in_order_if_the_connection_opens_between_them(peers, fa
 def test_kept_messages_are_sent_with_the_next_one_if_no_events_are_read(peers, far):
     """While a server repairs its log, it reads no events of its connections."""
     socket, address = far
-    peers.meet("new", "s3", address)
+    peers.connect("new", "s3", address)
     peers.send("new", b"0")
     assert peers._peers["new"].monitor.poll(WAIT_MS)
     assert not has_message(peers._peers["new"].dealer)
@@ -112,16 +112,16 @@ def test_kept_messages_are_sent_with_the_next_one_if_no_events_are_read(peers, f
 
 
 def test_number_of_messages_waiting_for_an_unresponsive_peer_is_limited(peers):
-    peers.meet("new", "s3", "tcp://127.0.0.1:1")
-    for number in range(3 * FIRST_MAX):
+    peers.connect("new", "s3", "tcp://127.0.0.1:1")
+    for number in range(3 * EARLY_MESSAGES_MAX):
         peers.send("new", b"%d" % number)
-    assert len(peers._peers["new"].first) == FIRST_MAX
+    assert len(peers._peers["new"].first) == EARLY_MESSAGES_MAX
 
 
 def test_messages_sent_before_a_peer_restarted_still_prove_their_sender(context):
     owner, address = OwnerSecret(b"o" * 32), NOWHERE.format("s2")
     peers = Peers(Idle("s1", context), context, None, owner)
-    peers.meet(VOTER, "s2", address)
+    peers.connect(VOTER, "s2", address)
     peers.send(VOTER, b"before")
     with context.socket(zmq.ROUTER) as restarted:
         restarted.router_handover = True
@@ -131,11 +131,11 @@ def test_messages_sent_before_a_peer_restarted_still_prove_their_sender(context)
         found = receive_all(restarted, DRAIN_MAX)
         peers.close()
     assert [body for _connection, body in found] == [b"before", b"after"]
-    assert all(owner.is_named(connection, [address]) for connection, _body in found)
+    assert all(owner.is_valid_peer_id(connection, [address]) for connection, _body in found)
 
 
 def test_peer_that_has_moved_gets_messages_at_its_new_address(peers, far):
     socket, address = far
-    peers.meet(VOTER, "s2", address)
+    peers.connect(VOTER, "s2", address)
     peers.send(VOTER, b"found you")
     assert heard(peers, socket, 1) == [b"found you"]

@@ -10,7 +10,7 @@ from coreto.net.security import make_key
 from coreto.net.sockets import connected_socket
 from coreto.net.worker import Worker
 from coreto.roles.proxy import GuardedProxyRole
-from coreto.roles.subscriptions import Listeners
+from coreto.roles.subscriptions import Subscriptions
 from coreto.wire.limits import SUBSCRIPTION_BYTES
 from tests.support.sockets import free_address
 from tests.support.waiting import wait_until
@@ -103,7 +103,7 @@ def test_subscriber_above_the_topic_limit_is_disconnected(context, outside, publ
 
 def test_topic_limit_applies_to_subscribers_that_connect_while_others_subscribe(context):
     worker, address = Unstarted(context), free_address()
-    listeners = Listeners(worker, context, [address], "--xpub")
+    listeners = Subscriptions(worker, context, [address], "--xpub")
     with contextlib.ExitStack() as stack, subscriber(context, address, b"geral"):
         for held in worker.held:
             stack.enter_context(held)

@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from coreto.core.effects import Persist, TableWrite
-from coreto.store.copies import copy_file, enter_new_cluster, epoch_above, has_wal, survey
+from coreto.store.copies import copy_file, enter_new_cluster, epoch_above, has_wal, summarize_file
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, BootstrapRecord, ServerStore, opened
 from coreto.wire.log import Config, Epoch, Voter
@@ -63,7 +63,7 @@ def test_whole_log_of_a_copied_server_is_committed(old, new):
 def test_copied_server_has_only_the_new_voters(new):
     with closing(ServerStore(new)) as store:
         assert store.log.configs()[-1] == (5, NEW.initial_config)
-    found = survey(new)
+    found = summarize_file(new)
     assert found is not None
     assert found.config == NEW.initial_config
 
@@ -105,7 +105,7 @@ def test_copy_includes_a_write_ahead_log_that_was_left_behind(tmp_path):
         shutil.copytree(tmp_path / "running", tmp_path / "killed")
     assert has_wal(tmp_path / "killed" / FILE_NAME)
     copy_file(tmp_path / "killed" / FILE_NAME, tmp_path / "new" / FILE_NAME, silent)
-    found = survey(tmp_path / "new")
+    found = summarize_file(tmp_path / "new")
     assert found is not None
     assert found.last.index == 5
 
@@ -128,6 +128,6 @@ def test_write_to_a_full_disk_gives_an_error_that_says_so(old):
 
 
 def test_survey_of_a_folder_without_a_server_returns_none(tmp_path):
-    assert survey(tmp_path) is None
+    assert summarize_file(tmp_path) is None
     ServerStore(tmp_path).close()
-    assert survey(tmp_path) is None
+    assert summarize_file(tmp_path) is None

@@ -33,7 +33,7 @@ class FakeServer:
     """A DEALER that speaks `wire.broker_messages`; it sends heartbeats while it waits."""
 
     def __init__(self, context: Context, address: str, name: str, *, coordinates: int = 0) -> None:
-        self._socket = connected_socket(context, zmq.DEALER, address, patient=True)
+        self._socket = connected_socket(context, zmq.DEALER, address, queue_until_connected=True)
         self._name = name
         self._epoch = coordinates
         self.broker = ""

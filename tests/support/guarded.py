@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from coreto.net.security import ClusterKey, Gatekeeper, make_key
+from coreto.net.security import ClusterKey, ZapHandler, make_key
 from coreto.net.sockets import Context
 
 __all__ = ["guarded", "key"]
@@ -19,7 +19,7 @@ def key() -> ClusterKey:
 @pytest.fixture
 def guarded(context: Context, key: ClusterKey) -> Iterator[Context]:
     """A context whose gatekeeper accepts the key."""
-    keeper = Gatekeeper(context, key)
+    keeper = ZapHandler(context, key)
     keeper.start()
     yield context
     keeper.stop()

@@ -33,7 +33,7 @@ def wait_replicated(urls: list[str]) -> str:
     def is_replicated() -> bool:
         try:
             return all(asyncio.run(is_replicated_at(url)) for url in urls)
-        except (*nats_api.TROUBLE, ValueError):  # no reply, or no stream in the list
+        except (*nats_api.NATS_ERRORS, ValueError):  # no reply, or no stream in the list
             return False
 
     wait_until(is_replicated, "every NATS server has caught up", RECOVERY_SECONDS)

@@ -22,7 +22,7 @@ from coreto.faults.roles import Kill
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.key_file import own_key, own_secret
-from coreto.net.security import WINDOW
+from coreto.net.security import OWNER_ID_PREFIX
 from coreto.net.sockets import end_context, make_context
 from coreto.wire.limits import FRAME_BYTES_CLIENT
 from tests.support.cluster import Cluster
@@ -206,7 +206,7 @@ def test_request_above_the_size_limit_is_not_served(lesson):
 
 
 def test_client_with_a_forged_id_does_not_have_the_rights_of_the_teacher(lesson):
-    name = WINDOW + secrets.token_bytes(32)
+    name = OWNER_ID_PREFIX + secrets.token_bytes(32)
     with pytest.raises(RefusedError, match="Only the teacher"):
         lesson.client(lambda: name).ask("moderate", action="close")
 

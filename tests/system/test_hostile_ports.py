@@ -176,7 +176,7 @@ def test_forged_peer_message_does_not_halt_any_server(victim, context):
 
 @pytest.mark.parametrize(
     ("routing_id", "sentence"),
-    [(b"", "runs an older version"), (OwnerSecret(b"another user").name_connection(""), "another user of this")],
+    [(b"", "runs an older version"), (OwnerSecret(b"another user").new_peer_id(""), "another user of this")],
     ids=["older version", "another user"],
 )
 def test_window_says_why_a_server_on_loopback_was_refused(new_cluster, context, tmp_path, routing_id, sentence):

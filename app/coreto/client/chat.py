@@ -347,7 +347,7 @@ def ask_reference(
 
     `timeout_ms` is the maximum wait in milliseconds. If it is 0, the maximum is `REFERENCE_MS`.
     """
-    socket = connected_socket(context, zmq.DEALER, address, patient=True)
+    socket = connected_socket(context, zmq.DEALER, address, queue_until_connected=True)
     try:
         socket.send_multipart((DELIMITER, write_request(service, {}, 1, time.time(), timestamp)))
         if not socket.poll(timeout_ms or REFERENCE_MS):

@@ -22,7 +22,7 @@ from coreto.net.security import is_open
 from coreto.net.sockets import AddressError, Context, Socket, connected_socket, receive_all, send
 from coreto.wire.codec import UndecodableError
 from coreto.wire.envelope import read_reply, write_request
-from coreto.wire.server_list import ENTRANCES, ServerList
+from coreto.wire.server_list import SERVER_LIST_KEY, ServerList
 from coreto.wire.services import WRITES
 from coreto.wire.timestamps import TimestampKind, as_clock
 
@@ -82,7 +82,13 @@ class Connection:
         self.ping_timeout_ms = ping_timeout_ms
         self.is_remote = is_open(address)
         self.socket = connected_socket(
-            context, socket_type, address, patient=True, watch=events, name=routing_id, ping_timeout_ms=ping_timeout_ms
+            context,
+            socket_type,
+            address,
+            queue_until_connected=True,
+            monitor_events=events,
+            routing_id=routing_id,
+            ping_timeout_ms=ping_timeout_ms,
         )
         self.monitor = self.socket.get_monitor_socket()
         # Nobody reads the monitor of an idle client. A forwarded port whose cluster is down accepts and closes every
@@ -221,7 +227,7 @@ class Connections:
                     self._open("server", choice.address)
         for endpoint, service in choice.take_probes():
             if endpoint in self._connections:
-                self._send(endpoint, _PROBE_TOKEN, service, {ENTRANCES: True}, now)
+                self._send(endpoint, _PROBE_TOKEN, service, {SERVER_LIST_KEY: True}, now)
         previous_connection, self._active = (
             self._active,
             self._connections.get(choice.current) if choice.current else None,

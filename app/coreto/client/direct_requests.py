@@ -151,7 +151,9 @@ def _monitored_socket(
         | (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL if key is None else 0)
     )
     try:
-        socket = connected_socket(context, socket_type, address, patient=patient, watch=events, key=key)
+        socket = connected_socket(
+            context, socket_type, address, queue_until_connected=patient, monitor_events=events, key=key
+        )
     except AddressError as error:
         raise UnreachableError(str(error), "refused") from None
     return socket, socket.get_monitor_socket()

@@ -17,7 +17,7 @@ from coreto.net.security import is_open
 from coreto.net.sockets import Context
 from coreto.net.threads import ThreadGroup
 from coreto.texts import _
-from coreto.wire.server_list import ENTRANCES, ServerList, take_server_list
+from coreto.wire.server_list import SERVER_LIST_KEY, ServerList, take_server_list
 
 SERVER_TIMEOUT_MS = 1000
 """Maximum wait for a server to accept a connection, and then to answer, in milliseconds."""
@@ -110,7 +110,7 @@ class Directory:
             self.round_trips.add(min(remote_times))
         servers = [ListedServer("", 0, address, coordinator=False) for address in connect_times]
         timeout_ms = self.extended_timeout_ms(SERVER_TIMEOUT_MS)
-        replies = ask_each(context, servers, "status", timeout_ms=timeout_ms, data={ENTRANCES: True})
+        replies = ask_each(context, servers, "status", timeout_ms=timeout_ms, data={SERVER_LIST_KEY: True})
         return sorted(replies, key=_is_coordinator)
 
 

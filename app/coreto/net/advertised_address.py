@@ -10,68 +10,82 @@ from __future__ import annotations
 from coreto.net import own_address as reach
 from coreto.net.interfaces import Interface
 
-_UNKNOWN = Interface("")
+_UNKNOWN_INTERFACE = Interface("")
 
 
 class RoomAddress:
     """The address that other computers of a room should use."""
 
-    def __init__(self, host: str = "", *, has_stand_ins: bool = True) -> None:
-        """`host`: the address to begin with, if somebody has chosen one. `has_stand_ins`: False if the user has left
+    def __init__(self, host: str = "", *, allows_fallback: bool = True) -> None:
+        """`host`: the address to begin with, if somebody has chosen one. `allows_fallback`: False if the user has left
         out the other networks of this computer on purpose."""
-        self._has_stand_ins = has_stand_ins
+        self._allows_fallback = allows_fallback
         self.choose(host or reach.room_host())
-        self._is_provisional = not host and not self._is_real(self._host, reach.own_interfaces())
+        self._is_provisional = not host and not self._is_real(self._current_host, reach.own_interfaces())
         """Whether we took an address only for lack of a real network."""
 
     def choose(self, host: str) -> None:
         """Make this the room's address: it is used whenever it is connected."""
-        found = reach.own_interfaces()
-        self._host = self._room = host
-        self._interface = found.get(host, _UNKNOWN)
+        interfaces = reach.own_interfaces()
+        self._current_host = self._chosen_host = host
+        self._interface = interfaces.get(host, _UNKNOWN_INTERFACE)
         self._is_provisional = False
-        self._others = set(found) - {host}
+        self._other_hosts = set(interfaces) - {host}
         """The addresses that this computer had besides the room's."""
 
     def current(self) -> str:
         """Return the address now, or an empty string if this computer has none for the room."""
-        found = reach.own_interfaces()
-        is_kept = reach.is_address(self._room) and reach.has_address(self._room)
-        if self._is_provisional and self._is_real(host := reach.room_host(), found):
+        interfaces = reach.own_interfaces()
+        still_has_address = reach.is_address(self._chosen_host) and reach.has_address(self._chosen_host)
+        if self._is_provisional and self._is_real(host := reach.room_host(), interfaces):
             self.choose(host)
-        elif is_kept and found.get(self._room, _UNKNOWN).is_connected:
-            self._others |= {host for host, interface in found.items() if interface.name != self._interface.name}
-            self._others.discard(self._room)
-            self._host = self._room
+        elif still_has_address and interfaces.get(self._chosen_host, _UNKNOWN_INTERFACE).is_connected:
+            self._other_hosts |= {
+                host for host, interface in interfaces.items() if interface.name != self._interface.name
+            }
+            self._other_hosts.discard(self._chosen_host)
+            self._current_host = self._chosen_host
         else:
             # Without a replacement, the roles stay at an unplugged address and wait for the cable.
-            self._host = self._replacement(found) or (self._room if is_kept else "")
-            if self._is_new_lease(self._host, found):
-                self.choose(self._host)
-        return self._host
+            self._current_host = self._best_replacement(interfaces) or (self._chosen_host if still_has_address else "")
+            if self._is_new_lease(self._current_host, interfaces):
+                self.choose(self._current_host)
+        return self._current_host
 
-    def _replacement(self, found: dict[str, Interface]) -> str:
+    def _best_replacement(self, interfaces: dict[str, Interface]) -> str:
         """Return the address at which the room most likely reaches us without its own, or an empty string."""
-        routed = reach.own_host(self._room if reach.is_address(self._room) else reach.INTERNET)
-        if reach.is_address(routed) and not reach.is_loopback(routed):
-            found = {routed: _UNKNOWN} | found  # first among equals, and known even if no interface can be listed
-        hosts = [
+        routed_host = reach.own_host(self._chosen_host if reach.is_address(self._chosen_host) else reach.INTERNET)
+        if reach.is_address(routed_host) and not reach.is_loopback(routed_host):
+            interfaces = {
+                routed_host: _UNKNOWN_INTERFACE
+            } | interfaces  # first among equals, and known even if no interface can be listed
+        candidates = [
             host
-            for host, interface in found.items()
+            for host, interface in interfaces.items()
             if interface.is_connected and (self._interface.is_virtual or not interface.is_virtual)
-            if self._has_stand_ins or host not in self._others
+            if self._allows_fallback or host not in self._other_hosts
         ]
 
-        def doubts(host: str) -> tuple[bool, ...]:
-            is_other = host in self._others
-            return not self._is_new_lease(host, found), reach.is_self_assigned(host), is_other, host != self._host
+        def drawbacks(host: str) -> tuple[bool, ...]:
+            is_other_network = host in self._other_hosts
+            return (
+                not self._is_new_lease(host, interfaces),
+                reach.is_self_assigned(host),
+                is_other_network,
+                host != self._current_host,
+            )
 
-        return min(hosts, key=doubts, default="")
+        return min(candidates, key=drawbacks, default="")
 
-    def _is_new_lease(self, host: str, found: dict[str, Interface]) -> bool:
-        is_new = host in found and host != self._room and host not in self._others and not reach.is_self_assigned(host)
-        return is_new and not self._is_provisional and self._interface.name in ("", found[host].name)
+    def _is_new_lease(self, host: str, interfaces: dict[str, Interface]) -> bool:
+        is_new = (
+            host in interfaces
+            and host != self._chosen_host
+            and host not in self._other_hosts
+            and not reach.is_self_assigned(host)
+        )
+        return is_new and not self._is_provisional and self._interface.name in ("", interfaces[host].name)
 
     @staticmethod
-    def _is_real(host: str, found: dict[str, Interface]) -> bool:
-        return host in found and reach.is_real_network(host, found[host])
+    def _is_real(host: str, interfaces: dict[str, Interface]) -> bool:
+        return host in interfaces and reach.is_real_network(host, interfaces[host])

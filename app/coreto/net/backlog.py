@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 import zmq
 
-from coreto.net.sockets import READ, Frames, Socket, connection_of
+from coreto.net.sockets import RECEIVED, Frames, Socket, connection_of
 
 MESSAGES_MAX = 10_000
 """Maximum messages of one connection; further ones are dropped."""
@@ -29,12 +29,12 @@ def needs_backlog(socket: Socket) -> bool:
 class Backlog:
     """The unread messages of one socket, oldest first."""
 
-    def __init__(self, socket: Socket, meet: Callable[[zmq.Frame], None] | None) -> None:
-        """For `meet`, see `receive_all`."""
-        self._socket, self._meet = socket, meet
+    def __init__(self, socket: Socket, on_first_frame: Callable[[zmq.Frame], None] | None) -> None:
+        """For `on_first_frame`, see `receive_all`."""
+        self._socket, self._on_first_frame = socket, on_first_frame
         self._messages: deque[tuple[Frames, int, zmq.Frame | None]] = deque()
-        self._counts: Counter[int] = Counter()
-        self._bytes = 0
+        self._count_by_connection: Counter[int] = Counter()
+        self._total_bytes = 0
 
     def __len__(self) -> int:
         return len(self._messages)
@@ -43,26 +43,29 @@ class Backlog:
         """Read a message that has arrived, and keep it if there is room."""
         parts = self._socket.recv_multipart(zmq.DONTWAIT, copy=False)
         frames, connection = [part.bytes for part in parts], connection_of(parts[-1])
-        if self._counts[connection] < MESSAGES_MAX and self._bytes + _size(frames) <= BYTES_MAX:
-            self._messages.append((frames, connection, parts[0] if self._meet else None))
-            self._counts[connection] += 1
-            self._bytes += _size(frames)
+        if (
+            self._count_by_connection[connection] < MESSAGES_MAX
+            and self._total_bytes + _memory_size(frames) <= BYTES_MAX
+        ):
+            self._messages.append((frames, connection, parts[0] if self._on_first_frame else None))
+            self._count_by_connection[connection] += 1
+            self._total_bytes += _memory_size(frames)
 
-    def take(self, limit: int, suspects: set[int] | None) -> list[Frames]:
+    def pop_messages(self, limit: int, suspects: set[int] | None) -> list[Frames]:
         """Return up to `limit` messages, as `receive_all` would have."""
-        taken: list[Frames] = []
-        while self._messages and len(taken) < limit:
-            frames, connection, first = self._messages.popleft()
-            self._counts[connection] -= 1
-            self._bytes -= _size(frames)
-            if self._meet and first is not None:
-                self._meet(first)
+        messages: list[Frames] = []
+        while self._messages and len(messages) < limit:
+            frames, connection, first_frame = self._messages.popleft()
+            self._count_by_connection[connection] -= 1
+            self._total_bytes -= _memory_size(frames)
+            if self._on_first_frame and first_frame is not None:
+                self._on_first_frame(first_frame)
             if suspects:
                 suspects.discard(connection)
-            taken.append(frames)
-        READ.messages += len(taken)
-        return taken
+            messages.append(frames)
+        RECEIVED.messages += len(messages)
+        return messages
 
 
-def _size(frames: Frames) -> int:
+def _memory_size(frames: Frames) -> int:
     return sum(len(frame) + FRAME_OVERHEAD for frame in frames)

@@ -28,7 +28,7 @@ from coreto.wire.limits import FRAME_BYTES_CLIENT, FRAMES_PER_MESSAGE
 
 OPEN_PORTS = 8
 """Number of ports that share the limit for open files."""
-FEW_CONNECTIONS, LAST_SHARE = 16, 0.25
+FEW_CONNECTIONS, UNTOUCHABLE_SHARE = 16, 0.25
 """A port with fewer connections may use the reserved files, except for this share of them. Clients that leak sockets
 fill one port, and the prompt must still reach the reference and the servers."""
 DRAIN_EVENTS = 1000
@@ -42,13 +42,13 @@ FLOODED_SECONDS = 0.01
 MEASURE_COST = 0.0002
 """Minimum seconds between two measurements, for each open connection."""
 
-_EVENT = struct.Struct("=Hi")
+_MONITOR_EVENT = struct.Struct("=Hi")
 """The first frame of a monitor's message (zmq_socket_monitor(3)): event, and file descriptor."""
-_RECEIVED = struct.Struct("=Q")
-_RECEIVED_AT = 128
+_BYTES_RECEIVED = struct.Struct("=Q")
+_BYTES_RECEIVED_OFFSET = 128
 """Offset of `tcpi_bytes_received` in `struct tcp_info` of Linux."""
 
-_numbers = itertools.count(1)
+_monitor_numbers = itertools.count(1)
 """Makes the addresses of the monitors unique."""
 
 
@@ -57,47 +57,47 @@ class ConnectionLimiter:
 
     def __init__(self, context: Context, watched: Socket, limits: ConnectionLimits) -> None:
         """Create this before the socket is bound: earlier connections are not counted."""
-        self._watched = watched
+        self._watched_socket = watched
         self.limits = limits
-        self.read = 0
+        self.messages_read = 0
         """Messages read from the socket since the last measurement."""
         self.is_short_of_files = False
         """Whether a connection was refused because this process has too many open files."""
-        address = f"inproc://doorkeeper/{next(_numbers)}"
+        address = f"inproc://doorkeeper/{next(_monitor_numbers)}"
         watched.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
         self.monitor = context.socket(zmq.PAIR)
         # Without a limit: a full queue would block the thread that serves all sockets of this process.
         self.monitor.rcvhwm = 0
         self.monitor.connect(address)
-        self._next_measure = self._slack = self._flooded_until = 0.0
-        self.due = math.inf
+        self._planned_at = self._slack = self._flooded_until = 0.0
+        self.next_measurement_at = math.inf
         """The time at which `measure` must be called next, in monotonic seconds."""
-        self._had_endless = False
+        self._closed_endless_message = False
         """Whether the memory of an endless message must be returned to the system."""
 
     def read_events(self) -> bool:
         """Handle new and closed connections; return whether any connection closed."""
-        has_lost = False
+        any_closed = False
         for frames in receive_all(self.monitor, DRAIN_EVENTS):
-            event, descriptor = _EVENT.unpack(frames[0])
+            event, descriptor = _MONITOR_EVENT.unpack(frames[0])
             if event != zmq.EVENT_ACCEPTED:
                 self.limits.remove(descriptor)
-                has_lost = True
-            elif is_reserved(descriptor, share=1.0 if len(self.limits) >= FEW_CONNECTIONS else LAST_SHARE):
+                any_closed = True
+            elif is_reserved(descriptor, share=1.0 if len(self.limits) >= FEW_CONNECTIONS else UNTOUCHABLE_SHARE):
                 self.is_short_of_files = True
                 close_connection(descriptor)
-            elif not self.limits.add(descriptor, _host(descriptor)):
+            elif not self.limits.add(descriptor, _peer_host(descriptor)):
                 close_connection(descriptor)
-        self._plan()
-        return has_lost
+        self._schedule_measurement()
+        return any_closed
 
     def may_measure(self, now: float) -> bool:
         """Whether a thread that is awake should call `measure` now."""
-        return now >= self.due - 2 * self._slack
+        return now >= self.next_measurement_at - 2 * self._slack
 
-    def _plan(self) -> None:
-        is_needed = self._had_endless or (len(self.limits) and sys.platform == "linux")
-        self.due = self._next_measure if is_needed else math.inf
+    def _schedule_measurement(self) -> None:
+        is_needed = self._closed_endless_message or (len(self.limits) and sys.platform == "linux")
+        self.next_measurement_at = self._planned_at if is_needed else math.inf
 
     def measure(self, now: float, *, is_empty: bool) -> None:
         """Close connections that send an endless message.
@@ -105,40 +105,42 @@ class ConnectionLimiter:
         `is_empty`: whether all messages that arrived have been read.
         """
         # ZeroMQ reads one message of each connection in turn.
-        all_read = is_empty or self.read > 2 * len(self.limits)
-        sent = {
+        all_read = is_empty or self.messages_read > 2 * len(self.limits)
+        bytes_received = {
             descriptor: total
             for descriptor in self.limits.descriptors()
             if (total := _bytes_received(descriptor)) is not None
         }
-        if self._had_endless:
+        if self._closed_endless_message:
             give_memory_back()
-        endless = self.limits.measure(sent, all_read=all_read)
-        for descriptor in endless:
+        endless_senders = self.limits.measure(bytes_received, all_read=all_read)
+        for descriptor in endless_senders:
             close_connection(descriptor)
-        self._had_endless = bool(endless)
-        self.read = 0
+        self._closed_endless_message = bool(endless_senders)
+        self.messages_read = 0
         if self.limits.is_flooded:
             self._flooded_until = now + MEASURE_SECONDS
         pause, self._slack = (FLOODED_SECONDS, 0.0) if now < self._flooded_until else (MEASURE_SECONDS, SLACK_SECONDS)
-        self._next_measure = now + max(pause, len(self.limits) * MEASURE_COST) + self._slack
-        self._plan()
+        self._planned_at = now + max(pause, len(self.limits) * MEASURE_COST) + self._slack
+        self._schedule_measurement()
 
     def close(self) -> None:
         """Stop counting connections. Call this before the socket closes."""
-        if not self._watched.closed:
-            self._watched.disable_monitor()
+        if not self._watched_socket.closed:
+            self._watched_socket.disable_monitor()
         self.monitor.close()
 
 
-def usual_limits(addresses: Iterable[str], frame: int = FRAME_BYTES_CLIENT) -> ConnectionLimits:
-    """Return the connection limits of a port. `frame`: maximum bytes of a frame."""
-    unfinished = 2 * max(frame, FRAME_BYTES_CLIENT * FRAMES_PER_MESSAGE)
+def default_limits(addresses: Iterable[str], frame_bytes_max: int = FRAME_BYTES_CLIENT) -> ConnectionLimits:
+    """Return the connection limits of a port. `frame_bytes_max`: maximum bytes of a frame."""
+    unfinished_bytes_max = 2 * max(frame_bytes_max, FRAME_BYTES_CLIENT * FRAMES_PER_MESSAGE)
     # On loopback all connections come from one host, so there is no limit for each host.
     if not has_open_address(addresses):
-        return ConnectionLimits(files_max(), files_max(), unfinished)
-    most = min(CONNECTIONS_MAX, files_max() // OPEN_PORTS)
-    return ConnectionLimits(most, min(CONNECTIONS_PER_HOST, max(1, most // 2)), unfinished)
+        return ConnectionLimits(files_max(), files_max(), unfinished_bytes_max)
+    connections_max = min(CONNECTIONS_MAX, files_max() // OPEN_PORTS)
+    return ConnectionLimits(
+        connections_max, min(CONNECTIONS_PER_HOST, max(1, connections_max // 2)), unfinished_bytes_max
+    )
 
 
 def has_open_address(addresses: Iterable[str]) -> bool:
@@ -153,13 +155,13 @@ def close_connection(descriptor: int) -> None:
     """
     if sys.platform == "win32":
         return
-    with _borrowed(descriptor) as connection, contextlib.suppress(OSError):
+    with _borrow_socket(descriptor) as connection, contextlib.suppress(OSError):
         if connection is not None:
             connection.shutdown(system.SHUT_RDWR)
 
 
-def _host(descriptor: int) -> str:
-    with _borrowed(descriptor) as connection, contextlib.suppress(OSError):
+def _peer_host(descriptor: int) -> str:
+    with _borrow_socket(descriptor) as connection, contextlib.suppress(OSError):
         if connection is not None:
             return str(connection.getpeername()[0])
     return ""
@@ -172,22 +174,26 @@ def _bytes_received(descriptor: int) -> int | None:
     import fcntl
     import termios
 
-    waiting = bytearray(4)
+    unread_bytes = bytearray(4)
     try:
-        # Much faster than `_borrowed`. If the descriptor is not a TCP connection any more, one of the calls fails.
+        # Much faster than `_borrow_socket`. If the descriptor is not a TCP connection any more, one of the calls fails.
         connection = system.SocketType(system.AF_INET, system.SOCK_STREAM, 0, descriptor)
         try:
-            told = connection.getsockopt(system.IPPROTO_TCP, system.TCP_INFO, _RECEIVED_AT + _RECEIVED.size)
+            tcp_info = connection.getsockopt(
+                system.IPPROTO_TCP, system.TCP_INFO, _BYTES_RECEIVED_OFFSET + _BYTES_RECEIVED.size
+            )
         finally:
             connection.detach()
-        fcntl.ioctl(descriptor, termios.FIONREAD, waiting)
+        fcntl.ioctl(descriptor, termios.FIONREAD, unread_bytes)
     except (OSError, ValueError):
         return None
-    return int(_RECEIVED.unpack_from(told, _RECEIVED_AT)[0]) - int.from_bytes(waiting, sys.byteorder)
+    return int(_BYTES_RECEIVED.unpack_from(tcp_info, _BYTES_RECEIVED_OFFSET)[0]) - int.from_bytes(
+        unread_bytes, sys.byteorder
+    )
 
 
 @contextlib.contextmanager
-def _borrowed(descriptor: int) -> Iterator[system.socket | None]:
+def _borrow_socket(descriptor: int) -> Iterator[system.socket | None]:
     """Provide one of ZeroMQ's connections as a socket, or None if it is already closed. The connection stays open
     afterwards."""
     try:

@@ -21,7 +21,7 @@ FILE_BYTES_MAX = 500_000
 """A file of this size is renamed, and replaces the one that was renamed before."""
 FRAMES_MAX, CAUSES_MAX = 60, 8
 """Maximum frames of one traceback, and exceptions in one record."""
-SHOWN_MAX = 200
+DISPLAYED_CHARACTERS_MAX = 200
 """Maximum characters of an exception on the screen."""
 
 _find_file: Callable[[], Path] | None = None
@@ -52,7 +52,8 @@ def explain(error: BaseException) -> ExplainedError:
         sentence = _("The system refused an operation ({reason}): remove the cause, and try again.", reason=reason)
     else:
         sentence = _(
-            "Coreto has a bug here ({error}): try again, and report it if it comes back.", error=repr(error)[:SHOWN_MAX]
+            "Coreto has a bug here ({error}): try again, and report it if it comes back.",
+            error=repr(error)[:DISPLAYED_CHARACTERS_MAX],
         )
     crash = CrashError(f"{sentence} {details}".rstrip())
     crash.__cause__, crash.details = error, details
@@ -98,20 +99,20 @@ def _versions() -> str:
     import platform
 
     names = [name for name in ("coreto", "zmq", "msgspec", "prompt_toolkit", "aiohttp") if name in sys.modules]
-    loaded = [f"{name} {getattr(sys.modules[name], '__version__', '?')}" for name in names]
+    library_versions = [f"{name} {getattr(sys.modules[name], '__version__', '?')}" for name in names]
     system = f"{platform.system()} {platform.release()} {platform.machine()}"
-    return ", ".join([*loaded, f"Python {platform.python_version()}", system])
+    return ", ".join([*library_versions, f"Python {platform.python_version()}", system])
 
 
-def _tracebacks(first: BaseException) -> Iterator[str]:
-    waiting = [first]
+def _tracebacks(outermost: BaseException) -> Iterator[str]:
+    pending_errors = [outermost]
     for number in range(CAUSES_MAX):
-        if not waiting:
+        if not pending_errors:
             return
-        error = waiting.pop(0)
+        error = pending_errors.pop(0)
         yield "Caused by:" if number else "Traceback (most recent call last):"
         yield from (frame.rstrip() for frame in traceback.format_tb(error.__traceback__, -FRAMES_MAX))
         code = error.errno if isinstance(error, OSError) else None
         yield type(error).__qualname__ + (f": {os.strerror(code)}" if isinstance(code, int) else "")
-        waiting += error.exceptions if isinstance(error, BaseExceptionGroup) else []
-        waiting += filter(None, [error.__cause__ or error.__context__])
+        pending_errors += error.exceptions if isinstance(error, BaseExceptionGroup) else []
+        pending_errors += filter(None, [error.__cause__ or error.__context__])

@@ -63,23 +63,27 @@ def list_interfaces() -> dict[str, Interface]:
         adapters = ifaddr.get_adapters()
     except OSError:  # a sandbox may forbid the question
         return {}
-    found: dict[str, Interface] = {}
+    interfaces: dict[str, Interface] = {}
     for adapter in adapters:
-        for host in (one.ip for one in adapter.ips if isinstance(one.ip, str)):
-            if host not in found or not found[host].is_connected:  # cable and Wi-Fi may have the same fixed address
-                found[host] = _describe(adapter.nice_name, adapter.index or 0)
-    return found
+        for host in (address.ip for address in adapter.ips if isinstance(address.ip, str)):
+            if (
+                host not in interfaces or not interfaces[host].is_connected
+            ):  # cable and Wi-Fi may have the same fixed address
+                interfaces[host] = _describe(adapter.nice_name, adapter.index or 0)
+    return interfaces
 
 
 def _describe(name: str, index: int) -> Interface:
-    ask = {"linux": _on_linux, "darwin": _on_macos, "win32": _on_windows}.get(sys.platform)
+    describe_on_system = {"linux": _describe_on_linux, "darwin": _describe_on_macos, "win32": _describe_on_windows}.get(
+        sys.platform
+    )
     try:
-        return ask(name, index) if ask else Interface(name)
+        return describe_on_system(name, index) if describe_on_system else Interface(name)
     except OSError:  # the interface has just vanished, or a sandbox forbids the question
         return Interface(name)
 
 
-def _on_linux(name: str, _index: int) -> Interface:
+def _describe_on_linux(name: str, _index: int) -> Interface:
     (flags,) = struct.unpack_from("H", _ioctl(_LINUX_SIOCGIFFLAGS, name))
     # A TAP device has the flags of an Ethernet card, and the driver of a tunnel.
     return Interface(name, bool(flags & _IFF_RUNNING), bool(flags & _IFF_POINTOPOINT) or _driver_of(name) == b"tun")
@@ -94,7 +98,7 @@ def _driver_of(name: str) -> bytes:
     return info.tobytes()[4:].partition(b"\0")[0]
 
 
-def _on_macos(name: str, _index: int) -> Interface:
+def _describe_on_macos(name: str, _index: int) -> Interface:
     (flags,) = struct.unpack_from("H", _ioctl(_MAC_SIOCGIFFLAGS, name))
     try:  # here IFF_RUNNING says nothing about the cable
         (status,) = struct.unpack_from("8xi", _ioctl(_SIOCGIFMEDIA, name))
@@ -104,7 +108,7 @@ def _on_macos(name: str, _index: int) -> Interface:
     return Interface(name, bool(flags & _IFF_UP) and not is_unplugged, bool(flags & _IFF_POINTOPOINT))
 
 
-def _on_windows(name: str, index: int) -> Interface:
+def _describe_on_windows(name: str, index: int) -> Interface:
     kind, flags, status = _IF_ROW2_STATE.unpack_from(_get_if_entry(index))
     is_card = flags & _HARDWARE_INTERFACE or kind == _IF_TYPE_IEEE80211  # a hotspot is Wi-Fi, but not hardware
     return Interface(name, status in (_OPER_STATUS_UP, _OPER_STATUS_UNKNOWN), not is_card)

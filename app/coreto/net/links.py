@@ -31,57 +31,57 @@ class Link:
         self,
         socket: Socket,
         faults: FaultTable,
-        own: str,
+        role: str,
         peer: str,
         address: str = "",
         receive: Callable[[Socket, int], list[Frames]] = receive_all,
-        sent: Callable[[Socket], None] = lambda socket: None,
+        on_sent: Callable[[Socket], None] = lambda socket: None,
         new_id: Callable[[], bytes] = bytes,
     ) -> None:
         """`address`: the address to which the socket is connected, or an empty string if the socket is bound.
 
-        `receive` returns the messages that have arrived on the socket; `sent` is called after sending or connecting.
+        `receive` returns the messages that have arrived on the socket; `on_sent` is called after sending or connecting.
         `new_id` returns the routing id for a new connection, or an empty id if the peer may choose one.
         """
         self.peer = peer
         self.socket = socket
         self._address = address
         self._receive = receive
-        self._sent = sent
+        self._on_sent = on_sent
         self._new_id = new_id
         self._faults = faults
-        self._out = Lane(faults, own, peer)
-        self._in = Lane(faults, peer, own)
+        self._outgoing = Lane(faults, role, peer)
+        self._incoming = Lane(faults, peer, role)
 
     def send(self, *frames: bytes) -> bool:
         """Send a message; return False if the peer is known to be disconnected."""
-        if not self._faults.was_used or self._out.is_clear:
-            self._sent(self.socket)
+        if not self._faults.was_used or self._outgoing.is_clear:
+            self._on_sent(self.socket)
             return send(self.socket, frames)
         now = time.monotonic()
-        self._out.put(list(frames), now)
-        self.release(now)
+        self._outgoing.add(list(frames), now)
+        self.send_due(now)
         return True
 
     def receive(self, limit: int) -> list[Frames]:
         """Read up to `limit` new messages from the socket. Return all messages that are due, including delayed ones."""
         arrived = self._receive(self.socket, limit)
-        if not self._faults.was_used or self._in.is_clear:
+        if not self._faults.was_used or self._incoming.is_clear:
             return arrived
         now = time.monotonic()
         for frames in arrived:
-            self._in.put(frames, now)
-        return self._in.due(now)
+            self._incoming.add(frames, now)
+        return self._incoming.pop_due(now)
 
-    def release(self, now: float) -> None:
+    def send_due(self, now: float) -> None:
         """Send the delayed messages that are due."""
-        for frames in self._out.due(now):
-            self._sent(self.socket)
+        for frames in self._outgoing.pop_due(now):
+            self._on_sent(self.socket)
             send(self.socket, frames)
 
     def deadline(self) -> float:
         """Return the time at which the next delayed message is due, or infinity if there is none."""
-        return min(self._out.deadline(), self._in.deadline())
+        return min(self._outgoing.deadline(), self._incoming.deadline())
 
     def move(self, host: str) -> None:
         """Connect to the same port on another computer."""
@@ -89,7 +89,7 @@ class Link:
             self._disconnect()
             self._address = address
             self.socket.connect(address)
-            self._sent(self.socket)
+            self._on_sent(self.socket)
 
     def reconnect(self) -> None:
         """Connect to a restarted peer."""
@@ -101,7 +101,7 @@ class Link:
             if routing_id := self._new_id():
                 self.socket.routing_id = routing_id
             self.socket.connect(self._address)
-            self._sent(self.socket)
+            self._on_sent(self.socket)
 
     def _disconnect(self) -> None:
         """End the connection; its unread messages may be lost."""
@@ -113,7 +113,7 @@ class Link:
 
 SEED = "coreto"
 """Seed of the random numbers, combined with the names of both roles."""
-HELD_MAX = QUEUE_MESSAGES
+DELAYED_MAX = QUEUE_MESSAGES
 """Maximum delayed messages in a lane; further ones are dropped."""
 OVERTAKEN_SECONDS = 0.15
 """Maximum seconds that a message waits for the next one to overtake it. This is longer than the time between two
@@ -131,50 +131,50 @@ class Lane:
         self._faults = faults
         self._source = source
         self._target = target
-        self._chance = random.Random(f"{SEED} {source} {target}")
-        self._held: deque[tuple[float, Frames]] = deque()
-        self._waiting: tuple[float, Fate, Frames] | None = None
+        self._random = random.Random(f"{SEED} {source} {target}")
+        self._delayed: deque[tuple[float, Frames]] = deque()
+        self._reordered: tuple[float, Fate, Frames] | None = None
 
     @property
     def is_clear(self) -> bool:
         """Whether a new message would be delivered immediately."""
-        return not self._held and self._waiting is None and not self._faults.strikes(self._source, self._target)
+        return not self._delayed and self._reordered is None and not self._faults.strikes(self._source, self._target)
 
-    def put(self, frames: Frames, now: float) -> None:
+    def add(self, frames: Frames, now: float) -> None:
         """Add a message; its last frame is the body."""
-        fate = self._faults.decide(self._source, self._target, _kind_of(frames), self._chance)
-        if not fate.delays or len(self._held) >= HELD_MAX:
+        decision = self._faults.decide(self._source, self._target, _service_reader(frames), self._random)
+        if not decision.delays or len(self._delayed) >= DELAYED_MAX:
             return
-        if fate.overtaken and self._waiting is None:
-            self._waiting = now + OVERTAKEN_SECONDS, fate, frames
+        if decision.overtaken and self._reordered is None:
+            self._reordered = now + OVERTAKEN_SECONDS, decision, frames
             return
-        self._hold(fate, frames, now)
-        self._let_wait_no_longer(now)
+        self._delay(decision, frames, now)
+        self._release_reordered(now)
 
-    def due(self, now: float) -> list[Frames]:
+    def pop_due(self, now: float) -> list[Frames]:
         """Return the messages that are due, in order of arrival."""
-        if self._waiting is not None and self._waiting[0] <= now:
-            self._let_wait_no_longer(now)
+        if self._reordered is not None and self._reordered[0] <= now:
+            self._release_reordered(now)
         messages = []
-        while self._held and self._held[0][0] <= now:
-            messages.append(self._held.popleft()[1])
+        while self._delayed and self._delayed[0][0] <= now:
+            messages.append(self._delayed.popleft()[1])
         return messages
 
     def deadline(self) -> float:
         """Return the time at which the next message is due, or infinity if there is none."""
-        first = self._held[0][0] if self._held else math.inf
-        return min(first, self._waiting[0]) if self._waiting is not None else first
+        first = self._delayed[0][0] if self._delayed else math.inf
+        return min(first, self._reordered[0]) if self._reordered is not None else first
 
-    def _let_wait_no_longer(self, now: float) -> None:
-        if self._waiting is not None:
-            _until, fate, frames = self._waiting
-            self._waiting = None
-            self._hold(fate, frames, now)
+    def _release_reordered(self, now: float) -> None:
+        if self._reordered is not None:
+            _until, decision, frames = self._reordered
+            self._reordered = None
+            self._delay(decision, frames, now)
 
-    def _hold(self, fate: Fate, frames: Frames, now: float) -> None:
-        for delay in fate.delays:
-            self._held.append((now + delay, frames))
+    def _delay(self, decision: Fate, frames: Frames, now: float) -> None:
+        for delay in decision.delays:
+            self._delayed.append((now + delay, frames))
 
 
-def _kind_of(frames: Frames) -> Callable[[], str]:
+def _service_reader(frames: Frames) -> Callable[[], str]:
     return lambda: service_of(frames[-1])

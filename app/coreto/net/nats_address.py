@@ -9,7 +9,7 @@ from typing import NamedTuple
 ADDRESSES_MAX = 64
 
 _ADDRESS = re.compile(r"(nats|tls)://(?:(.*)@)?((?:\[[0-9A-Fa-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?)/?")
-_BETWEEN = re.compile(r",?\s+|,(?=\w+://)|,$")
+_SEPARATOR = re.compile(r",?\s+|,(?=\w+://)|,$")
 """A comma that no address follows is part of a password."""
 
 
@@ -24,17 +24,17 @@ class NatsAddress(NamedTuple):
 
 def split_address(url: str) -> NatsAddress:
     """Raise `ValueError` if this is no address. A password may contain any character, also `@` and `/`."""
-    found = _ADDRESS.fullmatch(url)
-    if found is None or not 0 < int(found[4] or 1) < 2**16:
+    parts = _ADDRESS.fullmatch(url)
+    if parts is None or not 0 < int(parts[4] or 1) < 2**16:
         raise ValueError("not an address of a NATS server")
-    return NatsAddress(f"{found[1]}://{found[3]}", found[2] or "")
+    return NatsAddress(f"{parts[1]}://{parts[3]}", parts[2] or "")
 
 
 def read_addresses(text: str) -> tuple[str, ...]:
     """Return the addresses in a text, in which commas or white space separate them, and `#` begins a line of comment.
     Raise `ValueError` if there is none, or anything else."""
     lines = [line for line in map(str.strip, text.split("\n")) if not line.startswith("#")]
-    urls = tuple(filter(None, _BETWEEN.split("\n".join(lines))))
+    urls = tuple(filter(None, _SEPARATOR.split("\n".join(lines))))
     if not 0 < len(urls) <= ADDRESSES_MAX:
         raise ValueError("no addresses, or too many")
     for url in urls:
@@ -42,6 +42,6 @@ def read_addresses(text: str) -> tuple[str, ...]:
     return urls
 
 
-def shown(urls: Iterable[str]) -> str:
+def without_logins(urls: Iterable[str]) -> str:
     """Return the addresses without their passwords."""
     return ", ".join(split_address(url).server for url in urls)

@@ -7,7 +7,7 @@ import sys
 
 FILES_WANTED = 65_536
 """The limit that the program requests for open files."""
-FILES_ELSEWHERE = 8_192
+FILES_ASSUMED = 8_192
 """Assumed limit on systems that do not report one (Windows)."""
 RESERVE_SHARE, RESERVE_MAX = 8, 512
 """File descriptors reserved for the program's own files: one in `RESERVE_SHARE`, at most `RESERVE_MAX`. Connections can
@@ -21,18 +21,18 @@ def raise_files_limit() -> None:
     import resource
 
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = FILES_WANTED if hard == resource.RLIM_INFINITY else min(FILES_WANTED, hard)
-    while soft != resource.RLIM_INFINITY and soft < wanted:
+    new_limit = FILES_WANTED if hard == resource.RLIM_INFINITY else min(FILES_WANTED, hard)
+    while soft != resource.RLIM_INFINITY and soft < new_limit:
         with contextlib.suppress(ValueError, OSError):
-            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+            resource.setrlimit(resource.RLIMIT_NOFILE, (new_limit, hard))
             return
-        wanted //= 2
+        new_limit //= 2
 
 
 def files_max() -> int:
     """Return the current limit for open files."""
     if sys.platform == "win32":
-        return FILES_ELSEWHERE
+        return FILES_ASSUMED
     import resource
 
     soft, _hard = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -42,5 +42,5 @@ def files_max() -> int:
 def is_reserved(descriptor: int, *, share: float = 1.0) -> bool:
     """Whether a new file descriptor is one of those reserved for the program's own files, or of their last `share`."""
     # The system assigns the lowest free number, so a high one means that only a few are left.
-    most = files_max()
-    return sys.platform != "win32" and descriptor >= most - share * min(most // RESERVE_SHARE, RESERVE_MAX)
+    limit = files_max()
+    return sys.platform != "win32" and descriptor >= limit - share * min(limit // RESERVE_SHARE, RESERVE_MAX)

@@ -91,15 +91,15 @@ def own_host(towards: str) -> str:
 def room_host(preferred: str = "") -> str:
     """Return the address to show to a room: `preferred` while it is connected, or else the one that leads to the
     internet, unless that is unplugged or belongs to a VPN."""
-    found = own_interfaces()
-    is_kept = is_address(preferred) and has_address(preferred)
-    if is_kept and (preferred not in found or found[preferred].is_connected):
+    interfaces = own_interfaces()
+    has_preferred = is_address(preferred) and has_address(preferred)
+    if has_preferred and (preferred not in interfaces or interfaces[preferred].is_connected):
         return preferred
-    routed = own_host(INTERNET)
-    real = [host for host, interface in found.items() if is_real_network(host, interface)]
-    if real:
-        return routed if routed in real else real[0]
-    return preferred if is_kept else routed
+    routed_host = own_host(INTERNET)
+    real_hosts = [host for host, interface in interfaces.items() if is_real_network(host, interface)]
+    if real_hosts:
+        return routed_host if routed_host in real_hosts else real_hosts[0]
+    return preferred if has_preferred else routed_host
 
 
 def is_virtual(host: str) -> bool:
@@ -120,8 +120,12 @@ def own_addresses() -> list[str]:
 def own_interfaces() -> dict[str, Interface]:
     """Return the interface of each address that can be bound, without loopback. Those of real networks come first."""
     # Windows also lists the addresses of adapters that are unplugged, which cannot be bound.
-    found = [(host, one) for host, one in list_interfaces().items() if not is_loopback(host) and has_address(host)]
-    return dict(sorted(found, key=lambda pair: (pair[1].is_virtual, is_self_assigned(pair[0]))))
+    bindable = [
+        (host, interface)
+        for host, interface in list_interfaces().items()
+        if not is_loopback(host) and has_address(host)
+    ]
+    return dict(sorted(bindable, key=lambda pair: (pair[1].is_virtual, is_self_assigned(pair[0]))))
 
 
 def is_self_assigned(host: str) -> bool:

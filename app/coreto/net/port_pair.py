@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import zmq
 
 from coreto.net.security import PEER_PORT_STEP, ClusterKey, inner_address
-from coreto.net.sockets import AddressError, Context, Guard, Socket, bind, bind_soon, bound_socket, inner_socket
+from coreto.net.sockets import AddressError, Context, Guard, Socket, bind, bind_with_retries, bound_socket, inner_socket
 from coreto.texts import N_
 
 NO_PEER_PORT = N_(
@@ -18,42 +18,42 @@ PORT_TRIES = 20
 """Maximum attempts to find two free ports."""
 
 
-def bind_entrances(
+def bind_port_pair(
     context: Context, addresses: Sequence[str], flag: str, key: ClusterKey, guard: Guard
 ) -> tuple[Socket, Socket]:
     """Return two bound ROUTERs: one for roles with the key, and one for all other programs.
 
     Raise `AddressError` if an address cannot be bound.
     """
-    inside = [address for address in addresses if not address.startswith("tcp:")]
-    inner = inner_socket(context, zmq.ROUTER, inside, flag, key)
-    door = bound_socket(context, zmq.ROUTER, (), flag, from_clients=True)
-    for socket in (inner, door):
+    inproc_addresses = [address for address in addresses if not address.startswith("tcp:")]
+    peer_socket = inner_socket(context, zmq.ROUTER, inproc_addresses, flag, key)
+    client_socket = bound_socket(context, zmq.ROUTER, (), flag, from_clients=True)
+    for socket in (peer_socket, client_socket):
         guard(socket, addresses)
     try:
         for address in addresses:
             if address.startswith("tcp:"):
-                _bind_both(door, inner, address, flag, key)
+                _bind_both(client_socket, peer_socket, address, flag, key)
     except AddressError:
-        inner.close()
-        door.close()
+        peer_socket.close()
+        client_socket.close()
         raise
-    return inner, door
+    return peer_socket, client_socket
 
 
-def _bind_both(door: Socket, inner: Socket, address: str, flag: str, key: ClusterKey) -> None:
+def _bind_both(client_socket: Socket, peer_socket: Socket, address: str, flag: str, key: ClusterKey) -> None:
     """Bind the port that needs no key, and the port that requires the cluster key."""
     # If the system chooses the open port, the other one may be in use.
     tries = PORT_TRIES if address.endswith(":*") else 1
-    for left in reversed(range(tries)):
-        bind(door, address, flag)
-        bound = door.get_string(zmq.LAST_ENDPOINT)
+    for tries_left in reversed(range(tries)):
+        bind(client_socket, address, flag)
+        client_address = client_socket.get_string(zmq.LAST_ENDPOINT)
         try:
-            above = inner_address(bound, key)
-            bind_soon(inner, above) if tries == 1 else inner.bind(above)
+            peer_address = inner_address(client_address, key)
+            bind_with_retries(peer_socket, peer_address) if tries == 1 else peer_socket.bind(peer_address)
         except (ValueError, zmq.ZMQError):
-            door.unbind(bound)
-            if not left:
-                raise AddressError(NO_PEER_PORT, flag, address=bound, step=PEER_PORT_STEP) from None
+            client_socket.unbind(client_address)
+            if not tries_left:
+                raise AddressError(NO_PEER_PORT, flag, address=client_address, step=PEER_PORT_STEP) from None
         else:
             return

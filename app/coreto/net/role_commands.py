@@ -23,19 +23,19 @@ class PutFaults(Request, frozen=True, tag="put_faults"):
     faults: tuple[AnyLinkFault, ...]
 
 
-class Gone(Request, frozen=True, tag="gone"):
+class RoleStopped(Request, frozen=True, tag="gone"):
     """Sent to the other roles when the role `name` has stopped."""
 
     name: str
 
 
-class Back(Request, frozen=True, tag="back"):
+class RoleRestarted(Request, frozen=True, tag="back"):
     """Sent to the other roles when the role `name` is running again."""
 
     name: str
 
 
-class Moved(Request, frozen=True, tag="moved"):
+class HostChanged(Request, frozen=True, tag="moved"):
     """Sent when the address of this computer has changed from `former` to `host`."""
 
     former: str
@@ -69,7 +69,7 @@ class HoldClockRounds(Request, frozen=True, tag="hold_clock_rounds"):
     seconds: float
 
 
-class Confirmed(Request, frozen=True, tag="confirmed"):
+class ReportConfirmed(Request, frozen=True, tag="confirmed"):
     """Sent to a server started with `coreto server` when its report with this number has arrived. `time`: when the
     confirmation was sent, in Unix seconds on the sender's clock."""
 
@@ -85,15 +85,15 @@ class Mark(Request, frozen=True, tag="mark"):
 
 AnyCommand = (
     PutFaults
-    | Gone
-    | Back
-    | Moved
+    | RoleStopped
+    | RoleRestarted
+    | HostChanged
     | FirstMachine
     | Follow
     | RecordMessages
     | RecordHeartbeats
     | HoldClockRounds
-    | Confirmed
+    | ReportConfirmed
     | Mark
     | AnyRoleFault
 )

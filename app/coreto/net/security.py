@@ -45,29 +45,29 @@ from coreto.texts import N_, _
 DOMAIN = "coreto"
 """The ZAP domain of our sockets."""
 BROKER = "broker"
-"""Stands for the address of the broker in `OwnerSecret.name_connection`."""
+"""Stands for the address of the broker in `OwnerSecret.new_peer_id`."""
 PEER_PORT_STEP = 1000
 """If the cluster has a key, the port for peers is this far above the port for clients."""
 PORT_MAX = 65535
-_ZAP = "inproc://zeromq.zap.01"
+_ZAP_ADDRESS = "inproc://zeromq.zap.01"
 """The address where ZeroMQ sends requests to the ZAP handler."""
-_END_MS = 5_000
+_STOP_MS = 5_000
 """Maximum wait until the ZAP handler's thread has stopped, in milliseconds."""
 HEARTBEAT_MS = 1_000
 CONNECTION_TIMEOUT_MS = 4_000
 """A connection to another computer is replaced if nothing arrives on it for this many milliseconds. An unplugged cable
 does not close it."""
 _SECRET_BYTES = 32
-_NAMED, _NAME_BYTES = b"peer", 16
+_PEER_ID_PREFIX, _PART_BYTES = b"peer", 16
 """The prefix of our routing ids, and the length of their two parts: random bytes, and the proof."""
-WINDOW = b"mine"
+OWNER_ID_PREFIX = b"mine"
 """The prefix of the routing ids from `new_routing_id`."""
 TEACHER_ID = b"teacher"
 """The ZAP user id of a connection with the teacher's key, and the prefix of its routing id."""
 _SEED_BYTES = 17
 """Length of the random part of a join code. Its 136 bits are harder to guess than a Curve25519 key is to compute from
 its public key, which takes about 2**126 steps."""
-_CHECK_BYTES = 3
+_CHECKSUM_BYTES = 3
 """Length of the checksum in a join code, in bytes."""
 
 
@@ -93,7 +93,7 @@ class ClusterKey(msgspec.Struct, frozen=True):
     def code(self) -> str:
         """The join code: the seed or the secret key, and a checksum, in letters and digits."""
         raw = self.seed or z85.decode(self.secret)
-        return base64.b32encode(raw + _check(raw)).decode().lower()
+        return base64.b32encode(raw + _checksum(raw)).decode().lower()
 
 
 def make_key() -> ClusterKey:
@@ -113,13 +113,13 @@ def read_code(text: str) -> ClusterKey:
         data = base64.b32decode(re.sub(r"[\W_]", "", text).upper())
     except ValueError:
         raise KeyCodeError from None
-    raw, check = data[:-_CHECK_BYTES], data[-_CHECK_BYTES:]
-    if len(raw) not in (_SEED_BYTES, _SECRET_BYTES) or check != _check(raw):
+    raw, checksum = data[:-_CHECKSUM_BYTES], data[-_CHECKSUM_BYTES:]
+    if len(raw) not in (_SEED_BYTES, _SECRET_BYTES) or checksum != _checksum(raw):
         raise KeyCodeError
     return _key_from(raw)
 
 
-def ask_for(key: ClusterKey, socket: zmq.Socket[bytes]) -> None:
+def require_key(key: ClusterKey, socket: zmq.Socket[bytes]) -> None:
     """Make a socket accept only connections with the key. Call this before binding its addresses."""
     socket.curve_server = True
     socket.curve_secretkey = key.secret
@@ -128,7 +128,7 @@ def ask_for(key: ClusterKey, socket: zmq.Socket[bytes]) -> None:
     _replace_dead_connections(socket)
 
 
-def show(key: ClusterKey, socket: zmq.Socket[bytes], teacher: ClusterKey | None = None) -> None:
+def present_key(key: ClusterKey, socket: zmq.Socket[bytes], teacher: ClusterKey | None = None) -> None:
     """Make a socket use the key, or prove the teacher's key to a program that has it. Call this before connecting."""
     socket.curve_publickey = (teacher or key).public
     socket.curve_secretkey = (teacher or key).secret
@@ -179,16 +179,21 @@ class OwnerSecret(msgspec.Struct, frozen=True):
     def __repr__(self) -> str:
         return "OwnerSecret()"
 
-    def name_connection(self, address: str) -> bytes:
+    def new_peer_id(self, address: str) -> bytes:
         """Return a routing id for a connection to `address`. The id proves that this program knows the secret of the
         cluster's owner."""
-        nonce = secrets.token_bytes(_NAME_BYTES)
-        return _NAMED + nonce + self._proof(nonce, address)
+        nonce = secrets.token_bytes(_PART_BYTES)
+        return _PEER_ID_PREFIX + nonce + self._proof(nonce, address)
 
-    def is_named(self, name: bytes, addresses: Iterable[str]) -> bool:
+    def is_valid_peer_id(self, routing_id: bytes, addresses: Iterable[str]) -> bool:
         """Whether a program that knows the owner's secret has created this routing id for one of these addresses."""
-        nonce, proof = name[len(_NAMED) :][:_NAME_BYTES], name[len(_NAMED) + _NAME_BYTES :]
-        return has_proof(name) and any(hmac.compare_digest(proof, self._proof(nonce, address)) for address in addresses)
+        nonce, proof = (
+            routing_id[len(_PEER_ID_PREFIX) :][:_PART_BYTES],
+            routing_id[len(_PEER_ID_PREFIX) + _PART_BYTES :],
+        )
+        return has_proof(routing_id) and any(
+            hmac.compare_digest(proof, self._proof(nonce, address)) for address in addresses
+        )
 
     def new_routing_id(self, machine: str = "") -> bytes:
         """Return a routing id which proves that a program belongs to the owner of the cluster.
@@ -196,65 +201,70 @@ class OwnerSecret(msgspec.Struct, frozen=True):
         `machine`: the address of the computer for which the program forwards requests, or an empty string if the
         program sends its own requests.
         """
-        nonce = secrets.token_bytes(_NAME_BYTES)
-        return WINDOW + nonce + self._proof(nonce, f"window {machine}") + machine.encode()
+        nonce = secrets.token_bytes(_PART_BYTES)
+        return OWNER_ID_PREFIX + nonce + self._proof(nonce, f"window {machine}") + machine.encode()
 
-    def machine_of(self, name: bytes) -> str | None:
+    def machine_of(self, routing_id: bytes) -> str | None:
         """Return the `machine` in a routing id from `new_routing_id`, or None for any other routing id."""
-        nonce, proof = name[len(WINDOW) :][:_NAME_BYTES], name[len(WINDOW) + _NAME_BYTES :][:_NAME_BYTES]
-        machine = name[len(WINDOW) + 2 * _NAME_BYTES :].decode("ascii", "replace")
-        is_ours = name.startswith(WINDOW) and hmac.compare_digest(proof, self._proof(nonce, f"window {machine}"))
-        return machine if is_ours else None
+        nonce, proof = (
+            routing_id[len(OWNER_ID_PREFIX) :][:_PART_BYTES],
+            routing_id[len(OWNER_ID_PREFIX) + _PART_BYTES :][:_PART_BYTES],
+        )
+        machine = routing_id[len(OWNER_ID_PREFIX) + 2 * _PART_BYTES :].decode("ascii", "replace")
+        is_valid = routing_id.startswith(OWNER_ID_PREFIX) and hmac.compare_digest(
+            proof, self._proof(nonce, f"window {machine}")
+        )
+        return machine if is_valid else None
 
     def _proof(self, nonce: bytes, address: str) -> bytes:
         """Return a proof that we know the owner's secret. For a TCP address, the proof is valid only for its port."""
         # Both ends know the port. On another port, a stolen proof is worthless.
-        place = address.rpartition(":")[2] if address.startswith("tcp:") else address
-        return hashlib.blake2b(nonce + place.encode(), key=self.secret, digest_size=_NAME_BYTES).digest()
+        scope = address.rpartition(":")[2] if address.startswith("tcp:") else address
+        return hashlib.blake2b(nonce + scope.encode(), key=self.secret, digest_size=_PART_BYTES).digest()
 
 
-def has_proof(name: bytes) -> bool:
-    """Whether a routing id comes from `OwnerSecret.name_connection`, with the secret of any user. Those of the first
+def has_proof(routing_id: bytes) -> bool:
+    """Whether a routing id comes from `OwnerSecret.new_peer_id`, with the secret of any user. Those of the first
     version of Coreto do not."""
-    return name.startswith(_NAMED)
+    return routing_id.startswith(_PEER_ID_PREFIX)
 
 
-class Gatekeeper:
+class ZapHandler:
     """The ZAP handler of one context (ZeroMQ RFC 27): a thread that accepts only connections with the key."""
 
     def __init__(self, context: zmq.Context[zmq.Socket[bytes]], key: ClusterKey) -> None:
         self._context = context
-        self._public = key.public
+        self._public_key = key.public
         self.teacher = b""
         """The public half of the teacher's key, if that is accepted too."""
         self._thread = ThreadGroup()
 
     def start(self) -> None:
-        asked = self._context.socket(zmq.REP)
-        asked.bind(_ZAP)
-        self._thread.start("keys", lambda: self._answer(asked))
+        zap_socket = self._context.socket(zmq.REP)
+        zap_socket.bind(_ZAP_ADDRESS)
+        self._thread.start("keys", lambda: self._serve(zap_socket))
 
     def stop(self) -> None:
         """Stop the thread; all further connections are refused."""
         if not self._thread.is_alive():
             return
-        with self._context.socket(zmq.REQ) as end:
-            end.connect(_ZAP)
-            end.send(b"")
-            end.poll(_END_MS)
-        self._thread.join(_END_MS / 1000)
+        with self._context.socket(zmq.REQ) as stop_socket:
+            stop_socket.connect(_ZAP_ADDRESS)
+            stop_socket.send(b"")
+            stop_socket.poll(_STOP_MS)
+        self._thread.join(_STOP_MS / 1000)
 
-    def _answer(self, asked: zmq.Socket[bytes]) -> None:
+    def _serve(self, zap_socket: zmq.Socket[bytes]) -> None:
         """Accept or refuse connections, until `stop` sends an empty message."""
-        with asked, suppress(zmq.ContextTerminated):
-            while len(frames := asked.recv_multipart()) > 1:
-                version, number, domain, _address, _identity, mechanism, *credentials = frames
+        with zap_socket, suppress(zmq.ContextTerminated):
+            while len(frames := zap_socket.recv_multipart()) > 1:
+                version, request_id, domain, _address, _identity, mechanism, *credentials = frames
                 is_curve = (domain, mechanism) == (DOMAIN.encode(), b"CURVE")
-                users = {self.teacher: TEACHER_ID, self._public: b""}
+                users = {self.teacher: TEACHER_ID, self._public_key: b""}
                 user = users.get(z85.encode(credentials[0])) if is_curve else None
                 verdict = (b"400", b"No") if user is None else (b"200", b"OK")
-                asked.send_multipart([version, number, *verdict, user or b"", b""])
-            asked.send(b"")
+                zap_socket.send_multipart([version, request_id, *verdict, user or b"", b""])
+            zap_socket.send(b"")
 
 
 def _replace_dead_connections(socket: zmq.Socket[bytes]) -> None:
@@ -269,5 +279,5 @@ NEEDS_KEY = N_(
 )
 
 
-def _check(raw: bytes) -> bytes:
-    return hashlib.sha256(b"coreto join" + raw).digest()[:_CHECK_BYTES]
+def _checksum(raw: bytes) -> bytes:
+    return hashlib.sha256(b"coreto join" + raw).digest()[:_CHECKSUM_BYTES]

@@ -13,7 +13,7 @@ import zmq
 
 from coreto.net.open_file_limit import raise_files_limit
 from coreto.net.own_address import host_of
-from coreto.net.security import NEEDS_KEY, ClusterKey, ask_for, is_network_trusted, is_open, show
+from coreto.net.security import NEEDS_KEY, ClusterKey, is_network_trusted, is_open, present_key, require_key
 from coreto.net.tcp_ports import BUSY_ERRORS, has_overlapping_listener
 from coreto.net.threads import ThreadGroup
 from coreto.texts import N_, ExplainedError, _
@@ -56,11 +56,11 @@ because no client waits for them to leave a dead computer (see `core.client.endp
 END_SECONDS = 1.0
 """Maximum wait until a context has ended."""
 
-ASK_UNTIL = 3
+CHECKED_RECEIVES = 3
 """After this many messages, `receive_all` tries to receive the next one without checking first whether there is one."""
 
 _EVENTS, _POLLIN, _DONTWAIT = int(zmq.EVENTS), int(zmq.POLLIN), int(zmq.DONTWAIT)
-_MORE_FOLLOWS, _SOURCE = int(zmq.SNDMORE | zmq.DONTWAIT), int(zmq.SRCFD)
+_MORE_FOLLOWS, _SOURCE_DESCRIPTOR = int(zmq.SNDMORE | zmq.DONTWAIT), int(zmq.SRCFD)
 """Plain integers are faster than `IntFlag`."""
 
 _BUSY_ERRORS = BUSY_ERRORS | {zmq.EADDRINUSE}  # on Windows, ZeroMQ has another number than Python
@@ -106,9 +106,9 @@ def end_context(context: Context) -> bool:
     """End a context; return False if one of its sockets is still open."""
     # `term` waits for every socket. In a short command or in somebody else's program, a `KeyboardInterrupt` may come
     # between the creation of a socket and the code that closes it.
-    ending = ThreadGroup()
-    ending.start("context-end", context.term)
-    if not ending.close(END_SECONDS):
+    terminator = ThreadGroup()
+    terminator.start("context-end", context.term)
+    if not terminator.close(END_SECONDS):
         warnings.warn("a socket is left open", ResourceWarning, stacklevel=2)
         return False
     return True
@@ -132,7 +132,7 @@ def bound_socket(
     `flag`: the command-line option that sets the addresses.
     """
     socket = context.socket(kind)
-    _limit(socket, from_clients=from_clients)
+    _set_limits(socket, from_clients=from_clients)
     if kind == zmq.ROUTER:
         socket.router_mandatory = True
     guard(socket, addresses)
@@ -153,7 +153,7 @@ def inner_socket(
     """Return a bound socket that only roles of this cluster can use. Raise `AddressError` if that fails."""
     socket = bound_socket(context, kind, (), flag)
     if key is not None:
-        ask_for(key, socket)
+        require_key(key, socket)
     guard(socket, addresses)
     for address in addresses:
         if key is None and is_open(address) and not is_network_trusted():
@@ -166,10 +166,10 @@ def inner_socket(
 def bind(socket: Socket, address: str, flag: str) -> None:
     """Bind an additional address. If that fails, close the socket and raise `AddressError`."""
     try:
-        bind_soon(socket, address)
+        bind_with_retries(socket, address)
     except zmq.ZMQError as error:
         socket.close()
-        raise _why(address, flag, error) from None
+        raise _explain_bind_error(address, flag, error) from None
 
 
 def connected_socket(
@@ -177,35 +177,35 @@ def connected_socket(
     kind: int,
     address: str,
     *,
-    patient: bool = False,
-    watch: int = 0,
+    queue_until_connected: bool = False,
+    monitor_events: int = 0,
     key: ClusterKey | None = None,
-    name: bytes = b"",
+    routing_id: bytes = b"",
     ping_timeout_ms: int = 0,
     teacher: ClusterKey | None = None,
 ) -> Socket:
     """Return a socket connected to one address.
 
-    If `patient` is true, the socket keeps messages until it is connected; otherwise it drops them. `watch`: events for
-    its monitor socket (`get_monitor_socket`). `key`: the cluster's key, if the address requires it. `name`: the routing
+    If `queue_until_connected` is true, the socket keeps messages until it is connected; otherwise it drops them. `monitor_events`: events for
+    its monitor socket (`get_monitor_socket`). `key`: the cluster's key, if the address requires it. `routing_id`: the routing
     id that a ROUTER receives. `ping_timeout_ms`: if given, send heartbeats, and close the connection if they
     go unanswered for this long; the other end must know ZMTP 3.1. `teacher`: the teacher's key, to prove it in place of
     the cluster's.
     """
     socket = context.socket(kind)
-    _limit(socket, from_clients=False)
-    if name:
-        socket.routing_id = name
+    _set_limits(socket, from_clients=False)
+    if routing_id:
+        socket.routing_id = routing_id
     if key is not None:
-        show(key, socket, teacher)
-    socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not patient and not address.startswith("inproc:")
+        present_key(key, socket, teacher)
+    socket.immediate = kind in (zmq.DEALER, zmq.PUB) and not queue_until_connected and not address.startswith("inproc:")
     if key is None and is_open(address):
         socket.connect_timeout = CONNECT_MS
         if sys.platform != "win32":  # under Wine, a socket with this option delivers nothing
             socket.tcp_maxrt = UNACKNOWLEDGED_MS
     if ping_timeout_ms:
         socket.heartbeat_ivl, socket.heartbeat_timeout = CABLE_PING_MS, ping_timeout_ms
-    monitor = socket.get_monitor_socket(watch) if watch else None
+    monitor = socket.get_monitor_socket(monitor_events) if monitor_events else None
     try:
         socket.connect(address)
     except zmq.ZMQError as error:
@@ -233,11 +233,11 @@ def send(socket: Socket, frames: Sequence[bytes]) -> bool:
     return True
 
 
-class _Read(threading.local):
+class _ReceivedCounter(threading.local):
     messages = 0
 
 
-READ = _Read()
+RECEIVED = _ReceivedCounter()
 """How many messages the current thread has read with `receive_all`."""
 
 
@@ -246,27 +246,27 @@ def receive_all(
     limit: int,
     *,
     expected: bool = False,
-    meet: Callable[[zmq.Frame], None] | None = None,
+    on_first_frame: Callable[[zmq.Frame], None] | None = None,
     suspects: set[int] | None = None,
 ) -> list[Frames]:
     """Return up to `limit` messages that have arrived.
 
-    `expected`: whether we know that at least one message has arrived. `meet` is called with the first frame of each
+    `expected`: whether we know that at least one message has arrived. `on_first_frame` is called with the first frame of each
     message. Connections from which a message has arrived are removed from `suspects` (see
     `core.proxy.connection_limits`).
     """
     messages: list[Frames] = []
     while len(messages) < limit:
         # Checking first takes half the time of a failed attempt to receive.
-        certain = expected if not messages else len(messages) >= ASK_UNTIL
-        if not certain and not has_message(socket):
+        skips_check = expected if not messages else len(messages) >= CHECKED_RECEIVES
+        if not skips_check and not has_message(socket):
             break
         try:
             part = socket.recv(_DONTWAIT, False)
         except zmq.Again:
             break
-        if meet is not None:
-            meet(part)
+        if on_first_frame is not None:
+            on_first_frame(part)
         frames = [part.bytes]
         while part.more:
             part = socket.recv(_DONTWAIT, False)
@@ -274,7 +274,7 @@ def receive_all(
         if suspects:
             suspects.discard(connection_of(part))
         messages.append(frames)
-    READ.messages += len(messages)
+    RECEIVED.messages += len(messages)
     return messages
 
 
@@ -282,7 +282,7 @@ def connection_of(frame: zmq.Frame) -> int:
     """Return the file descriptor of the connection on which a frame arrived, or -1 if the connection is closed or
     inside this process."""
     try:
-        return int(frame.get(_SOURCE))
+        return int(frame.get(_SOURCE_DESCRIPTOR))
     except zmq.ZMQError:
         return -1
 
@@ -302,18 +302,18 @@ def was_bound(address: str) -> bool:
     return address in _bound_before
 
 
-def bind_soon(socket: Socket, address: str) -> None:
+def bind_with_retries(socket: Socket, address: str) -> None:
     """Bind an address, retrying while it is in use: briefly, or for seconds if its port was our own. Raise `ZMQError`
     if that fails."""
     # Opening a cluster binds the same ports on other interfaces.
-    was_ours = _is_restarted or _port_of(address) in map(_port_of, _bound_before.copy())  # other roles add to it
-    deadline = time.monotonic() + (REBIND_SECONDS if was_ours else BIND_SECONDS)
+    was_own_port = _is_restarted or _port_of(address) in map(_port_of, _bound_before.copy())  # other roles add to it
+    deadline = time.monotonic() + (REBIND_SECONDS if was_own_port else BIND_SECONDS)
     while True:
-        is_last = time.monotonic() > deadline
+        is_last_attempt = time.monotonic() > deadline
         try:
-            _bind_alone(socket, address)
+            _bind_exclusively(socket, address)
         except zmq.ZMQError as error:
-            if error.errno not in _BUSY_ERRORS or is_last:
+            if error.errno not in _BUSY_ERRORS or is_last_attempt:
                 raise
             threading.Event().wait(BIND_PAUSE)
         else:
@@ -321,7 +321,7 @@ def bind_soon(socket: Socket, address: str) -> None:
             return
 
 
-def _bind_alone(socket: Socket, address: str) -> None:
+def _bind_exclusively(socket: Socket, address: str) -> None:
     port = _port_of(address)
     if address.startswith("tcp:") and port.isdecimal() and has_overlapping_listener(host_of(address), int(port)):
         raise zmq.ZMQError(zmq.EADDRINUSE)
@@ -332,7 +332,7 @@ def _port_of(address: str) -> str:
     return address.rpartition(":")[2]
 
 
-def _limit(socket: Socket, *, from_clients: bool) -> None:
+def _set_limits(socket: Socket, *, from_clients: bool) -> None:
     kind = socket.type
     queue = PUBLICATIONS_QUEUE if kind in (zmq.PUB, zmq.SUB, zmq.XPUB, zmq.XSUB) else QUEUE_MESSAGES
     socket.sndhwm = ANSWERS_QUEUE if from_clients else queue
@@ -350,7 +350,7 @@ def _limit(socket: Socket, *, from_clients: bool) -> None:
         socket.heartbeat_timeout = CLIENT_TIMEOUT_MS
 
 
-def _why(address: str, flag: str, error: zmq.ZMQError) -> AddressError:
+def _explain_bind_error(address: str, flag: str, error: zmq.ZMQError) -> AddressError:
     if error.errno in _BUSY_ERRORS:
         message = N_(
             "The port of {address} is in use: stop the program that uses it, or choose another port with {flag}."

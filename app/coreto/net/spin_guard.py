@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 
-FREE_TURNS = 3
+FUTILE_TURNS_MAX = 3
 """Turns in a row that may achieve nothing, before the loop pauses."""
 PAUSE_MIN, PAUSE_MAX = 0.001, 0.05
 """Seconds of the first pause and of the longest one; each is twice as long as the one before."""
@@ -19,9 +19,9 @@ class SpinGuard:
     """Decides before each wait whether the loop must pause first."""
 
     def __init__(self) -> None:
-        self._deadline = math.nan
-        self._messages = 0
-        self._futile = 0
+        self._previous_deadline = math.nan
+        self._previous_messages = 0
+        self._futile_turns = 0
 
     def pause(self, now: float, deadline: float, messages: int, *, had_input: bool) -> float:
         """Return the seconds to pause, usually 0.
@@ -29,9 +29,9 @@ class SpinGuard:
         `messages`: how many the thread has read in all. `had_input`: whether a socket had one in the latest turn.
         """
         is_due = deadline <= now
-        has_achieved = messages != self._messages or (is_due and deadline != self._deadline)
-        self._deadline, self._messages = deadline, messages
-        self._futile = 0 if has_achieved or not (is_due or had_input) else self._futile + 1
-        if self._futile <= FREE_TURNS:
+        made_progress = messages != self._previous_messages or (is_due and deadline != self._previous_deadline)
+        self._previous_deadline, self._previous_messages = deadline, messages
+        self._futile_turns = 0 if made_progress or not (is_due or had_input) else self._futile_turns + 1
+        if self._futile_turns <= FUTILE_TURNS_MAX:
             return 0.0
-        return min(PAUSE_MAX, PAUSE_MIN * 2.0 ** min(self._futile - FREE_TURNS - 1, 16))
+        return min(PAUSE_MAX, PAUSE_MIN * 2.0 ** min(self._futile_turns - FUTILE_TURNS_MAX - 1, 16))

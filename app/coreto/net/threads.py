@@ -61,7 +61,11 @@ class ThreadGroup:
         thread = Thread(target=self._run, args=(name, work), name=f"coreto-{name}", daemon=True)
         with self._lock:
             thread.start()
-            self._running = {one: end for one, end in self._running.items() if one.is_alive()} | {thread: stop}
+            self._running = {
+                running_thread: stop_function
+                for running_thread, stop_function in self._running.items()
+                if running_thread.is_alive()
+            } | {thread: stop}
         return thread
 
     def repeat(self, name: str, seconds: float, work: Callable[[], object]) -> None:
@@ -84,12 +88,12 @@ class ThreadGroup:
 
     def join(self, seconds: float | None = STOP_SECONDS) -> bool:
         """Wait for the threads, but not for the calling one. Return whether they have ended within `seconds`."""
-        began = time.monotonic()
+        started_at = time.monotonic()
         with self._lock:
-            others = [thread for thread in self._running if thread is not threading.current_thread()]
-        for thread in others:
-            thread.join(None if seconds is None else max(0.0, began + seconds - time.monotonic()))
-        return not any(thread.is_alive() for thread in others)
+            other_threads = [thread for thread in self._running if thread is not threading.current_thread()]
+        for thread in other_threads:
+            thread.join(None if seconds is None else max(0.0, started_at + seconds - time.monotonic()))
+        return not any(thread.is_alive() for thread in other_threads)
 
     def close(self, seconds: float | None = STOP_SECONDS) -> bool:
         """Ask every thread to stop, and `join` them."""

@@ -18,11 +18,11 @@ import zmq
 from coreto.faults.links import FaultTable
 from coreto.journal.heartbeat_window import HeartbeatWindow
 from coreto.net.client_hosts import ClientHosts
-from coreto.net.connection_limiter import ConnectionLimiter, usual_limits
+from coreto.net.connection_limiter import ConnectionLimiter, default_limits
 from coreto.net.crash_log import log_crash
 from coreto.net.links import Link
 from coreto.net.selector import Selector
-from coreto.net.sockets import READ, Context, Frames, Socket, send
+from coreto.net.sockets import RECEIVED, Context, Frames, Socket, send
 from coreto.net.spin_guard import SpinGuard
 from coreto.net.threads import STOP_SECONDS, Check, ThreadError, ThreadGroup, escalate, keep_waiting, wait_checking
 from coreto.texts import ExplainedError, _
@@ -35,7 +35,7 @@ COMMANDS_MAX = 100_000
 IDLE_SECONDS = 1.0
 """Maximum time between two calls of `turn`."""
 
-_numbers = itertools.count(1)
+_worker_numbers = itertools.count(1)
 """Makes the control addresses unique."""
 
 
@@ -52,7 +52,7 @@ class Worker:
 
     def __init__(self, name: str, context: Context) -> None:
         self.name = name
-        self._number = next(_numbers)
+        self._number = next(_worker_numbers)
         self._context = context
         self._selector = Selector()
         self._spin_guard = SpinGuard()
@@ -60,10 +60,10 @@ class Worker:
         """How often the thread has woken up."""
         self.pauses = 0
         """How often the thread had to pause, because its turns achieved nothing (see `SpinGuard`)."""
-        self._sockets: list[Socket] = []
+        self._owned_sockets: list[Socket] = []
         self._links: list[Link] = []
         self._limiters: dict[Socket, ConnectionLimiter] = {}
-        self._broken: set[Socket] = set()
+        self._sockets_with_disconnect: set[Socket] = set()
         """Sockets with a connection that has closed since the previous call of `turn`."""
         self.faults = FaultTable()
         """The active faults on the links of this role; used only in its thread."""
@@ -106,12 +106,12 @@ class Worker:
     def begin(self) -> None:
         """Start the thread without waiting."""
         # Both ends are connected here, because a PAIR without a peer cannot queue a command.
-        sending, receiving = self._context.socket(zmq.PAIR), self._context.socket(zmq.PAIR)
-        sending.sndhwm = receiving.rcvhwm = COMMANDS_MAX // 2
-        sending.bind(self._control_address)
-        receiving.connect(self._control_address)
-        self._control = sending
-        self._thread.start(self.name, partial(self._run, receiving))
+        sending_end, receiving_end = self._context.socket(zmq.PAIR), self._context.socket(zmq.PAIR)
+        sending_end.sndhwm = receiving_end.rcvhwm = COMMANDS_MAX // 2
+        sending_end.bind(self._control_address)
+        receiving_end.connect(self._control_address)
+        self._control = sending_end
+        self._thread.start(self.name, partial(self._run, receiving_end))
 
     def wait_ready(self, check: Check = keep_waiting) -> None:
         """Wait until the thread is ready; raise its error if it fails."""
@@ -190,28 +190,28 @@ class Worker:
 
         `reports_sends`: True if messages leave this socket only through `send` or a link, or if it only receives.
         """
-        self._sockets.append(socket)
+        self._owned_sockets.append(socket)
         self._selector.add(socket, reports_sends=reports_sends)
         return socket
 
     def send(self, socket: Socket, frames: Sequence[bytes]) -> bool:
         """Send a message on a socket for which `listen` got `reports_sends`; see `sockets.send`."""
-        self._selector.sent(socket)
+        self._selector.mark_used(socket)
         return send(socket, frames)
 
-    def touched(self, socket: Socket) -> None:
+    def mark_used(self, socket: Socket) -> None:
         """Report any other use of a socket for which `listen` got `reports_sends`."""
-        self._selector.sent(socket)
+        self._selector.mark_used(socket)
 
-    def machines(self, socket: Socket, nameless: str = "") -> ClientHosts:
-        """Return the addresses of the computers that send messages to this ROUTER, except the address `nameless`."""
-        machines = ClientHosts(nameless)
-        self.pass_first_frames(socket, machines.meet)
-        return machines
+    def track_client_hosts(self, socket: Socket, ignored_address: str = "") -> ClientHosts:
+        """Return the addresses of the computers that send messages to this ROUTER, except the address `ignored_address`."""
+        hosts = ClientHosts(ignored_address)
+        self.pass_first_frames(socket, hosts.register)
+        return hosts
 
-    def pass_first_frames(self, socket: Socket, meet: Callable[[zmq.Frame], None]) -> None:
-        """From now on, call `meet` with the first frame of each message from a socket."""
-        self._selector.pass_first_frames(socket, meet)
+    def pass_first_frames(self, socket: Socket, on_first_frame: Callable[[zmq.Frame], None]) -> None:
+        """From now on, call `register` with the first frame of each message from a socket."""
+        self._selector.pass_first_frames(socket, on_first_frame)
 
     def receive(self, socket: Socket, limit: int) -> list[Frames]:
         """Return up to `limit` messages from a socket, or an empty list if the socket is not in `ready` (see
@@ -220,7 +220,7 @@ class Worker:
         if limiter is None:
             return self._selector.receive(socket, limit)
         messages = self._selector.receive(socket, limit, limiter.limits.suspects)
-        limiter.read += len(messages)
+        limiter.messages_read += len(messages)
         return messages
 
     def guard(self, socket: Socket, addresses: Sequence[str]) -> ConnectionLimiter | None:
@@ -229,25 +229,25 @@ class Worker:
         if not any(address.startswith("tcp:") for address in addresses):
             return None
         limiter = self._limiters[socket] = ConnectionLimiter(
-            self._context, socket, usual_limits(addresses, int(socket.maxmsgsize))
+            self._context, socket, default_limits(addresses, int(socket.maxmsgsize))
         )
         self._selector.add(limiter.monitor, reports_sends=True)
         return limiter
 
-    def has_lost(self, socket: Socket) -> bool:
+    def has_lost_connection(self, socket: Socket) -> bool:
         """Whether a client of this socket has disconnected since the previous call to `turn`."""
-        return socket in self._broken
+        return socket in self._sockets_with_disconnect
 
-    def own(self, socket: Socket) -> Socket:
+    def close_on_stop(self, socket: Socket) -> Socket:
         """Register a socket that only sends, so that it is closed when the thread stops."""
-        self._sockets.append(socket)
+        self._owned_sockets.append(socket)
         return socket
 
     def link(self, socket: Socket, peer: str, address: str = "", new_id: Callable[[], bytes] = bytes) -> Link:
         """Create a link to another role over this socket. For `address` and `new_id`, see `Link`."""
-        made = Link(socket, self.faults, self.name, peer, address, self.receive, self._selector.sent, new_id)
-        self._links.append(made)
-        return made
+        link = Link(socket, self.faults, self.name, peer, address, self.receive, self._selector.mark_used, new_id)
+        self._links.append(link)
+        return link
 
     def unlink(self, link: Link) -> None:
         """Remove a link, with its delayed messages."""
@@ -260,7 +260,7 @@ class Worker:
 
     def drop(self, socket: Socket) -> None:
         """Close a socket now, instead of when the thread ends."""
-        self._sockets.remove(socket)
+        self._owned_sockets.remove(socket)
         self._selector.remove(socket)
         socket.close()
 
@@ -278,7 +278,7 @@ class Worker:
             self.failure = error
         has_started = self._ready.is_set()  # else `wait_ready` raises the failure
         try:
-            self._end(control)
+            self._clean_up(control)
         finally:
             self._report_end(has_started=has_started)
 
@@ -316,29 +316,29 @@ class Worker:
             self._measure_connections(now)
             if self.faults.was_used:
                 for link in self._links:
-                    link.release(now)
+                    link.send_due(now)
         if self._killed.is_set():
             self.abort()
 
     def _wait_for_input(self, *, had_input: bool) -> set[Socket]:
         now = time.monotonic()
-        until = min(self.deadline(now), now + IDLE_SECONDS)
+        deadline = min(self.deadline(now), now + IDLE_SECONDS)
         for limiter in self._limiters.values():
-            until = min(until, limiter.due)
+            deadline = min(deadline, limiter.next_measurement_at)
         if self.faults.was_used:
-            until = min([until, *(link.deadline() for link in self._links)])
-        if pause := self._spin_guard.pause(now, until, READ.messages, had_input=had_input):
+            deadline = min([deadline, *(link.deadline() for link in self._links)])
+        if pause := self._spin_guard.pause(now, deadline, RECEIVED.messages, had_input=had_input):
             self.pauses += 1
             self._stopping.wait(pause)
-        return self._selector.wait(max(until - now - pause, 0.0))
+        return self._selector.wait(max(deadline - now - pause, 0.0))
 
     def _read_connection_events(self, ready: set[Socket]) -> None:
-        self._broken.clear()
+        self._sockets_with_disconnect.clear()
         for socket, limiter in self._limiters.items():
             if limiter.monitor in ready:
                 ready.discard(limiter.monitor)
                 if limiter.read_events():
-                    self._broken.add(socket)
+                    self._sockets_with_disconnect.add(socket)
                 if limiter.is_short_of_files:
                     self.on_files_scarce()
 
@@ -347,7 +347,7 @@ class Worker:
         for socket, limiter in self._limiters.items():
             if limiter.may_measure(now):
                 limiter.measure(now, is_empty=not self._selector.has_unread(socket))
-                self._selector.sent(socket)
+                self._selector.mark_used(socket)
 
     def _read_commands(self, control: Socket) -> bool:
         """Handle all control messages; return False if one of them is the command to stop."""
@@ -361,20 +361,20 @@ class Worker:
 
     def _stay_paused(self, control: Socket) -> bool:
         """Wait until a pause is over; return False if the command to stop arrives."""
-        missed = []
+        deferred_commands = []
         while True:
             self._selector.wait_only_for(control)
             if (message := control.recv()) == RESUME:
                 break
             if message == STOP or self._stopping.is_set():
                 return False
-            missed.append(message)
-        for message in missed:
+            deferred_commands.append(message)
+        for message in deferred_commands:
             if message != PAUSE:
                 self.on_message(message)
         return True
 
-    def _end(self, control: Socket) -> None:
+    def _clean_up(self, control: Socket) -> None:
         self._is_closing = True
         try:
             self.close()
@@ -384,5 +384,5 @@ class Worker:
             self._selector.close()
             for limiter in self._limiters.values():
                 limiter.close()
-            for socket in (*self._sockets, control):
+            for socket in (*self._owned_sockets, control):
                 socket.close()

@@ -17,7 +17,7 @@ from coreto.net.role_commands import AnyCommand, RecordMessages
 from coreto.net.security import BROKER, ClusterKey, OwnerSecret
 from coreto.net.sockets import Socket, bound_socket, inner_socket
 from coreto.recording.traffic import BrokerTraffic
-from coreto.roles.external_servers import ForeignServers
+from coreto.roles.external_servers import ExternalServers
 from coreto.roles.request_sources import Sources
 from coreto.roles.role import DRAIN_MAX, MachineClock, Role, Shared
 from coreto.wire.broker_messages import (
@@ -43,7 +43,7 @@ class BrokerRole(Role):
         *,
         key: ClusterKey | None = None,
         owner: OwnerSecret | None = None,
-        foreign_backends: Sequence[str] = (),
+        external_backends: Sequence[str] = (),
         cluster: str = "",
     ) -> None:
         """`key`: only servers that have this key get requests. If `key` is None, only servers that run under the same
@@ -51,7 +51,7 @@ class BrokerRole(Role):
         may be any.
 
         `owner`: the secret of the user who runs the cluster. A program that knows this secret has the rights of the
-        teacher (see `TEACHER`). `foreign_backends`: addresses for plain REP servers, which get all requests if there
+        teacher (see `TEACHER`). `external_backends`: addresses for plain REP servers, which get all requests if there
         are no `backends`.
         """
         super().__init__("broker", shared.context)
@@ -61,18 +61,18 @@ class BrokerRole(Role):
         self._owner = owner
         self._frontends = frontends
         self._backends = backends
-        self._foreign_backends = foreign_backends
+        self._external_backends = external_backends
         self._cluster = cluster
 
     def open(self) -> None:
         clock = MachineClock()
         # The name identifies the replies to `Open`, so the broker needs a new one each time it starts.
         name = secrets.token_hex(8)
-        self._machine = Dispatch(name, clock, self._shared.settings, self._shared.catalogue, self._cluster)
-        self._recorder = self._shared.recorder(self, lambda: self._machine.lamport)
+        self._dispatch = Dispatch(name, clock, self._shared.settings, self._shared.catalogue, self._cluster)
+        self._recorder = self._shared.recorder(self, lambda: self._dispatch.lamport)
         self._run_name = name
         self._traffic = BrokerTraffic(name, self._recorder) if self.detailed else None
-        self._machine.started_at = time.monotonic()
+        self._dispatch.started_at = time.monotonic()
         frontend = bound_socket(
             self._context, zmq.ROUTER, self._frontends, "--frontend", from_clients=True, guard=self.guard
         )
@@ -80,16 +80,16 @@ class BrokerRole(Role):
         self._sources = Sources(self, frontend, self._frontends, self._shared.settings.client_rate, self._owner)
         backend = inner_socket(self._context, zmq.ROUTER, self._backends, "--backend", self._key, guard=self.guard)
         self._backend = self.listen(backend, reports_sends=True)
-        self._foreign: ForeignServers | None = None
-        if self._foreign_backends:
-            foreign = ExternalDispatch(
+        self._external_servers: ExternalServers | None = None
+        if self._external_backends:
+            external_dispatch = ExternalDispatch(
                 clock, self._shared.settings, self._shared.catalogue, is_alone=not self._backends
             )
-            self._foreign = ForeignServers(self, self._context, self._foreign_backends, foreign)
+            self._external_servers = ExternalServers(self, self._context, self._external_backends, external_dispatch)
 
     def turn(self, ready: set[Socket], now: float) -> None:
-        if self.has_lost(self._backend):
-            self._machine.on_disconnected(now)
+        if self.has_lost_connection(self._backend):
+            self._dispatch.on_disconnected(now)
         for frames in self.receive(self._backend, DRAIN_MAX) if self._backend in ready else ():
             if len(frames) == 2:
                 self._from_server(frames[0], frames[1], now)
@@ -97,36 +97,36 @@ class BrokerRole(Role):
             self._from_client(frames, now)
         if self._traffic:
             self._traffic.report_requests()
-        self._machine.tick(now)
-        self._perform(self._machine.flush(now), now)
-        if self._foreign:
-            self._perform(self._foreign.answers(now), now)
+        self._dispatch.tick(now)
+        self._perform(self._dispatch.flush(now), now)
+        if self._external_servers:
+            self._perform(self._external_servers.exchange_messages(now), now)
         if self._traffic:
             self._traffic.report_replies()
 
     def deadline(self, now: float) -> float:
-        deadline = self._machine.deadline()
-        return min(deadline, self._foreign.deadline(now)) if self._foreign else deadline
+        deadline = self._dispatch.deadline()
+        return min(deadline, self._external_servers.deadline(now)) if self._external_servers else deadline
 
-    def ordered(self, order: AnyCommand) -> None:
-        if isinstance(order, RecordMessages) and self._traffic is None:
+    def on_command(self, command: AnyCommand) -> None:
+        if isinstance(command, RecordMessages) and self._traffic is None:
             self._recorder.detailed = True
             self._traffic = BrokerTraffic(self._run_name, self._recorder)
 
-    def lost(self, name: str) -> None:
+    def on_role_stopped(self, name: str) -> None:
         """Send a probe to every server, because one of them may have stopped."""
-        self._machine.on_disconnected(time.monotonic())
+        self._dispatch.on_disconnected(time.monotonic())
 
     def _from_client(self, frames: list[bytes], now: float) -> None:
         try:
             route, raw = split(frames)
         except UnframedError as error:
-            self._machine.refuse(error.route, error.rule, {"limit": FRAMES_PER_MESSAGE}, now)
+            self._dispatch.refuse(error.route, error.rule, {"limit": FRAMES_PER_MESSAGE}, now)
             return
         if self._dialect:
             raw = self._dialect.read_request(raw)
-        if not (self._foreign and self._foreign.take(route, raw, now)):
-            self._machine.on_request(route, raw, now, self._sources.of(route[0]))
+        if not (self._external_servers and self._external_servers.accept_request(route, raw, now)):
+            self._dispatch.on_request(route, raw, now, self._sources.of(route[0]))
         if self._traffic:
             self._traffic.from_client(route, raw)
 
@@ -134,13 +134,17 @@ class BrokerRole(Role):
         message = read_backend(raw)
         match message:
             case Answers():
-                self._machine.on_answers(link, message, now)
+                self._dispatch.on_answers(link, message, now)
             case Ready():
-                if self._owner is not None and not self._key and not self._owner.is_named(message.proof, [BROKER]):
+                if (
+                    self._owner is not None
+                    and not self._key
+                    and not self._owner.is_valid_peer_id(message.proof, [BROKER])
+                ):
                     return  # a server of another cluster: ignored, and not in the journal
-                self._machine.on_ready(link, message, now)
+                self._dispatch.on_ready(link, message, now)
             case SessionRegistered():
-                self._machine.on_session_registered(link, message, now)
+                self._dispatch.on_session_registered(link, message, now)
         if self._traffic and message is not None:
             self._traffic.from_server(link, message)
 
@@ -162,10 +166,10 @@ class BrokerRole(Role):
         if self._traffic:
             self._traffic.to_server(link, message)
         if not self.send(self._backend, (link, write_backend(message))):
-            self._machine.on_unsent(link, message, now)
-            self._perform(self._machine.flush(now), now)
+            self._dispatch.on_unsent(link, message, now)
+            self._perform(self._dispatch.flush(now), now)
 
     def _probe(self, link: bytes, now: float) -> None:
         if not self.send(self._backend, (link, PROBE)):
-            self._machine.on_broken(link, now)
-            self._perform(self._machine.flush(now), now)
+            self._dispatch.on_broken(link, now)
+            self._perform(self._dispatch.flush(now), now)

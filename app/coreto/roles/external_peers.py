@@ -13,13 +13,13 @@ from coreto.net.sockets import AddressError, Context, Socket, connected_socket, 
 from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 
-STRANGERS_MAX = 32
+CONNECTIONS_MAX = 32
 """Maximum open connections; the oldest one is closed first."""
 
 
-class _Stranger(msgspec.Struct, eq=False):
+class _Connection(msgspec.Struct, eq=False):
     dealer: Socket
-    number: int | None = None
+    pending_request_id: int | None = None
     """The id of the request that has not been answered yet."""
 
 
@@ -34,39 +34,39 @@ class ExternalPeers:
         self._worker = worker
         self._context = context
         self._key = key
-        self._strangers: dict[str, _Stranger] = {}
+        self._connections: dict[str, _Connection] = {}
 
-    def ask(self, address: str, number: int, body: bytes) -> None:
+    def send_request(self, address: str, request_id: int, body: bytes) -> None:
         """Send a request to an address; do nothing if the address is invalid."""
-        stranger = self._strangers.get(address)
-        if stranger is not None and stranger.number is not None:
-            self._leave(address)
-            stranger = None
-        stranger = stranger or self._meet(address)
-        if stranger is not None:
-            stranger.number = number
-            send(stranger.dealer, (DELIMITER, body))
+        connection = self._connections.get(address)
+        if connection is not None and connection.pending_request_id is not None:
+            self._disconnect(address)
+            connection = None
+        connection = connection or self._connect(address)
+        if connection is not None:
+            connection.pending_request_id = request_id
+            send(connection.dealer, (DELIMITER, body))
 
-    def answers(self, ready: set[Socket]) -> Iterator[tuple[int, bytes]]:
+    def receive_replies(self, ready: set[Socket]) -> Iterator[tuple[int, bytes]]:
         """Yield the replies that have arrived, each with the id of the request that it answers."""
-        for stranger in list(self._strangers.values()):
-            if stranger.dealer not in ready:
+        for connection in list(self._connections.values()):
+            if connection.dealer not in ready:
                 continue
-            for frames in receive_all(stranger.dealer, DRAIN_MAX):
-                if stranger.number is not None:
-                    yield stranger.number, frames[-1]
-                stranger.number = None
+            for frames in receive_all(connection.dealer, DRAIN_MAX):
+                if connection.pending_request_id is not None:
+                    yield connection.pending_request_id, frames[-1]
+                connection.pending_request_id = None
 
-    def _meet(self, address: str) -> _Stranger | None:
+    def _connect(self, address: str) -> _Connection | None:
         try:
             inner = inner_address(address, self._key)
-            dealer = connected_socket(self._context, zmq.DEALER, inner, patient=True, key=self._key)
+            dealer = connected_socket(self._context, zmq.DEALER, inner, queue_until_connected=True, key=self._key)
         except (AddressError, ValueError):
             return None
-        if len(self._strangers) >= STRANGERS_MAX:
-            self._leave(next(iter(self._strangers)))
-        made = self._strangers[address] = _Stranger(self._worker.listen(dealer))
-        return made
+        if len(self._connections) >= CONNECTIONS_MAX:
+            self._disconnect(next(iter(self._connections)))
+        connection = self._connections[address] = _Connection(self._worker.listen(dealer))
+        return connection
 
-    def _leave(self, address: str) -> None:
-        self._worker.drop(self._strangers.pop(address).dealer)
+    def _disconnect(self, address: str) -> None:
+        self._worker.drop(self._connections.pop(address).dealer)

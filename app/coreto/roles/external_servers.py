@@ -14,43 +14,43 @@ from coreto.net.worker import Worker
 from coreto.roles.role import DRAIN_MAX
 from coreto.wire.limits import FRAMES_PER_MESSAGE
 
-LOOK_AGAIN = 0.1
+RETRY_SECONDS = 0.1
 """Seconds between two attempts to send a request while no server is connected."""
 DIGITS_MAX = 20
 """Maximum digits in the id of a request."""
 
 
-class ForeignServers:
+class ExternalServers:
     """Distributes requests among the external servers, round-robin."""
 
-    def __init__(self, worker: Worker, context: Context, addresses: Sequence[str], machine: ExternalDispatch) -> None:
+    def __init__(self, worker: Worker, context: Context, addresses: Sequence[str], dispatch: ExternalDispatch) -> None:
         """Bind the addresses; raise `AddressError` if that fails."""
         self._worker = worker
-        self._machine = machine
+        self._dispatch = dispatch
         backend = bound_socket(context, zmq.DEALER, addresses, "--foreign-backend", guard=worker.guard)
         self._socket = worker.listen(backend)
 
-    def take(self, route: Route, raw: bytes, now: float) -> bool:
+    def accept_request(self, route: Route, raw: bytes, now: float) -> bool:
         """Accept a request for external servers; return False for any other request."""
-        if not self._machine.should_handle(route, raw, is_reachable=bool(self._socket.poll(0, zmq.POLLOUT))):
+        if not self._dispatch.should_handle(route, raw, is_reachable=bool(self._socket.poll(0, zmq.POLLOUT))):
             return False
-        self._machine.on_request(route, raw, now)
+        self._dispatch.on_request(route, raw, now)
         return True
 
-    def answers(self, now: float) -> Iterator[ReplyTo]:
+    def exchange_messages(self, now: float) -> Iterator[ReplyTo]:
         """Send the waiting requests, and yield the replies for clients."""
         for frames in self._worker.receive(self._socket, DRAIN_MAX):
             if 3 <= len(frames) <= FRAMES_PER_MESSAGE and frames[0].isdigit() and len(frames[0]) <= DIGITS_MAX:
-                self._machine.on_answer(int(frames[0]), *frames[2:])
-        self._machine.tick(now)
-        for effect in self._machine.flush():
+                self._dispatch.on_answer(int(frames[0]), *frames[2:])
+        self._dispatch.tick(now)
+        for effect in self._dispatch.flush():
             match effect:
                 case ReplyTo():
                     yield effect
                 case SendExternal(number, raw):
                     if send(self._socket, (str(number).encode(), DELIMITER, raw)):
-                        self._machine.on_sent(number)
+                        self._dispatch.on_sent(number)
 
     def deadline(self, now: float) -> float:
         """Return the time of the next timer or of the next attempt to send, whichever is earlier."""
-        return min(self._machine.deadline(), now + LOOK_AGAIN)
+        return min(self._dispatch.deadline(), now + RETRY_SECONDS)

@@ -23,7 +23,7 @@ from nats.js.api import DiscardPolicy, RePublish, StorageType, StreamInfo
 from nats.js.errors import APIError, NotFoundError
 
 from coreto.core.consensus.stream import Bookmark
-from coreto.net.nats_address import shown, split_address
+from coreto.net.nats_address import split_address, without_logins
 from coreto.texts import Sentence
 from coreto.texts.user_text import excerpt
 from coreto.wire.codec import MALFORMED
@@ -33,7 +33,7 @@ REPLICAS = 3
 """Copies of the stream, each on a different NATS server."""
 ANSWER_SECONDS = 1.0
 """Maximum wait for a reply from NATS."""
-AGAIN_SECONDS = 0.1
+RETRY_SECONDS = 0.1
 """Seconds before a retry."""
 FETCHED_MAX = 32
 """Maximum messages that are fetched at once or wait for the server; each may be up to 1 MiB long."""
@@ -43,65 +43,67 @@ REASON_MAX = 160
 """Maximum characters of NATS's own words in a sentence."""
 LOGIN_FILES = {"NATS_CREDS": "user_credentials", "NATS_NKEY": "nkeys_seed"}
 """Environment variables with the paths of credential files, and the library's names for these files."""
-TROUBLE = (nats.errors.Error, TimeoutError, OSError)
+NATS_ERRORS = (nats.errors.Error, TimeoutError, OSError)
 """The errors of a failed request to NATS."""
 
 ONLY_ONE_SERVER, SIZE_REQUIRED = 10074, 10113
-NO_ROOM = frozenset({10002, 10005, 10023, 10047, 10122})
+OUT_OF_SPACE_ERRORS = frozenset({10002, 10005, 10023, 10047, 10122})
 """Error codes of NATS for a size that the account, or every server, lacks."""
-NOT_NOW = frozenset({10008, 10071, 10164})
+TRANSIENT_ERRORS = frozenset({10008, 10071, 10164})
 """Error codes of NATS after which an append is simply repeated: no leader yet, or a newer message in the stream."""
 
 
-class Errors:
+class LatestError:
     """Keeps the latest error of a connection. The library reports the cause of a failure only to a callback."""
 
     def __init__(self) -> None:
         self.latest: BaseException | None = None
 
-    async def note(self, error: Exception) -> None:
+    async def record(self, error: Exception) -> None:
         self.latest = error
 
 
-async def connect(urls: Sequence[str], errors: Errors | None = None, **options: Any) -> Client:  # noqa: ANN401
+async def connect(urls: Sequence[str], errors: LatestError | None = None, **options: Any) -> Client:  # noqa: ANN401
     """Connect to NATS. The credentials are in the addresses, or in the files that NATS's own tools also use
-    (`LOGIN_FILES`). Raise one of the errors in `TROUBLE` if that fails."""
-    errors = errors or Errors()
+    (`LOGIN_FILES`). Raise one of the errors in `NATS_ERRORS` if that fails."""
+    errors = errors or LatestError()
     addresses = [split_address(url) for url in urls]
     logins = {address.login for address in addresses} - {""}
     servers = [address.server for address in addresses] if len(logins) < 2 else list(urls)
     try:
         if any(url.startswith("tls://") for url in urls):
-            options |= _certificates()
-        if len(logins) == 1 and (decoded := _login(*logins, decode=True)) != _login(*logins, decode=False):
+            options |= _tls_options()
+        if len(logins) == 1 and (decoded := _login_options(*logins, decode=True)) != _login_options(
+            *logins, decode=False
+        ):
             # The % may also be a character of the password.
-            with suppress(*TROUBLE):
+            with suppress(*NATS_ERRORS):
                 return await _connect_if_accepted(servers, options | decoded, errors)
         if not logins:
             options |= {option: os.environ[name] for name, option in LOGIN_FILES.items() if os.environ.get(name)}
         elif len(logins) == 1:
-            options |= _login(*logins, decode=False)
+            options |= _login_options(*logins, decode=False)
         return await _open(servers, options, errors)
-    except TROUBLE:
+    except NATS_ERRORS:
         raise
     except Exception as error:  # of any kind, from a damaged file with credentials
         raise nats.errors.Error(repr(error)) from None
 
 
-async def _connect_if_accepted(servers: list[str], options: dict[str, Any], errors: Errors) -> Client:
+async def _connect_if_accepted(servers: list[str], options: dict[str, Any], errors: LatestError) -> Client:
     """Connect, but fail at the first refusal, even if `options` ask to try for ever."""
-    once = {**options, "allow_reconnect": False, "max_reconnect_attempts": 1}
-    connection = await _open(servers, once, errors)
-    if once == options:
+    single_attempt = {**options, "allow_reconnect": False, "max_reconnect_attempts": 1}
+    connection = await _open(servers, single_attempt, errors)
+    if single_attempt == options:
         return connection
     await connection.close()
     return await _open(servers, options, errors)
 
 
-async def _open(servers: list[str], options: dict[str, Any], errors: Errors) -> Client:
+async def _open(servers: list[str], options: dict[str, Any], errors: LatestError) -> Client:
     connection = Client()
     try:
-        await connection.connect(servers, error_cb=errors.note, **options)
+        await connection.connect(servers, error_cb=errors.record, **options)
     except BaseException:
         await close(connection)  # the library leaves the socket of a refused login open
         raise
@@ -114,12 +116,12 @@ async def close(connection: Client) -> None:
         await asyncio.wait_for(connection.close(), ANSWER_SECONDS)
 
 
-def _login(login: str, *, decode: bool) -> dict[str, str]:
+def _login_options(login: str, *, decode: bool) -> dict[str, str]:
     user, colon, password = (unquote(part) if decode else part for part in login.partition(":"))
     return {"user": user, "password": password} if colon else {"token": user}
 
 
-def _certificates() -> dict[str, ssl.SSLContext]:
+def _tls_options() -> dict[str, ssl.SSLContext]:
     context = ssl.create_default_context(cafile=os.environ.get("NATS_CA") or None)
     if certificate := os.environ.get("NATS_CERT"):
         context.load_cert_chain(certificate, os.environ.get("NATS_KEY"))
@@ -127,7 +129,7 @@ def _certificates() -> dict[str, ssl.SSLContext]:
     return {"tls": context}
 
 
-def name_of(cluster: str) -> str:
+def stream_name(cluster: str) -> str:
     """Return the name of the stream, and the subject for its messages."""
     return f"coreto-{cluster}"
 
@@ -138,7 +140,7 @@ def stored_subject(name: str) -> str:
 
 
 async def create(stream: JetStreamContext, name: str) -> StreamInfo:
-    """Create the stream if it is missing, and return its description. Raise one of the errors in `TROUBLE` if that
+    """Create the stream if it is missing, and return its description. Raise one of the errors in `NATS_ERRORS` if that
     fails.
 
     NATS is told to keep every message: it refuses to purge or delete, and at a limit it refuses the new message
@@ -166,24 +168,24 @@ async def create(stream: JetStreamContext, name: str) -> StreamInfo:
                 copies, size = 1, -1  # NATS 2.15 counts every copy against the account, so one may be larger
             elif error.err_code == SIZE_REQUIRED and size < 0:
                 size = SIZE_MAX
-            elif error.err_code in NO_ROOM and size > SIZE_MIN:
+            elif error.err_code in OUT_OF_SPACE_ERRORS and size > SIZE_MIN:
                 size //= 2
             else:
                 raise
 
 
 async def fetch(stream: JetStreamContext, name: str, after: int, count: int, *, direct: bool = True) -> list[bytes]:
-    """Return up to `count` messages that follow message `after`, in order. Raise one of the errors in `TROUBLE` if the
+    """Return up to `count` messages that follow message `after`, in order. Raise one of the errors in `NATS_ERRORS` if the
     first message cannot be fetched."""
-    answers = [stream.get_msg(name, number, direct=direct) for number in range(after + 1, after + 1 + count)]
-    found: list[bytes] = []
-    for answer in await asyncio.gather(*answers, return_exceptions=True):
-        if isinstance(answer, BaseException):
-            if found:
+    requests = [stream.get_msg(name, number, direct=direct) for number in range(after + 1, after + 1 + count)]
+    bodies: list[bytes] = []
+    for reply in await asyncio.gather(*requests, return_exceptions=True):
+        if isinstance(reply, BaseException):
+            if bodies:
                 break
-            raise answer
-        found.append(answer.data or b"")
-    return found
+            raise reply
+        bodies.append(reply.data or b"")
+    return bodies
 
 
 def batches_of(body: bytes) -> tuple[Batch, ...]:
@@ -195,10 +197,10 @@ def batches_of(body: bytes) -> tuple[Batch, ...]:
 
 
 async def inspect(
-    stream: JetStreamContext, name: str, read: Bookmark, *, thorough: bool = True
+    stream: JetStreamContext, name: str, bookmark: Bookmark, *, thorough: bool = True
 ) -> tuple[Sentence | None, StreamInfo | None]:
     """Compare the stream with what a server has read. Return what is wrong, if anything, and the description of the
-    stream, if it exists. Raise one of the errors in `TROUBLE` if NATS does not answer.
+    stream, if it exists. Raise one of the errors in `NATS_ERRORS` if NATS does not answer.
 
     `thorough`: also compare the contents of the server's last message.
     """
@@ -206,43 +208,45 @@ async def inspect(
         info = await stream.stream_info(name)
     except NotFoundError:
         return Sentence("stream_missing", {"stream": name}), None
-    last, lost = info.state.last_seq, info.state.last_seq - info.state.messages
-    if last < read.place:
-        return Sentence("stream_older", {"stream": name, "last": last, "place": read.place}), info
-    if thorough and read.place and (body := await _from_leader(stream, name, read.place)) is not None:
+    last_seq, lost_count = info.state.last_seq, info.state.last_seq - info.state.messages
+    if last_seq < bookmark.place:
+        return Sentence("stream_older", {"stream": name, "last": last_seq, "place": bookmark.place}), info
+    if thorough and bookmark.place and (body := await _read_from_leader(stream, name, bookmark.place)) is not None:
         batches = batches_of(body)
-        if not batches or batches[-1].chain != read.chain:
-            return Sentence("stream_differs", {"place": read.place}), info
-    if lost and last > read.place and await _from_leader(stream, name, read.place + 1) is None:
-        return Sentence("stream_gap", {"stream": name, "place": read.place + 1}), info
-    return (Sentence("stream_incomplete", {"stream": name, "count": lost}) if lost else None), info
+        if not batches or batches[-1].chain != bookmark.chain:
+            return Sentence("stream_differs", {"place": bookmark.place}), info
+    if lost_count and last_seq > bookmark.place and await _read_from_leader(stream, name, bookmark.place + 1) is None:
+        return Sentence("stream_gap", {"stream": name, "place": bookmark.place + 1}), info
+    return (Sentence("stream_incomplete", {"stream": name, "count": lost_count}) if lost_count else None), info
 
 
-async def _from_leader(stream: JetStreamContext, name: str, number: int) -> bytes | None:
+async def _read_from_leader(stream: JetStreamContext, name: str, number: int) -> bytes | None:
     try:
         return (await stream.get_msg(name, number)).data or b""
     except NotFoundError:
         return None
 
 
-def not_connected(urls: Sequence[str], error: BaseException | None) -> Sentence:
+def explain_no_connection(urls: Sequence[str], error: BaseException | None) -> Sentence:
     """Explain why there is no connection."""
     reason = reason_of(error)
     is_login = "authoriz" in reason.lower() or "authentication" in reason.lower()
-    return Sentence("stream_login" if is_login else "stream_unreachable", {"address": shown(urls), "reason": reason})
+    return Sentence(
+        "stream_login" if is_login else "stream_unreachable", {"address": without_logins(urls), "reason": reason}
+    )
 
 
-def not_answered(name: str, error: BaseException, errors: Errors) -> Sentence:
+def explain_failed_request(name: str, error: BaseException, errors: LatestError) -> Sentence:
     """Explain why a request failed although there is a connection."""
     if "permissions violation" in str(errors.latest).lower():  # NATS drops the request, and says so separately
-        return refused(errors.latest)
-    is_refusal = isinstance(error, APIError) and error.err_code is not None and error.err_code not in NOT_NOW
+        return explain_refusal(errors.latest)
+    is_refusal = isinstance(error, APIError) and error.err_code is not None and error.err_code not in TRANSIENT_ERRORS
     if is_refusal or isinstance(error, nats.errors.MaxPayloadError):
-        return refused(error)
+        return explain_refusal(error)
     return Sentence("stream_silent", {"stream": name, "reason": reason_of(error)})
 
 
-def refused(reason: object) -> Sentence:
+def explain_refusal(reason: object) -> Sentence:
     return Sentence("stream_refused", {"reason": reason_of(reason)})
 
 
@@ -253,5 +257,5 @@ def reason_of(error: object) -> str:
     elif isinstance(error, OSError) and error.errno and not isinstance(error, ssl.SSLError):
         cause = os.strerror(error.errno) if error.errno > 0 else error.strerror
         error = f"{error.filename}: {cause}" if error.filename else cause
-    words = str(error or "timeout").removeprefix("nats: ").strip("'")
-    return excerpt(words or type(error).__name__, REASON_MAX)
+    reason = str(error or "timeout").removeprefix("nats: ").strip("'")
+    return excerpt(reason or type(error).__name__, REASON_MAX)

@@ -18,7 +18,7 @@ from nats.js.api import StreamInfo
 
 from coreto.core.consensus.stream import Bookmark
 from coreto.roles import nats_api as api
-from coreto.roles.nats_api import AGAIN_SECONDS, ANSWER_SECONDS, FETCHED_MAX, TROUBLE
+from coreto.roles.nats_api import ANSWER_SECONDS, FETCHED_MAX, NATS_ERRORS, RETRY_SECONDS
 from coreto.texts import ExplainedError, Sentence
 from coreto.wire.log import Batch
 
@@ -28,12 +28,12 @@ Result = TypeVar("Result")
 class NoStreamError(ExplainedError):
     """Raised if a stream cannot be used. The error message says why, and what to do."""
 
-    def __init__(self, why: Sentence) -> None:
-        super().__init__(why)
-        self.why = why
+    def __init__(self, reason: Sentence) -> None:
+        super().__init__(reason)
+        self.reason = reason
 
 
-class Patience(NamedTuple):
+class RetryLimits(NamedTuple):
     """For how many seconds a request is repeated."""
 
     seconds: Mapping[str, float]
@@ -41,87 +41,89 @@ class Patience(NamedTuple):
     otherwise: float
 
 
-RUNNING = Patience({"stream_silent": 30.0, "stream_login": 0.0}, 3.0)
+RUNNING = RetryLimits({"stream_silent": 30.0, "stream_login": 0.0}, 3.0)
 """For NATS servers that run already. They may be electing a leader."""
-STARTING = Patience({"stream_missing": 10.0, "stream_older": 10.0, "stream_gap": 5.0, "stream_differs": 0.0}, 80.0)
+STARTING = RetryLimits({"stream_missing": 10.0, "stream_older": 10.0, "stream_gap": 5.0, "stream_differs": 0.0}, 80.0)
 """For NATS servers that were just started. They refuse a new stream until they have found each other."""
 
 
 class Stream:
     """The stream of one cluster. `check` is called before each retry; it raises an error if retrying is useless."""
 
-    def __init__(self, urls: Sequence[str], cluster: str, patience: Patience, check: Callable[[], None]) -> None:
+    def __init__(self, urls: Sequence[str], cluster: str, retry_limits: RetryLimits, check: Callable[[], None]) -> None:
         self._urls = urls
-        self._name = api.name_of(cluster)
-        self._patience = patience
+        self._name = api.stream_name(cluster)
+        self._retry_limits = retry_limits
         self._check = check
-        self._errors = api.Errors()
+        self._errors = api.LatestError()
         self._connection: Client | None = None
 
-    def describe(self, read: Iterable[Bookmark], *, may_create: bool = False) -> StreamInfo:
+    def describe(self, bookmarks: Iterable[Bookmark], *, may_create: bool = False) -> StreamInfo:
         """Return the description of the stream, if it reaches as far as every server has read, and continues the log
         of at least one."""
-        marks = sorted(set(read), reverse=True) or [Bookmark()]
+        newest_first = sorted(set(bookmarks), reverse=True) or [Bookmark()]
 
         async def compare(stream: JetStreamContext) -> StreamInfo:
             if may_create:
                 await api.create(stream, self._name)
             problems = []
-            for mark in marks:
-                found, info = await api.inspect(stream, self._name, mark)
-                if found is None or found.code == "stream_incomplete":
+            for bookmark in newest_first:
+                problem, info = await api.inspect(stream, self._name, bookmark)
+                if problem is None or problem.code == "stream_incomplete":
                     assert info is not None
                     return info
-                if found.code in ("stream_missing", "stream_older"):
-                    raise NoStreamError(found)
-                problems.append(found)
+                if problem.code in ("stream_missing", "stream_older"):
+                    raise NoStreamError(problem)
+                problems.append(problem)
             raise NoStreamError(problems[0])
 
-        return self._run(lambda: self._patiently(compare))
+        return self._run(lambda: self._with_retries(compare))
 
     def write(self, messages: Iterable[tuple[Batch, ...]]) -> int:
         """Store a whole log in a new stream, and read it back to check it. Return the number of the last message."""
 
         async def write() -> int:
-            await self._patiently(lambda stream: api.create(stream, self._name))
-            sums: list[int] = []
+            await self._with_retries(lambda stream: api.create(stream, self._name))
+            checksums: list[int] = []
             for batches in messages:
                 body = msgspec.msgpack.encode(batches)
-                await self._store(len(sums), body)
-                sums.append(crc32(body))
+                await self._store(len(checksums), body)
+                checksums.append(crc32(body))
 
             def compare(number: int, body: bytes) -> None:
-                if number > len(sums) or crc32(body) != sums[number - 1]:
+                if number > len(checksums) or crc32(body) != checksums[number - 1]:
                     raise NoStreamError(Sentence("stream_altered", {"place": number}))
 
-            await self._read(0, len(sums), compare, direct=True)
-            return len(sums)
+            await self._read(0, len(checksums), compare, direct=True)
+            return len(checksums)
 
         return self._run(write)
 
-    def read(self, read: Bookmark, take: Callable[[int, tuple[Batch, ...]], None]) -> None:
-        """Call `take` with the number and the entries of each message after the one in `read`."""
-        info = self.describe([read])
+    def read(self, bookmark: Bookmark, on_message: Callable[[int, tuple[Batch, ...]], None]) -> None:
+        """Call `on_message` with the number and the entries of each message after the one in `bookmark`."""
+        info = self.describe([bookmark])
 
-        def take_body(number: int, body: bytes) -> None:
-            take(number, api.batches_of(body))
+        def on_body(number: int, body: bytes) -> None:
+            on_message(number, api.batches_of(body))
 
-        self._run(lambda: self._read(read.place, info.state.last_seq, take_body, direct=bool(info.config.allow_direct)))
+        self._run(
+            lambda: self._read(bookmark.place, info.state.last_seq, on_body, direct=bool(info.config.allow_direct))
+        )
 
-    async def _read(self, after: int, last: int, take: Callable[[int, bytes], None], *, direct: bool) -> None:
+    async def _read(self, after: int, last: int, on_body: Callable[[int, bytes], None], *, direct: bool) -> None:
         async def fetch(stream: JetStreamContext) -> list[bytes]:
             try:
                 return await api.fetch(stream, self._name, after, FETCHED_MAX, direct=direct)
-            except TROUBLE:
-                found, _info = await api.inspect(stream, self._name, Bookmark(after), thorough=False)
-                if found is not None and found.code == "stream_gap":
-                    raise NoStreamError(found) from None
+            except NATS_ERRORS:
+                problem, _info = await api.inspect(stream, self._name, Bookmark(after), thorough=False)
+                if problem is not None and problem.code == "stream_gap":
+                    raise NoStreamError(problem) from None
                 raise
 
         while after < last:
-            for body in await self._patiently(fetch):
+            for body in await self._with_retries(fetch):
                 after += 1
-                take(after, body)
+                on_body(after, body)
 
     async def _store(self, after: int, body: bytes) -> None:
         """Store a message directly after message `after`, unless an earlier attempt has already stored it."""
@@ -130,7 +132,7 @@ class Stream:
             if (await stream.stream_info(self._name)).state.last_seq == after:
                 await stream.publish(self._name, body, headers={"Nats-Expected-Last-Sequence": str(after)})
 
-        await self._patiently(store)
+        await self._with_retries(store)
 
     def _run(self, work: Callable[[], Awaitable[Result]]) -> Result:
         async def run() -> Result:
@@ -143,30 +145,30 @@ class Stream:
 
         return asyncio.run(run())
 
-    async def _patiently(self, attempt: Callable[[JetStreamContext], Awaitable[Result]]) -> Result:
+    async def _with_retries(self, attempt: Callable[[JetStreamContext], Awaitable[Result]]) -> Result:
         """Call `attempt` and return its result. If it fails, repeat it until one problem has lasted too long."""
-        since: dict[str, float] = {}
+        first_seen_at: dict[str, float] = {}
         while True:
             try:
                 return await attempt(await self._connected())
             except NoStreamError as error:
-                why = error.why
-            except TROUBLE as error:
-                why = api.not_answered(self._name, error, self._errors)
+                reason = error.reason
+            except NATS_ERRORS as error:
+                reason = api.explain_failed_request(self._name, error, self._errors)
             self._check()
-            waited = time.monotonic() - since.setdefault(why.code, time.monotonic())
-            if waited >= self._patience.seconds.get(why.code, self._patience.otherwise):
-                raise NoStreamError(why)
-            await asyncio.sleep(AGAIN_SECONDS)
+            waited = time.monotonic() - first_seen_at.setdefault(reason.code, time.monotonic())
+            if waited >= self._retry_limits.seconds.get(reason.code, self._retry_limits.otherwise):
+                raise NoStreamError(reason)
+            await asyncio.sleep(RETRY_SECONDS)
 
     async def _connected(self) -> JetStreamContext:
         if self._connection is None or not self._connection.is_connected:
             if self._connection is not None:
                 await api.close(self._connection)
             self._errors.latest = None
-            options = {"allow_reconnect": False, "max_reconnect_attempts": 1, "reconnect_time_wait": AGAIN_SECONDS}
+            options = {"allow_reconnect": False, "max_reconnect_attempts": 1, "reconnect_time_wait": RETRY_SECONDS}
             try:
                 self._connection = await api.connect(self._urls, self._errors, **options)
-            except TROUBLE as error:
-                raise NoStreamError(api.not_connected(self._urls, self._errors.latest or error)) from None
+            except NATS_ERRORS as error:
+                raise NoStreamError(api.explain_no_connection(self._urls, self._errors.latest or error)) from None
         return self._connection.jetstream(timeout=ANSWER_SECONDS)

@@ -22,11 +22,11 @@ from coreto.roles.role import DRAIN_MAX
 
 PEERS_MAX = 128
 """Maximum open peer connections; far more than any real cluster has."""
-FIRST_MAX = 16
+EARLY_MESSAGES_MAX = 16
 """Maximum messages kept for a connection that is not open yet; the oldest are dropped first."""
-EVENTS = zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED
+MONITOR_EVENTS = zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED
 """The events that monitors report."""
-LAST_MS = 200
+LINGER_MS = 200
 """Maximum time for sending the last message to a peer after its socket is closed, in milliseconds."""
 
 
@@ -41,9 +41,9 @@ class _Peer(msgspec.Struct):
     """The monitor of the socket; None for a peer in this process."""
     link: Link
     address: str
-    used: int = 0
+    last_used: int = 0
     """The number of the latest message to this peer, counted over all peers."""
-    first: deque[bytes] | None = None
+    early_messages: deque[bytes] | None = None
     """Messages that wait until the connection is open for the first time; None afterwards."""
 
 
@@ -59,56 +59,58 @@ class Peers:
         self._key = key
         self._owner = owner
         self._peers: dict[str, _Peer] = {}
-        self._sendings = 0
-        self.kept: Callable[[], Collection[str]] = frozenset
+        self._send_count = 0
+        self.get_voters: Callable[[], Collection[str]] = frozenset
         """Returns the replica ids of the voters, whose connections are never closed to make room."""
 
-    def meet(self, replica: str, name: str, address: str) -> None:
+    def connect(self, replica: str, name: str, address: str) -> None:
         """Connect to a peer. If there are too many connections, close the least recently used one."""
         if replica in self._peers and self._peers[replica].address == address:
             return
-        self._leave(replica)
-        self._make_room()
+        self._disconnect(replica)
+        self._evict_if_full()
         try:
             inner = inner_address(address, self._key)
-            new_id = partial(self._owner.name_connection, inner) if self._owner else bytes
-            by_tcp = not inner.startswith("inproc:")
-            watch = EVENTS if by_tcp else 0
-            dealer = connected_socket(self._context, zmq.DEALER, inner, watch=watch, key=self._key, name=new_id())
+            new_id = partial(self._owner.new_peer_id, inner) if self._owner else bytes
+            uses_tcp = not inner.startswith("inproc:")
+            monitor_events = MONITOR_EVENTS if uses_tcp else 0
+            dealer = connected_socket(
+                self._context, zmq.DEALER, inner, monitor_events=monitor_events, key=self._key, routing_id=new_id()
+            )
         except (AddressError, ValueError):
             # The reference might have a wrong address. The peer is unreachable until the reference has the right one.
             return
         # Connections inside this process are open immediately and never break.
-        monitor = self._worker.listen(dealer.get_monitor_socket(), reports_sends=True) if by_tcp else None
-        first: deque[bytes] | None = deque(maxlen=FIRST_MAX) if by_tcp else None
+        monitor = self._worker.listen(dealer.get_monitor_socket(), reports_sends=True) if uses_tcp else None
+        early_messages: deque[bytes] | None = deque(maxlen=EARLY_MESSAGES_MAX) if uses_tcp else None
         link = self._worker.link(dealer, name, address, new_id)
-        self._peers[replica] = _Peer(name, dealer, monitor, link, address, self._sendings, first)
+        self._peers[replica] = _Peer(name, dealer, monitor, link, address, self._send_count, early_messages)
 
     def send(self, replica: str, frame: bytes) -> None:
         """Send a message to a peer. While the first connection is being opened, messages are kept. After that, a
         message that cannot be sent is dropped."""
         peer = self._peers.get(replica)
         if peer is not None:
-            self._sendings += 1
-            peer.used = self._sendings
-            if peer.first is None:
+            self._send_count += 1
+            peer.last_used = self._send_count
+            if peer.early_messages is None:
                 peer.link.send(frame)
             else:
-                peer.first.append(frame)
-                _send_first(peer)
+                peer.early_messages.append(frame)
+                _send_early_messages(peer)
 
     def send_last(self, replica: str, frame: bytes) -> None:
         """Send a message to a peer right before this server stops."""
         peer = self._peers.get(replica)
         if peer is not None:
-            peer.dealer.linger = LAST_MS
+            peer.dealer.linger = LINGER_MS
             peer.link.send(frame)
 
     def find(self, name: str) -> str:
         """Look up the replica id of a peer by name; return an empty string if there is none."""
         return next((replica for replica, peer in self._peers.items() if peer.name == name), "")
 
-    def broken(self, ready: set[Socket]) -> Iterator[str]:
+    def read_disconnects(self, ready: set[Socket]) -> Iterator[str]:
         """Yield the replica ids of the peers whose connection broke since the last call.
 
         Also send the messages that were kept for new connections.
@@ -116,25 +118,25 @@ class Peers:
         for replica, peer in self._peers.items():
             events = receive_all(peer.monitor, DRAIN_MAX) if peer.monitor and peer.monitor in ready else ()
             kinds = {_EVENT.unpack_from(frames[0])[0] for frames in events}
-            if zmq.EVENT_HANDSHAKE_SUCCEEDED in kinds and peer.first is not None:
+            if zmq.EVENT_HANDSHAKE_SUCCEEDED in kinds and peer.early_messages is not None:
                 has_message(peer.dealer)  # makes the socket notice its new connection
-                _send_first(peer)
+                _send_early_messages(peer)
             if zmq.EVENT_DISCONNECTED in kinds:
                 yield replica
 
     def close(self) -> None:
         for replica in list(self._peers):
-            self._leave(replica)
+            self._disconnect(replica)
 
-    def _make_room(self) -> None:
+    def _evict_if_full(self) -> None:
         """Close the least recently used connection."""
         if len(self._peers) >= PEERS_MAX:
-            kept = self.kept()
-            others = [replica for replica in self._peers if replica not in kept]
-            if others:
-                self._leave(min(others, key=lambda replica: self._peers[replica].used))
+            voters = self.get_voters()
+            non_voters = [replica for replica in self._peers if replica not in voters]
+            if non_voters:
+                self._disconnect(min(non_voters, key=lambda replica: self._peers[replica].last_used))
 
-    def _leave(self, replica: str) -> None:
+    def _disconnect(self, replica: str) -> None:
         peer = self._peers.pop(replica, None)
         if peer is not None:
             if peer.monitor:
@@ -144,10 +146,10 @@ class Peers:
             peer.dealer.close()
 
 
-def _send_first(peer: _Peer) -> None:
+def _send_early_messages(peer: _Peer) -> None:
     """Send the messages that were kept until the connection opened, in their order."""
-    while peer.first:
-        if not peer.link.send(peer.first[0]):
+    while peer.early_messages:
+        if not peer.link.send(peer.early_messages[0]):
             return
-        peer.first.popleft()
-    peer.first = None
+        peer.early_messages.popleft()
+    peer.early_messages = None

@@ -1,7 +1,7 @@
 """The proxy receives all publications and sends them to their subscribers.
 
 If the servers run in this process, libzmq's proxy does this, because it is fast (`ProxyRole`). But libzmq's proxy
-cannot detect a message that never ends, so publishers on TCP connections use a separate socket (`Entrance`).
+cannot detect a message that never ends, so publishers on TCP connections use a separate socket (`TcpRelay`).
 """
 
 from __future__ import annotations
@@ -18,45 +18,45 @@ from coreto.core.proxy.view import ForwardSubscription, SendToSubscribers, View
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Sink, nowhere
 from coreto.journal.traffic_events import Sent
-from coreto.net.connection_limiter import ConnectionLimiter, usual_limits
+from coreto.net.connection_limiter import ConnectionLimiter, default_limits
 from coreto.net.role_commands import Mark, RecordHeartbeats, RecordMessages, decode_command
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Context, Frames, Socket, bound_socket, connected_socket, inner_socket, send
 from coreto.net.worker import IDLE_SECONDS, PAUSE, RESUME, STOP, Worker
 from coreto.roles.role import DRAIN_MAX, Role
-from coreto.roles.subscriptions import Listeners
+from coreto.roles.subscriptions import Subscriptions
 from coreto.wire.dialect import Dialect
 
 _LIBZMQ_COMMANDS = {STOP: b"TERMINATE", PAUSE: b"PAUSE", RESUME: b"RESUME"}
 """The worker's commands, as libzmq's steerable proxy expects them. The proxy stops if it receives any other message."""
-COUNT, COUNTER, SENT_OUT = b"STATISTICS", struct.Struct("=Q"), 6
+_STATISTICS_COMMAND, _COUNTER, _FRAMES_SENT_INDEX = b"STATISTICS", struct.Struct("=Q"), 6
 """The command that requests libzmq's counters, the format of a counter, and the position of the counter for frames sent
 to subscribers."""
-FRAMES_EACH = 2
+FRAMES_PER_PUBLICATION = 2
 """Frames of a publication: its topic and its body."""
 REPORT_SECONDS = 0.1
 """Seconds between two reports of how many publications were sent, while there are some or somebody watches."""
 ANSWER_MS = 20
 """Maximum wait for the counters, in milliseconds."""
 
-SETTLE_SECONDS = 3600.0
+BYTE_COUNT_RESET_SECONDS = 3600.0
 """Seconds after which the bytes from each subscriber are counted from 0 again. Until then, all subscriptions of one
 subscriber count as one message."""
 
 
-class Reporter:
+class PublicationReporter:
     """Records in the journal how many publications were sent to subscribers."""
 
     def __init__(self, sink: Sink) -> None:
         self._recorder = Recorder("proxy", sink)
 
-    def passed(self, count: int) -> None:
+    def report_sent(self, count: int) -> None:
         """Record how many publications were sent since the last report."""
         if count > 0:
             self._recorder.note(Sent(role="proxy", peer="clients", kind="publication", count=count))
 
 
-class Entrance(Role):
+class TcpRelay(Role):
     """Receives publications over TCP, and passes them to libzmq's proxy. Reports how many publications were sent.
     Closes connections of subscribers if there are too many, and the connection of any subscriber that sends an endless
     message."""
@@ -65,28 +65,28 @@ class Entrance(Role):
         self,
         context: Context,
         addresses: Sequence[str],
-        inward: str,
+        proxy_address: str,
         subscribers: ConnectionLimiter,
-        reporter: Reporter,
-        count: Callable[[], int],
+        reporter: PublicationReporter,
+        count_sent: Callable[[], int],
     ) -> None:
-        """`inward`: the address where the proxy receives publications; `count` returns how many publications the proxy
+        """`proxy_address`: the address where the proxy receives publications; `count_sent` returns how many publications the proxy
         has sent to subscribers."""
         super().__init__("proxy-entrance", context)
         self._addresses = addresses
-        self._inward = inward
+        self._proxy_address = proxy_address
         self._subscribers = subscribers
         self._reporter = reporter
-        self._count = count
-        self._counted = 0
-        self._settle = self._next_report = 0.0
+        self._count_sent = count_sent
+        self._reported_count = 0
+        self._next_reset = self._next_report = 0.0
 
     def open(self) -> None:
         """Bind the addresses for publishers, and subscribe to everything."""
         publishers = inner_socket(self._context, zmq.SUB, self._addresses, "--xsub", None, guard=self.guard)
         self._publishers = self.listen(publishers)
         publishers.subscribe(b"")
-        self._proxy = self.own(connected_socket(self._context, zmq.PUB, self._inward))
+        self._proxy = self.close_on_stop(connected_socket(self._context, zmq.PUB, self._proxy_address))
         self._selector.add(self._subscribers.monitor, reports_sends=True)
 
     def turn(self, ready: set[Socket], now: float) -> None:
@@ -95,22 +95,22 @@ class Entrance(Role):
         self._subscribers.read_events()
         if self._subscribers.is_short_of_files:
             self.on_files_scarce()
-        if now >= self._settle:
-            self._settle = now + SETTLE_SECONDS
+        if now >= self._next_reset:
+            self._next_reset = now + BYTE_COUNT_RESET_SECONDS
             self._subscribers.limits.suspects.clear()
         if self._subscribers.may_measure(now):
             self._subscribers.measure(now, is_empty=True)
         if self.detailed and now >= self._next_report:
-            before, self._counted = self._counted, max(self._counted, self._count())
-            self._reporter.passed(self._counted - before)
-            is_watched = self._counted > before or self.heartbeats.records_sent
+            previous_count, self._reported_count = self._reported_count, max(self._reported_count, self._count_sent())
+            self._reporter.report_sent(self._reported_count - previous_count)
+            is_watched = self._reported_count > previous_count or self.heartbeats.records_sent
             self._next_report = now + (REPORT_SECONDS if is_watched else IDLE_SECONDS)
 
     def deadline(self, now: float) -> float:
         """Return the time of the next check of the subscribers' connections or of the next report, whichever is
         earlier."""
         report = self._next_report if self.detailed else float("inf")
-        return min(super().deadline(now), self._subscribers.due, report)
+        return min(super().deadline(now), self._subscribers.next_measurement_at, report)
 
 
 class ProxyRole(Worker):
@@ -118,19 +118,19 @@ class ProxyRole(Worker):
 
     def __init__(self, context: Context, xsub: Sequence[str], xpub: Sequence[str], sink: Sink = nowhere) -> None:
         super().__init__("proxy", context)
-        self._reporter = Reporter(sink)
+        self._reporter = PublicationReporter(sink)
         self._xsub_addresses = xsub
         self._xpub_addresses = xpub
-        self._entrance: Entrance | None = None
+        self._tcp_relay: TcpRelay | None = None
         self._subscribers: ConnectionLimiter | None = None
 
     def open(self) -> None:
-        """Bind the addresses for publishers and subscribers. Publishers connect over TCP through an `Entrance`, which
+        """Bind the addresses for publishers and subscribers. Publishers connect over TCP through an `TcpRelay`, which
         limits their connections."""
-        by_tcp = [address for address in self._xsub_addresses if address.startswith("tcp:")]
-        inside = [address for address in self._xsub_addresses if address not in by_tcp]
-        self._xsub = self.own(inner_socket(self._context, zmq.XSUB, inside, "--xsub", None))
-        self._xpub = self.own(
+        tcp_addresses = [address for address in self._xsub_addresses if address.startswith("tcp:")]
+        inproc_addresses = [address for address in self._xsub_addresses if address not in tcp_addresses]
+        self._xsub = self.close_on_stop(inner_socket(self._context, zmq.XSUB, inproc_addresses, "--xsub", None))
+        self._xpub = self.close_on_stop(
             bound_socket(
                 self._context,
                 zmq.XPUB,
@@ -141,44 +141,49 @@ class ProxyRole(Worker):
             )
         )
         assert self._subscribers is not None
-        if by_tcp or any(address.startswith("tcp:") for address in self._xpub_addresses):
-            self._entrance = Entrance(
-                self._context, by_tcp, inside[0], self._subscribers, self._reporter, self._count_passed
+        if tcp_addresses or any(address.startswith("tcp:") for address in self._xpub_addresses):
+            self._tcp_relay = TcpRelay(
+                self._context,
+                tcp_addresses,
+                inproc_addresses[0],
+                self._subscribers,
+                self._reporter,
+                self._count_sent_publications,
             )
-            self._entrance.detailed, self._entrance.heartbeats = self.detailed, self.heartbeats
-            self._entrance.on_files_scarce = self.on_files_scarce
-            self._entrance.on_failure = self.fail
-            self._entrance.start()
+            self._tcp_relay.detailed, self._tcp_relay.heartbeats = self.detailed, self.heartbeats
+            self._tcp_relay.on_files_scarce = self.on_files_scarce
+            self._tcp_relay.on_failure = self.fail
+            self._tcp_relay.start()
 
     def send_command(self, message: bytes) -> None:
         """Translate a command for libzmq's proxy and send it. Commands that the proxy does not support are not sent."""
         if message in _LIBZMQ_COMMANDS:
             super().send_command(_LIBZMQ_COMMANDS[message])
-        elif isinstance(order := decode_command(message), Mark):
-            self.on_mark(order.number)
-        elif isinstance(order, RecordMessages | RecordHeartbeats) and self._entrance is not None:
-            self._entrance.send_command(message)
+        elif isinstance(command := decode_command(message), Mark):
+            self.on_mark(command.number)
+        elif isinstance(command, RecordMessages | RecordHeartbeats) and self._tcp_relay is not None:
+            self._tcp_relay.send_command(message)
 
     def close(self) -> None:
         # The entrance's thread uses the doorkeeper, so that thread must end first.
-        if self._entrance is not None:
-            self._entrance.stop()
-            self._entrance.join()
+        if self._tcp_relay is not None:
+            self._tcp_relay.stop()
+            self._tcp_relay.join()
         if self._subscribers is not None:
             self._subscribers.close()
 
-    def _count_passed(self) -> int:
+    def _count_sent_publications(self) -> int:
         """Return how many publications libzmq's proxy has sent to subscribers, or 0 if the proxy does not reply."""
         counters: list[bytes] = []
         with self._control_lock, contextlib.suppress(zmq.Again):
             if self._control is not None and self.is_alive():
-                self._control.send(COUNT, zmq.DONTWAIT)
+                self._control.send(_STATISTICS_COMMAND, zmq.DONTWAIT)
                 while self._control.poll(0 if counters else ANSWER_MS):  # an earlier reply may have come late
                     counters = self._control.recv_multipart()
-        return int(COUNTER.unpack(counters[SENT_OUT])[0]) // FRAMES_EACH if counters else 0
+        return int(_COUNTER.unpack(counters[_FRAMES_SENT_INDEX])[0]) // FRAMES_PER_PUBLICATION if counters else 0
 
     def _guard_subscribers(self, socket: Socket, addresses: Sequence[str]) -> None:
-        self._subscribers = ConnectionLimiter(self._context, socket, usual_limits(addresses))
+        self._subscribers = ConnectionLimiter(self._context, socket, default_limits(addresses))
 
     def loop(self, control: zmq.Socket[bytes]) -> None:
         zmq.proxy_steerable(self._xsub, self._xpub, None, control)
@@ -200,7 +205,7 @@ class GuardedProxyRole(Role):
         dialect: Dialect | None = None,
     ) -> None:
         super().__init__("proxy", context)
-        self._reporter = Reporter(sink)
+        self._reporter = PublicationReporter(sink)
         self._key = key
         self._xsub_addresses = xsub
         self._xpub_addresses = xpub
@@ -210,43 +215,43 @@ class GuardedProxyRole(Role):
     def open(self) -> None:
         xsub = inner_socket(self._context, zmq.XSUB, self._xsub_addresses, "--xsub", self._key, guard=self.guard)
         self._publishers = self.listen(xsub)
-        self.open_exit("--xpub")
+        self.open_subscriber_socket("--xpub")
 
-    def heard(self) -> list[Frames]:
+    def receive_publications(self) -> list[Frames]:
         """Return the messages that have arrived from publishers."""
         return self.receive(self._publishers, DRAIN_MAX)
 
-    def open_exit(self, flag: str) -> None:
+    def open_subscriber_socket(self, flag: str) -> None:
         """Bind the addresses for subscribers. `flag`: the command-line option that sets them."""
         self._view = View(self._dialect.publications) if self._dialect else None
         self._recorder = Recorder(self.name, self._sink)
-        self._listeners = Listeners(self, self._context, self._xpub_addresses, flag)
+        self._subscriptions = Subscriptions(self, self._context, self._xpub_addresses, flag)
 
     def turn(self, ready: set[Socket], now: float) -> None:
         if self._view:
             self._translate(self._view)
             return
-        publications = self.heard()
+        publications = self.receive_publications()
         for frames in publications:
-            send(self._listeners.socket, frames)
+            send(self._subscriptions.socket, frames)
         if self.detailed:
-            self._reporter.passed(len(publications))
-        for said in self._listeners.changes():
-            send(self._publishers, (said,))
+            self._reporter.report_sent(len(publications))
+        for subscription in self._subscriptions.changes():
+            send(self._publishers, (subscription,))
 
     def _translate(self, view: View) -> None:
-        for said in self._listeners.changes():
-            view.on_subscription(said)
-        moment = time.time()
-        for frames in self.heard():
-            view.on_frames(frames, moment)
+        for subscription in self._subscriptions.changes():
+            view.on_subscription(subscription)
+        wall_time = time.time()
+        for frames in self.receive_publications():
+            view.on_frames(frames, wall_time)
         effects = view.flush()
         if self.detailed and (count := sum(isinstance(effect, SendToSubscribers) for effect in effects)):
             self._recorder.note(Sent(role="view", peer="clients", kind="publication", count=count))
         for effect in effects:
             match effect:
                 case SendToSubscribers():
-                    send(self._listeners.socket, effect.frames)
+                    send(self._subscriptions.socket, effect.frames)
                 case ForwardSubscription(raw):
                     send(self._publishers, (raw,))
                 case Report(event):
@@ -263,7 +268,7 @@ def make_proxy(
 ) -> Worker:
     """Return the proxy of a cluster."""
     # Only `GuardedProxyRole` can check keys and translate publications.
-    by_tcp = all(address.startswith("tcp:") for address in xsub)
-    if key or by_tcp or dialect:
+    is_tcp_only = all(address.startswith("tcp:") for address in xsub)
+    if key or is_tcp_only or dialect:
         return GuardedProxyRole(context, xsub, xpub, key, sink, dialect)
     return ProxyRole(context, xsub, xpub, sink)

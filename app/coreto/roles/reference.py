@@ -16,7 +16,7 @@ from coreto.core.effects import Persist, ReplyTo, Report, Route
 from coreto.core.reference.registry import Registry
 from coreto.journal.events import Halted
 from coreto.journal.traffic_events import CLIENTS, Received, Sent
-from coreto.net.port_pair import bind_entrances
+from coreto.net.port_pair import bind_port_pair
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.security import ClusterKey
 from coreto.net.sockets import Socket, bound_socket, send
@@ -28,10 +28,10 @@ from coreto.wire.message_head import stamp_of
 from coreto.wire.message_ids import other_message_id
 from coreto.wire.names import printable
 
-_DOOR = b"door"
+_CLIENT_PORT_ROUTE = b"door"
 """First frame in the routes of programs that are not trusted; no connection has this routing id."""
 
-ROUTINE = frozenset({"heartbeat", "list"})
+PERIODIC_SERVICES = frozenset({"heartbeat", "list"})
 """The services that are recorded as heartbeats are."""
 
 
@@ -58,78 +58,84 @@ class ReferenceRole(Role):
         self._cluster = cluster
 
     def open(self) -> None:
-        self._recorder = self._shared.recorder(self, lambda: self._machine.lamport)
+        self._recorder = self._shared.recorder(self, lambda: self._registry.lamport)
         self._store = ReferenceStore(self._folder)
         clock = MachineClock()
         try:
             ranks, genesis = self._store.ranks(), self._store.initial_voters()
         except DiskError as error:
             self._halt(error)
-        self._machine = Registry(ranks, genesis, clock, self._shared.settings, self._shared.catalogue, self._cluster)
+        self._registry = Registry(ranks, genesis, clock, self._shared.settings, self._shared.catalogue, self._cluster)
         self._bind()
 
     def _bind(self) -> None:
-        self._door: Socket | None = None
+        self._client_socket: Socket | None = None
         if self._key is None:
-            made = bound_socket(
+            router = bound_socket(
                 self._context, zmq.ROUTER, self._addresses, "--bind", from_clients=True, guard=self.guard
             )
-            self._socket = self.listen(made)
-            self._machines = self.machines(made)
+            self._socket = self.listen(router)
+            self._client_hosts = self.track_client_hosts(router)
             return
-        inner, door = bind_entrances(self._context, self._addresses, "--bind", self._key, self.guard)
-        self._socket, self._door = self.listen(inner), self.listen(door)
-        self._machines = self.machines(door)
+        peer_socket, client_socket = bind_port_pair(self._context, self._addresses, "--bind", self._key, self.guard)
+        self._socket, self._client_socket = self.listen(peer_socket), self.listen(client_socket)
+        self._client_hosts = self.track_client_hosts(client_socket)
 
     def deadline(self, now: float) -> float:
-        return min(super().deadline(now), self._machine.deadline())
+        return min(super().deadline(now), self._registry.deadline())
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self.receive(self._socket, DRAIN_MAX):
-            self._take(frames, now)
-        for frames in self.receive(self._door, DRAIN_MAX) if self._door else ():
-            self._take(frames, now, is_stranger=True)
-        for effect in self._machine.flush(now):
+            self._on_request(frames, now)
+        for frames in self.receive(self._client_socket, DRAIN_MAX) if self._client_socket else ():
+            self._on_request(frames, now, is_external=True)
+        for effect in self._registry.flush(now):
             match effect:
                 case Persist():
                     self._persist(effect)
                 case ReplyTo(route, body):
                     self._reply(route, body)
                     if self.detailed:
-                        self._note_reply(body)
+                        self._record_reply(body)
                 case Report(event):
                     self._recorder.note(event)
 
-    def lost(self, name: str) -> None:
+    def on_role_stopped(self, name: str) -> None:
         """Remove the stopped role `name` from the list of live servers."""
-        self._machine.mark_stopped(name)
+        self._registry.mark_stopped(name)
 
-    def _take(self, frames: list[bytes], now: float, *, is_stranger: bool = False) -> None:
+    def _on_request(self, frames: list[bytes], now: float, *, is_external: bool = False) -> None:
         try:
             route, raw = split(frames)
         except UnframedError as error:
             route, raw = error.route, b""
         if self._shared.settings.dialect:
             raw = self._shared.settings.dialect.read_request(raw)
-        if is_stranger:
-            self._machine.on_request((_DOOR, *route), raw, now, external=route[0], machine=self._machines.of(route[0]))
+        if is_external:
+            self._registry.on_request(
+                (_CLIENT_PORT_ROUTE, *route),
+                raw,
+                now,
+                external=route[0],
+                machine=self._client_hosts.address_of(route[0]),
+            )
         else:
-            machine = "" if self._door else self._machines.of(route[0])
-            self._machine.on_request(route, raw, now, has_key=self._door is not None, machine=machine)
+            machine = "" if self._client_socket else self._client_hosts.address_of(route[0])
+            self._registry.on_request(route, raw, now, has_key=self._client_socket is not None, machine=machine)
         if self.detailed:
-            self._note_request(raw)
+            self._record_request(raw)
 
     def _reply(self, route: Route, body: bytes) -> None:
         if self._shared.settings.dialect:
             body = self._shared.settings.dialect.write_reply(body)
-        if self._door and route[0] == _DOOR:
-            send(self._door, (*route[1:], body))
+        if self._client_socket and route[0] == _CLIENT_PORT_ROUTE:
+            send(self._client_socket, (*route[1:], body))
         else:
             send(self._socket, (*route, body))
 
-    def _note_request(self, raw: bytes) -> None:
+    def _record_request(self, raw: bytes) -> None:
         incoming = read(raw)
-        if incoming.service in ROUTINE and not self.heartbeats.records_received:
+        if incoming.service in PERIODIC_SERVICES and not self.heartbeats.records_received:
             return
         user = getattr(incoming.request, "user", "")
         stamp = incoming.clock or 0
@@ -140,12 +146,12 @@ class ReferenceRole(Role):
             )
         )  # fmt: skip
 
-    def _note_reply(self, body: bytes) -> None:
+    def _record_reply(self, body: bytes) -> None:
         service, stamp = stamp_of(body)
-        if service in ROUTINE and not self.heartbeats.records_sent:
+        if service in PERIODIC_SERVICES and not self.heartbeats.records_sent:
             return
-        name = other_message_id(self.name, stamp)
-        self._recorder.note(Sent(role="reference", peer=CLIENTS, kind=service, message=name, stamp=stamp))
+        message_id = other_message_id(self.name, stamp)
+        self._recorder.note(Sent(role="reference", peer=CLIENTS, kind=service, message=message_id, stamp=stamp))
 
     def _persist(self, effect: Persist) -> None:
         try:

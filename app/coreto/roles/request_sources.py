@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from coreto.net.own_address import LOOPBACK, has_address
-from coreto.net.security import WINDOW, OwnerSecret, is_open
+from coreto.net.security import OWNER_ID_PREFIX, OwnerSecret, is_open
 from coreto.net.sockets import Socket
 from coreto.net.worker import Worker
 from coreto.wire.services import TEACHER
 
-WINDOWS_MAX = 1_024
+VERIFIED_IDS_MAX = 1_024
 """Maximum routing ids whose proof is remembered."""
 
 
@@ -23,23 +23,23 @@ class Sources:
         """`addresses`: where the socket is bound. `rate`: the limit for one client, or 0. `owner`: the secret of the
         user who runs the cluster, or None if nobody is the teacher here."""
         # Where everybody is at 127.0.0.1, muting that address for one user would mute them all.
-        self._machines = worker.machines(socket, "" if rate or any(map(is_open, addresses)) else LOOPBACK)
+        self._client_hosts = worker.track_client_hosts(socket, "" if rate or any(map(is_open, addresses)) else LOOPBACK)
         self._owner = owner
-        self._windows: dict[bytes, str] = {}
+        self._source_by_verified_id: dict[bytes, str] = {}
 
     def of(self, connection: bytes) -> str:
         """Return the source of the requests on a connection. A client that knows the owner's secret states its source
         in its routing id."""
-        if not connection.startswith(WINDOW):
-            return self._machines.of(connection)
-        if connection not in self._windows:
-            if len(self._windows) >= WINDOWS_MAX:
-                self._windows.clear()
-            self._windows[connection] = self._verify(connection)
-        return self._windows[connection]
+        if not connection.startswith(OWNER_ID_PREFIX):
+            return self._client_hosts.address_of(connection)
+        if connection not in self._source_by_verified_id:
+            if len(self._source_by_verified_id) >= VERIFIED_IDS_MAX:
+                self._source_by_verified_id.clear()
+            self._source_by_verified_id[connection] = self._verify(connection)
+        return self._source_by_verified_id[connection]
 
     def _verify(self, connection: bytes) -> str:
-        sender = self._machines.of(connection)
+        sender = self._client_hosts.address_of(connection)
         # Students who use the teacher's account on other computers know the secret too. So the secret is accepted only
         # from this computer.
         machine = self._owner.machine_of(connection) if self._owner and has_address(sender) else None

@@ -13,12 +13,12 @@ from coreto.journal.sink import Sink, nowhere
 from coreto.journal.wall_clock import wall_time
 from coreto.net.role_commands import (
     AnyCommand,
-    Back,
-    Gone,
     Mark,
     PutFaults,
     RecordHeartbeats,
     RecordMessages,
+    RoleRestarted,
+    RoleStopped,
     decode_command,
 )
 from coreto.net.sockets import Context
@@ -76,26 +76,26 @@ class Role(Worker):
         match decode_command(message):
             case PutFaults(faults):
                 self.faults.put(faults)
-            case Back(name):
+            case RoleRestarted(name):
                 for link in self._links:
                     if link.peer == name:
                         link.reconnect()
-            case Gone(name):
-                self.lost(name)
+            case RoleStopped(name):
+                self.on_role_stopped(name)
             case Mark(number):
                 self.on_mark(number)
-            case RecordMessages() as order:
+            case RecordMessages() as command:
                 self.detailed = True
-                self.ordered(order)
+                self.on_command(command)
             case RecordHeartbeats(seconds):
                 self.heartbeats.extend(seconds)
             case None:
                 return
-            case order:
-                self.ordered(order)
+            case command:
+                self.on_command(command)
 
-    def lost(self, name: str) -> None:
+    def on_role_stopped(self, name: str) -> None:
         """Handle the report that the role `name` in this process has stopped."""
 
-    def ordered(self, order: AnyCommand) -> None:
+    def on_command(self, command: AnyCommand) -> None:
         """Carry out a command that only this kind of role supports."""

@@ -19,7 +19,7 @@ from coreto.faults.roles import RoleFault
 from coreto.journal.events import ClockSet, ClusterRefused, Halted, TablesDiscarded
 from coreto.journal.recorder import Recorder
 from coreto.net.own_address import host_of, is_loopback
-from coreto.net.role_commands import AnyCommand, Follow, HoldClockRounds, Moved, RecordMessages, encode_command
+from coreto.net.role_commands import AnyCommand, Follow, HoldClockRounds, HostChanged, RecordMessages, encode_command
 from coreto.net.sockets import Socket
 from coreto.roles.role import HaltError, Role, Shared
 from coreto.roles.server_phases import Founding, Joining, Repairing, Serving, WithoutCluster
@@ -77,14 +77,14 @@ class ServerRole(Role):
         """The application clock. It keeps running when the server restarts."""
         self.disk = StorageFaults(self._killed, self._stopping, self.abort)
         self._store: ServerStore | None = None
-        self._lines: ServerSockets | None = None
+        self._sockets: ServerSockets | None = None
         self._phase: Phase | None = None
         self._stream: StreamLink | None = None
-        self._has_refused = False
+        self._has_reported_unproven = False
         self.status: dict[str, Any] = {}
         """The state of the server at most `STATUS_SECONDS` ago, for the program that runs this role."""
         self._next_status = 0.0
-        self._followed: Follow | None = None
+        self._follow_command: Follow | None = None
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
         """See `ServerSockets.on_teacher`. Set this before the start."""
         self.expects_higher = False
@@ -103,38 +103,38 @@ class ServerRole(Role):
             heartbeats=self.heartbeats,
         )
         self._store = ServerStore(self._folder)
-        self._lines = ServerSockets(self, self._context, self._addresses, self._shared.settings)
-        self._lines.on_unproven = self._report_unproven
-        self._lines.on_teacher, self._lines.whom_it_follows = self.on_teacher, self._whom_it_follows
-        self.address = self._lines.address
+        self._sockets = ServerSockets(self, self._context, self._addresses, self._shared.settings)
+        self._sockets.on_unproven = self._report_unproven
+        self._sockets.on_teacher, self._sockets.describe_first_machine = self.on_teacher, self._describe_first_machine
+        self.address = self._sockets.address
         try:
-            self._phase = self._first_phase(self._store, self._lines)
+            self._phase = self._first_phase(self._store, self._sockets)
         except (DiskError, DamageError) as error:
-            self._halt_by_disk(error)
+            self._halt_for_disk_error(error)
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Run one loop iteration of the current phase. If the phase has ended, start the next one."""
         assert self._phase is not None
         assert self._store is not None
-        assert self._lines is not None
+        assert self._sockets is not None
         try:
             try:
                 self._phase.turn(ready, now)
-            except WrongTablesError as wrong:
-                self._discard_tables(self._store, wrong)
-                self._phase = self._begin_incarnation(self._store, self._lines)
+            except WrongTablesError as error_in_tables:
+                self._discard_tables(self._store, error_in_tables)
+                self._phase = self._begin_incarnation(self._store, self._sockets)
             if isinstance(self._phase, WithoutCluster) and self._phase.bootstrap_record is not None:
                 self._lamport = self._phase.lamport
                 self._store.store_bootstrap_record(self._phase.bootstrap_record, self._phase.addresses)
-                self._phase = self._begin_incarnation(self._store, self._lines)
+                self._phase = self._begin_incarnation(self._store, self._sockets)
             elif isinstance(self._phase, (Repairing, Serving)) and self._phase.done:
-                self._phase = self._begin_incarnation(self._store, self._lines)
+                self._phase = self._begin_incarnation(self._store, self._sockets)
             if now >= self._next_status:
                 self.status, self._next_status = self._phase.status(now), now + STATUS_SECONDS
         except DamageError as error:
             self._restart_with_repair(error)
         except DiskError as error:
-            self._halt_by_disk(error)
+            self._halt_for_disk_error(error)
 
     def deadline(self, now: float) -> float:
         return self._phase.deadline() if self._phase is not None else super().deadline(now)
@@ -147,23 +147,23 @@ class ServerRole(Role):
             self._store.close()
         if self._stream is not None:
             self._stream.close()
-        if self._lines is not None:
-            self._lines.close()
+        if self._sockets is not None:
+            self._sockets.close()
 
-    def lost(self, name: str) -> None:
+    def on_role_stopped(self, name: str) -> None:
         """Treat the connection to the stopped server `name` as broken."""
-        if isinstance(self._phase, Serving) and self._lines is not None:
-            replica = self._lines.peers.find(name)
+        if isinstance(self._phase, Serving) and self._sockets is not None:
+            replica = self._sockets.peers.find(name)
             if replica:
                 self._phase.node.on_disconnected(replica, time.monotonic())
 
-    def ordered(self, order: AnyCommand) -> None:
+    def on_command(self, command: AnyCommand) -> None:
         """Carry out commands about this server's disk, clock, address and journal."""
-        match order:
-            case Moved(former, host):
-                self._move(former, host)
+        match command:
+            case HostChanged(old_host, host):
+                self._move(old_host, host)
             case Follow():
-                self._follow(order)
+                self._follow(command)
             case RecordMessages():
                 self._recorder.detailed = True
                 if isinstance(self._phase, Serving):
@@ -171,7 +171,7 @@ class ServerRole(Role):
             case HoldClockRounds(seconds) if isinstance(self._phase, Serving):
                 self._phase.node.berkeley.pause_until(time.monotonic() + seconds)
             case RoleFault():
-                order.strike(self)
+                command.strike(self)
 
     def skew(self, seconds: float) -> None:
         self.clock.skew(seconds)
@@ -180,67 +180,69 @@ class ServerRole(Role):
     def drift(self, ppm: float) -> None:
         self.clock.drift(time.monotonic(), ppm)
 
-    def _whom_it_follows(self) -> bytes:
-        return encode_command(self._followed.first) if self._followed and self._followed.first else b""
+    def _describe_first_machine(self) -> bytes:
+        return (
+            encode_command(self._follow_command.first) if self._follow_command and self._follow_command.first else b""
+        )
 
-    def _follow(self, order: Follow) -> None:
-        self._followed = order
-        if order.host and self._lines is not None:
-            self._lines.follow(order.host)
+    def _follow(self, command: Follow) -> None:
+        self._follow_command = command
+        if command.host and self._sockets is not None:
+            self._sockets.follow(command.host)
         if isinstance(self._phase, Serving):
-            self._phase.follow(order)
+            self._phase.follow(command)
 
-    def _move(self, former: str, host: str) -> None:
-        if self._lines is not None:
-            self._lines.move(former, host)
-            self.address = self._lines.address
+    def _move(self, old_host: str, host: str) -> None:
+        if self._sockets is not None:
+            self._sockets.move(old_host, host)
+            self.address = self._sockets.address
             if isinstance(self._phase, Serving):
                 self._phase.node.change_address(self.address)
 
     def _report_unproven(self, sender: str, is_older: bool) -> None:
         """Report the first message from another user of this computer or from an older version, but no later ones."""
-        if not self._has_refused:
-            self._has_refused = True
+        if not self._has_reported_unproven:
+            self._has_reported_unproven = True
             sender = printable(sender)
             self._recorder.note(ClusterRefused(role="server", name=self.name, sender=sender, other="", older=is_older))
 
     # Phases.
 
-    def _first_phase(self, store: ServerStore, lines: ServerSockets) -> Phase:
+    def _first_phase(self, store: ServerStore, sockets: ServerSockets) -> Phase:
         if self._bootstrap_record is not None and store.bootstrap_record() is None:
             store.store_bootstrap_record(self._bootstrap_record)
         if store.bootstrap_record() is not None:
-            return self._begin_incarnation(store, lines)
+            return self._begin_incarnation(store, sockets)
         replica = store.replica_before_bootstrap()
         if self._cluster_size:
-            return Founding(self.name, replica, self._cluster_size, lines, self._shared.catalogue)
-        return Joining(self.name, replica, self._addresses.reference, lines, self._shared.catalogue)
+            return Founding(self.name, replica, self._cluster_size, sockets, self._shared.catalogue)
+        return Joining(self.name, replica, self._addresses.reference, sockets, self._shared.catalogue)
 
-    def _begin_incarnation(self, store: ServerStore, lines: ServerSockets) -> Phase:
+    def _begin_incarnation(self, store: ServerStore, sockets: ServerSockets) -> Phase:
         stored = store.begin_incarnation()
         is_streamed = bool(self._addresses.stream)
         if is_streamed != (stored.stream is not None) and not store.log.is_blank():
             self._halt(Sentence("log_on_disk" if is_streamed else "log_in_stream"))
         if store.log.damages(tail_only=True):
-            return self._begin_repair(stored, store, lines)
+            return self._begin_repair(stored, store, sockets)
         try:
-            node = Node(stored, store.log, store.tables, self._environment(lines))
-        except WrongTablesError as wrong:
-            self._discard_tables(store, wrong)
-            return self._begin_incarnation(store, lines)
+            node = Node(stored, store.log, store.tables, self._environment(sockets))
+        except WrongTablesError as error_in_tables:
+            self._discard_tables(store, error_in_tables)
+            return self._begin_incarnation(store, sockets)
         node.roles = self._addresses.roles
         if self.expects_higher:
             self.expects_higher = False  # a later life, as after a repair, begins alone
             node.election.expect_higher(time.monotonic())
         node.start(time.monotonic())
-        serving = Serving(node, lines, store, self.disk, self._recorder, self._halt, self._open_stream(node))
-        if self._followed is not None:
-            serving.follow(self._followed)
+        serving = Serving(node, sockets, store, self.disk, self._recorder, self._halt, self._open_stream(node))
+        if self._follow_command is not None:
+            serving.follow(self._follow_command)
         return serving
 
-    def _discard_tables(self, store: ServerStore, wrong: WrongTablesError) -> None:
+    def _discard_tables(self, store: ServerStore, error: WrongTablesError) -> None:
         store.discard_tables()
-        self._recorder.note(TablesDiscarded(role="server", name=self.name, reason=wrong.reason, table=wrong.table))
+        self._recorder.note(TablesDiscarded(role="server", name=self.name, reason=error.reason, table=error.table))
 
     def _open_stream(self, node: Node) -> StreamLink | None:
         if not self._addresses.stream:
@@ -252,17 +254,17 @@ class ServerRole(Role):
         self._stream = StreamLink(self, self._context, self._addresses.stream, node.identity.cluster, node.bookmark)
         return self._stream
 
-    def _begin_repair(self, stored: StoredState, store: ServerStore, lines: ServerSockets) -> Phase:
+    def _begin_repair(self, stored: StoredState, store: ServerStore, sockets: ServerSockets) -> Phase:
         """Start repairing the log; halt if no other server has a copy."""
-        damages, me = store.log.damages(), stored.identity
-        holders = [voter for voter in store.known_voters(stored) if voter.replica != me.replica]
+        damages, identity = store.log.damages(), stored.identity
+        holders = [voter for voter in store.known_voters(stored) if voter.replica != identity.replica]
         if not holders:
             self._halt(store.explain(DamageError(damages[0].first, damages[0].last), is_alone=True))
-        environment = self._environment(lines)
-        repair = Repair(me, holders, damages, store.log, stored.commit, stored.promised, environment)
-        return Repairing(repair, lines, store, self._recorder)
+        environment = self._environment(sockets)
+        repair = Repair(identity, holders, damages, store.log, stored.commit, stored.promised, environment)
+        return Repairing(repair, sockets, store, self._recorder)
 
-    def _environment(self, lines: ServerSockets) -> Environment:
+    def _environment(self, sockets: ServerSockets) -> Environment:
         # In a lab, the peers on this machine are not enough: after a blank disk, none of them may be running.
         look_up = not self._addresses.peers or self._addresses.key is not None
         settings, catalogue = self._shared.settings, self._shared.catalogue
@@ -272,21 +274,21 @@ class ServerRole(Role):
             random.Random(),
             settings,
             catalogue,
-            lines.address,
+            sockets.address,
             look_up,
             is_streamed=bool(self._addresses.stream),
-            is_local=is_loopback(host_of(lines.address)),
+            is_local=is_loopback(host_of(sockets.address)),
         )
 
     def _restart_with_repair(self, error: DamageError) -> None:
         """Restart the server, so that it first repairs its log. Halt if the damage is outside the log."""
         assert self._store is not None
-        assert self._lines is not None
+        assert self._sockets is not None
         if not self._store.log.damages():
-            self._halt_by_disk(error)
-        self._phase = self._begin_repair(self._store.begin_incarnation(), self._store, self._lines)
+            self._halt_for_disk_error(error)
+        self._phase = self._begin_repair(self._store.begin_incarnation(), self._store, self._sockets)
 
-    def _halt_by_disk(self, error: Exception) -> NoReturn:
+    def _halt_for_disk_error(self, error: Exception) -> NoReturn:
         assert self._store is not None
         self._halt(self._store.explain(error))
 

@@ -6,7 +6,7 @@ from coreto.core.broker.rate_limit import RateLimit
 from coreto.core.chat.replies import error_data
 from coreto.core.effects import Route
 from coreto.core.server.node import Node
-from coreto.roles.server_sockets import Asked, ServerSockets
+from coreto.roles.server_sockets import RoutedRequest, ServerSockets
 from coreto.wire.envelope import read, write
 from coreto.wire.services import CHANGES, TEACHER, Incoming
 
@@ -14,21 +14,21 @@ from coreto.wire.services import CHANGES, TEACHER, Incoming
 class ServerClients:
     """Passes the requests at a server's own ports to its node, with their source, and within the limit on the rate."""
 
-    def __init__(self, node: Node, lines: ServerSockets) -> None:
+    def __init__(self, node: Node, sockets: ServerSockets) -> None:
         self._node = node
-        self._lines = lines
+        self._sockets = sockets
         self._rate = node.settings.client_rate
         self._rate_limit: RateLimit[tuple[Route, Incoming]] = RateLimit(self._rate)
 
-    def limit(self, rate: float) -> None:
+    def set_rate_limit(self, rate: float) -> None:
         """Change the maximum requests per second from one client."""
         if rate != self._rate:
             self._rate, self._rate_limit = rate, RateLimit(rate)
 
-    def take(self, asked: Asked, now: float) -> None:
+    def on_request(self, asked: RoutedRequest, now: float) -> None:
         """Handle a request from the peers' port or the clients' port."""
         route, incoming = asked[0], read(asked[1])
-        connection, source, is_trusted = self._lines.sender_of(route)
+        connection, source, is_trusted = self._sockets.sender_of(route)
         # Without a key, everybody who reaches a server may change the members there (protocol.md §2).
         incoming.source = TEACHER if connection and is_trusted and incoming.service in CHANGES else source
         machine = source if incoming.is_write and source != TEACHER else ""
@@ -43,7 +43,7 @@ class ServerClients:
         for route, incoming in self._rate_limit.pop_due_refusals(now):
             data = error_data("overloaded", "overloaded", node.catalogue)
             stamps = node.lamport.send(), node.clock.read(now)
-            self._lines.reply(route, write(incoming.shape, incoming.service, data, *stamps))
+            self._sockets.reply(route, write(incoming.shape, incoming.service, data, *stamps))
 
     def deadline(self) -> float:
         return self._rate_limit.deadline()

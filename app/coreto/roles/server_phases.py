@@ -41,7 +41,7 @@ from coreto.net.role_commands import Follow
 from coreto.net.sockets import Socket
 from coreto.recording.traffic import ServerTraffic
 from coreto.roles.server_client_port import ServerClients
-from coreto.roles.server_sockets import Asked, ServerSockets
+from coreto.roles.server_sockets import RoutedRequest, ServerSockets
 from coreto.roles.storage_faults import StorageFaults
 from coreto.store.database import DiskError, StoreError
 from coreto.store.server import BootstrapRecord, ServerStore
@@ -65,10 +65,10 @@ SCRUB_ROWS = 32
 class WithoutCluster:
     """The base of `Founding` and `Joining`. Both phases end when the server has an identity (`bootstrap_record`)."""
 
-    def __init__(self, name: str, replica: str, lines: ServerSockets, catalogue: Catalogue) -> None:
+    def __init__(self, name: str, replica: str, sockets: ServerSockets, catalogue: Catalogue) -> None:
         self._name = name
         self._replica = replica
-        self._lines = lines
+        self._sockets = sockets
         self._catalogue = catalogue
         self.lamport = Lamport()
         """The Lamport clock of the server until the server runs as a `Node`."""
@@ -79,31 +79,31 @@ class WithoutCluster:
     def status(self, _now: float) -> dict[str, Any]:
         return {}
 
-    def _stamps(self) -> tuple[int, float]:
+    def _clock_and_timestamp(self) -> tuple[int, float]:
         return self.lamport.send(), time.time()
 
     def _refuse_requests(self) -> None:
-        for item in self._lines.from_anybody():
+        for item in self._sockets.from_peer_port():
             if isinstance(item, tuple):
                 self._refuse(item)
-        for asked in self._lines.from_clients():
+        for asked in self._sockets.from_client_port():
             self._refuse(asked)
 
-    def _refuse(self, asked: Asked) -> None:
+    def _refuse(self, asked: RoutedRequest) -> None:
         route, raw = asked
         incoming = read(raw)
         data = error_data("no_coordinator", "no_coordinator", self._catalogue)
-        self._lines.reply(route, write(incoming.shape, incoming.service, data, *self._stamps()))
+        self._sockets.reply(route, write(incoming.shape, incoming.service, data, *self._clock_and_timestamp()))
 
 
 class Founding(WithoutCluster):
     """Waits for the other servers of a new cluster (replication.md M0)."""
 
-    def __init__(self, name: str, replica: str, count: int, lines: ServerSockets, catalogue: Catalogue) -> None:
+    def __init__(self, name: str, replica: str, count: int, sockets: ServerSockets, catalogue: Catalogue) -> None:
         """`count`: number of servers in the new cluster."""
-        super().__init__(name, replica, lines, catalogue)
+        super().__init__(name, replica, sockets, catalogue)
         self._count = count
-        self._bootstrap = ClusterBootstrap(name, replica, count, lines.address)
+        self._bootstrap = ClusterBootstrap(name, replica, count, sockets.address)
 
     def status(self, _now: float) -> dict[str, Any]:
         """Return the number of servers that have arrived, and how many are expected."""
@@ -117,7 +117,7 @@ class Founding(WithoutCluster):
         them."""
         bootstrap = self._bootstrap
         self._refuse_requests()
-        for data in self._lines.from_reference():
+        for data in self._sockets.from_reference():
             bootstrap.on_answer(data)
         if bootstrap.announces_via_proxy:
             self._receive_introductions()
@@ -137,12 +137,12 @@ class Founding(WithoutCluster):
             return
         request = bootstrap.due_request(now)
         if request is not None:
-            self._lines.to_reference(request, *self._stamps())
+            self._sockets.to_reference(request, *self._clock_and_timestamp())
             if bootstrap.announces_via_proxy:
-                self._lines.publish(BOOTSTRAP_TOPIC, msgspec.msgpack.encode(bootstrap.next_announcement()))
+                self._sockets.publish(BOOTSTRAP_TOPIC, msgspec.msgpack.encode(bootstrap.next_announcement()))
 
     def _receive_introductions(self) -> None:
-        for raw in self._lines.heard(BOOTSTRAP_TOPIC):
+        for raw in self._sockets.from_topic(BOOTSTRAP_TOPIC):
             try:
                 self._bootstrap.on_announcement(msgspec.msgpack.decode(raw, type=MemberAnnouncement))
             except MALFORMED:
@@ -152,11 +152,11 @@ class Founding(WithoutCluster):
 class Joining(WithoutCluster):
     """Searches for a running cluster to join (replication.md M1)."""
 
-    def __init__(self, name: str, replica: str, reference: str, lines: ServerSockets, catalogue: Catalogue) -> None:
-        super().__init__(name, replica, lines, catalogue)
+    def __init__(self, name: str, replica: str, reference: str, sockets: ServerSockets, catalogue: Catalogue) -> None:
+        super().__init__(name, replica, sockets, catalogue)
         self._reference = reference
         self._newcomer = ClusterDiscovery(time.monotonic())
-        self._question = 0
+        self._request_id = 0
 
     def status(self, _now: float) -> dict[str, Any]:
         """While the reference does not answer, return what `Founding` returns then."""
@@ -170,10 +170,10 @@ class Joining(WithoutCluster):
         `StoreError` if no cluster is found, or if this server cannot join it."""
         newcomer = self._newcomer
         self._refuse_requests()
-        for data in self._lines.from_reference():
+        for data in self._sockets.from_reference():
             if isinstance(data.get("list"), list):
                 newcomer.on_list(data["list"])
-        for _number, data in self._lines.from_strangers(ready):
+        for _number, data in self._sockets.from_external_peers(ready):
             newcomer.on_members(data)
         if newcomer.initial_config is not None:
             self.bootstrap_record = BootstrapRecord(
@@ -198,22 +198,22 @@ class Joining(WithoutCluster):
                     "this machine can connect to {connected}, and that the join code is from that cluster. "
                     "Only the first servers of a new cluster need --genesis N.",
                     address=self._reference,
-                    connected=self._lines.reference_address,
+                    connected=self._sockets.reference_address,
                 )
             )
-        elif newcomer.begin_round_if_due(now, reaches_broker=self._lines.reaches_broker()):
-            self._lines.to_reference(ListServers(), *self._stamps())
+        elif newcomer.begin_round_if_due(now, reaches_broker=self._sockets.reaches_broker()):
+            self._sockets.to_reference(ListServers(), *self._clock_and_timestamp())
             for address, request in newcomer.server_requests():
-                self._question += 1
-                self._lines.to_member(address, self._question, request, *self._stamps())
+                self._request_id += 1
+                self._sockets.to_member(address, self._request_id, request, *self._clock_and_timestamp())
 
 
 class Repairing:
     """Repairs a server's log. `done` is true when the repair is complete. `turn` may raise `DiskError`."""
 
-    def __init__(self, repair: Repair, lines: ServerSockets, store: ServerStore, recorder: Recorder) -> None:
+    def __init__(self, repair: Repair, sockets: ServerSockets, store: ServerStore, recorder: Recorder) -> None:
         self._repair = repair
-        self._lines = lines
+        self._sockets = sockets
         self._store = store
         self._recorder = recorder
 
@@ -229,10 +229,10 @@ class Repairing:
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Request missing log entries from other servers, and write them to the disk."""
-        for item in self._lines.from_anybody():
+        for item in self._sockets.from_peer_port():
             if isinstance(item, PeerMessage):
                 self._repair.on_peer(item, now)
-        for data in self._lines.from_reference():
+        for data in self._sockets.from_reference():
             if isinstance(data.get("list"), list):
                 self._repair.on_list(data["list"])
         self._repair.tick(now)
@@ -245,11 +245,11 @@ class Repairing:
     def _perform(self, effect: Effect, now: float) -> None:
         match effect:
             case SendPeer(to, message):
-                self._lines.peers.send(to, write_peer(message))
+                self._sockets.peers.send(to, write_peer(message))
             case AskReference(request, clock, timestamp):
-                self._lines.to_reference(request, clock, timestamp)
+                self._sockets.to_reference(request, clock, timestamp)
             case Connect(replica, name, address):
-                self._lines.meet(replica, name, address)
+                self._sockets.connect_peer(replica, name, address)
             case Persist(number):
                 self._store.persist(effect)
                 self._repair.persisted(number, now)
@@ -265,7 +265,7 @@ class Serving:
     def __init__(
         self,
         node: Node,
-        lines: ServerSockets,
+        sockets: ServerSockets,
         store: ServerStore,
         storage_faults: StorageFaults,
         recorder: Recorder,
@@ -274,8 +274,8 @@ class Serving:
     ) -> None:
         """`halt(reason)` stops the role. `stream`: the connection to NATS, if the log is stored there."""
         self.node = node
-        self._lines = lines
-        lines.peers.kept = lambda: node.log.voters
+        self._sockets = sockets
+        sockets.peers.get_voters = lambda: node.log.voters
         self._store = store
         self._storage_faults = storage_faults
         self._recorder = recorder
@@ -284,8 +284,8 @@ class Serving:
             self.record_messages()
         self._halt = halt
         self._stream = stream
-        self._clients = ServerClients(node, lines)
-        self._next_look = self._next_scrub = 0.0
+        self._clients = ServerClients(node, sockets)
+        self._next_disk_check = self._next_scrub = 0.0
         self.done = False
         """Whether the server must start again from its disk."""
 
@@ -294,32 +294,32 @@ class Serving:
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Pass the received messages and the expired timers to the node, and perform the node's effects."""
-        node, lines = self.node, self._lines
-        has_rare_input = lines.has_rare_input(ready)
-        heard = [*lines.from_anybody(), *lines.from_clients()]
-        foreign_clocks = list(lines.from_strangers(ready)) if has_rare_input else ()
+        node, sockets = self.node, self._sockets
+        has_rare_input = sockets.has_rare_input(ready)
+        messages = [*sockets.from_peer_port(), *sockets.from_client_port()]
+        clock_replies = list(sockets.from_external_peers(ready)) if has_rare_input else ()
         # All messages with clock readings have arrived, so their error is at most half a round trip (Berkeley).
         now = time.monotonic()
         node.wake(now, wall_time(now))
-        for replica in lines.peers.broken(ready) if has_rare_input else ():
+        for replica in sockets.peers.read_disconnects(ready) if has_rare_input else ():
             node.on_disconnected(replica, now)
-        self._receive_usual(heard, now)
+        self._receive_frequent(messages, now)
         if has_rare_input:
             self._receive_rare(now)
         if now >= self._clients.deadline():
             self._clients.tick(now)
         if self._stream is not None and not node.is_applying:  # messages read too early would fill the memory
             self._read_stream(self._stream, now)
-        for number, data in foreign_clocks:
+        for number, data in clock_replies:
             node.berkeley.on_external_reply(number, data, now)
         node.tick(now)
         node.flush(now)
         self._perform_all(now)
-        if now >= self._next_look:
-            self._look_at_disk(now)
+        if now >= self._next_disk_check:
+            self._check_disk(now)
 
-    def _look_at_disk(self, now: float) -> None:
-        self._next_look = now + FILES_SECONDS
+    def _check_disk(self, now: float) -> None:
+        self._next_disk_check = now + FILES_SECONDS
         if now >= self._next_scrub:
             self._next_scrub = now + SCRUB_SECONDS
             self._store.scrub(SCRUB_ROWS)
@@ -332,9 +332,9 @@ class Serving:
         node = self.node
         return {**node.status(now), "missing": node.replica.missing, "awaits_snapshot": node.snapshot.is_active}
 
-    def follow(self, order: Follow) -> None:
-        self.node.roles = order.roles
-        self._clients.limit(order.client_rate)
+    def follow(self, command: Follow) -> None:
+        self.node.roles = command.roles
+        self._clients.set_rate_limit(command.client_rate)
 
     def record_messages(self) -> None:
         self._traffic = self._traffic or ServerTraffic(self.node, self._recorder)
@@ -347,36 +347,36 @@ class Serving:
             self.node.write_rest(now)
         for effect in self.node.take(now):
             if isinstance(effect, SendPeer) and isinstance(effect.message, Leave):
-                self._lines.peers.send_last(effect.to, write_peer(effect.message))
+                self._sockets.peers.send_last(effect.to, write_peer(effect.message))
             elif isinstance(effect, Persist) and self._stream is not None:
                 with suppress(DiskError, DamageError):  # then the next start reads it from the stream
                     self._store.persist(effect)
 
-    def _receive_usual(self, heard: list[AnyPeerMessage | Asked], now: float) -> None:
-        for item in heard:
+    def _receive_frequent(self, messages: list[AnyPeerMessage | RoutedRequest], now: float) -> None:
+        for item in messages:
             if isinstance(item, PeerMessage):
                 taken = self.node.on_peer(item, now)
                 if self._traffic:
                     self._traffic.from_peer(item, taken=taken)
             else:
-                self._clients.take(item, now)
+                self._clients.on_request(item, now)
                 if self._traffic:
                     self._traffic.from_anybody(item[1])
-        for message in self._lines.from_broker():
+        for message in self._sockets.from_broker():
             self.node.on_backend(message, now)
             if self._traffic:
                 self._traffic.from_broker(message)
 
     def _receive_rare(self, now: float) -> None:
-        for route, raw in self._lines.from_foreign_broker():
+        for route, raw in self._sockets.from_external_broker():
             self.node.on_request(route, raw, now, trusted=False, source="")
             if self._traffic:
                 self._traffic.from_anybody(raw)
-        for data in self._lines.from_reference():
+        for data in self._sockets.from_reference():
             self.node.on_reference(data, now)
             if self._traffic:
                 self._traffic.from_reference(data)
-        for announcement in self._lines.announcements():
+        for announcement in self._sockets.announcements():
             self.node.on_announcement(announcement)
             if self._traffic:
                 self._traffic.announced(announcement)
@@ -386,8 +386,8 @@ class Serving:
             if not isinstance(item, tuple):
                 self.node.on_stream_trouble(item, now)
                 continue
-            place, batches = item
-            self.node.on_stream(place, batches, now)
+            seq, batches = item
+            self.node.on_stream(seq, batches, now)
             if self._traffic:
                 self._traffic.from_stream(batches)
 
@@ -409,14 +409,14 @@ class Serving:
         if self._traffic:
             self._traffic.performed(effect)
         if isinstance(effect, Publish):  # several times as fast as `match`
-            self._lines.publish(effect.topic, effect.body)
+            self._sockets.publish(effect.topic, effect.body)
         elif isinstance(effect, ReplyTo):
-            self._lines.reply(effect.route, effect.body)
+            self._sockets.reply(effect.route, effect.body)
         elif isinstance(effect, SendPeer):
             self._send_peer(effect.to, effect.message)
             self._storage_faults.after_send()
         elif isinstance(effect, SendBroker):
-            self._lines.to_broker(effect.message)
+            self._sockets.to_broker(effect.message)
             self._storage_faults.after_send()
         elif isinstance(effect, Persist):
             self._persist(effect, now)
@@ -435,17 +435,17 @@ class Serving:
             case Reload():
                 self.done = True
             case AskReference(request, clock, timestamp):
-                self._lines.to_reference(request, clock, timestamp)
+                self._sockets.to_reference(request, clock, timestamp)
             case AskServer(address, number, request, clock, timestamp):
-                self._lines.to_stranger(address, number, request, clock, timestamp)
+                self._sockets.to_external_peer(address, number, request, clock, timestamp)
             case Connect(replica, name, address):
-                self._lines.meet(replica, name, address)
+                self._sockets.connect_peer(replica, name, address)
 
     def _send_peer(self, to: str, message: PeerMessage) -> None:
         raw = write_peer(message)
         if self._traffic:  # record before sending, or the arrival might be recorded first
             self._traffic.to_peer(to, message, len(raw))
-        self._lines.peers.send(to, raw)
+        self._sockets.peers.send(to, raw)
 
     def _persist(self, effect: Persist, now: float) -> None:
         self._storage_faults.before_persist(effect)

@@ -13,11 +13,19 @@ from coreto.core.effects import Route
 from coreto.core.settings import Settings
 from coreto.net.links import Link
 from coreto.net.own_address import host_of, with_host
-from coreto.net.port_pair import NO_PEER_PORT, bind_entrances
+from coreto.net.port_pair import NO_PEER_PORT, bind_port_pair
 from coreto.net.request_frames import DELIMITER, UnframedError, split
 from coreto.net.role_commands import WHOM_DO_YOU_FOLLOW
 from coreto.net.security import BROKER, PEER_PORT_STEP, TEACHER_ID, ClusterKey, OwnerSecret, has_proof, inner_address
-from coreto.net.sockets import ANSWERS_QUEUE, AddressError, Context, Socket, bind_soon, connected_socket, inner_socket
+from coreto.net.sockets import (
+    ANSWERS_QUEUE,
+    AddressError,
+    Context,
+    Socket,
+    bind_with_retries,
+    connected_socket,
+    inner_socket,
+)
 from coreto.net.worker import Worker
 from coreto.roles.external_peers import ExternalPeers
 from coreto.roles.peers import Peers
@@ -36,7 +44,7 @@ _FOREIGN, _DOOR = b"foreign broker", b"door"
 
 PROVEN_MAX = 1024
 """Maximum routing ids whose proof is remembered."""
-Asked = tuple[Route, bytes]
+RoutedRequest = tuple[Route, bytes]
 """The route to the sender, and a request in the course protocol."""
 
 
@@ -90,7 +98,7 @@ class ServerSockets:
         key = None if addresses.broker_rep else addresses.key
         asked, proxy = _inner(addresses.reference, key), addresses.proxy
         reference = worker.listen(
-            connected_socket(context, zmq.DEALER, asked, patient=True, key=key), reports_sends=True
+            connected_socket(context, zmq.DEALER, asked, queue_until_connected=True, key=key), reports_sends=True
         )
         self._reference = worker.link(reference, "reference", asked)
         self.reference_address = asked
@@ -99,14 +107,14 @@ class ServerSockets:
         publisher = connected_socket(context, zmq.PUB, proxy, key=key)
         # libzmq finishes a disconnect only when the socket is used again, and a follower never publishes. A heartbeat
         # on the half-closed connection would abort the process, so in a lab this socket is polled too.
-        worker.listen(publisher, reports_sends=True) if key else worker.own(publisher)
+        worker.listen(publisher, reports_sends=True) if key else worker.close_on_stop(publisher)
         self._publisher = worker.link(publisher, "proxy", proxy)
         self._announcements = self._connect("proxy", addresses.proxy_sub, zmq.SUB)
         if self._announcements:
             self._announcements.socket.subscribe(SERVERS_TOPIC)
         self._topics: set[bytes] = set()
         self._owner = None if addresses.key else addresses.owner
-        self._proof = self._owner.name_connection(BROKER) if self._owner else b""
+        self._proof = self._owner.new_peer_id(BROKER) if self._owner else b""
         """Proves to the broker that this server belongs to the same user."""
         self._proven: set[bytes] = set()
         self.on_unproven: Callable[[str, bool], None] = lambda sender, is_older: None
@@ -119,7 +127,7 @@ class ServerSockets:
         self._usual = {self._router, self._door, self._broker and self._broker.socket}
         self.on_teacher: Callable[[bytes], bytes] = lambda message: b""
         """Returns the reply to a message from a connection with the teacher's key."""
-        self.whom_it_follows: Callable[[], bytes] = bytes
+        self.describe_first_machine: Callable[[], bytes] = bytes
         """Returns the reply to `WHOM_DO_YOU_FOLLOW`."""
         self._teacher = b""
         """The routing id of the latest such connection."""
@@ -133,7 +141,7 @@ class ServerSockets:
         fault can hold a message back and deliver it at any time."""
         return not ready <= self._usual or self._worker.faults.was_used
 
-    def from_anybody(self) -> Iterator[AnyPeerMessage | Asked]:
+    def from_peer_port(self) -> Iterator[AnyPeerMessage | RoutedRequest]:
         """Yield the messages from the peers' port. If the cluster has no key, clients use this port too."""
         for frames in self._worker.receive(self._router, DRAIN_MAX):
             if frames[0] == self._teacher:
@@ -141,7 +149,7 @@ class ServerSockets:
                 continue
             message = read_peer(frames[1]) if len(frames) == 2 else None
             if message is None and self._key is not None and frames[1:] == [WHOM_DO_YOU_FOLLOW]:
-                self._worker.send(self._router, (frames[0], self.whom_it_follows()))
+                self._worker.send(self._router, (frames[0], self.describe_first_machine()))
                 continue
             if message is not None and not self._is_proven(frames[0]):
                 self.on_unproven(message.sender, not has_proof(frames[0]))
@@ -157,14 +165,14 @@ class ServerSockets:
     def _is_proven(self, connection: bytes) -> bool:
         if self._owner is None or connection in self._proven:
             return True
-        if not self._owner.is_named(connection, self._bound_at):
+        if not self._owner.is_valid_peer_id(connection, self._bound_at):
             return False
         if len(self._proven) >= PROVEN_MAX:
             self._proven.clear()
         self._proven.add(connection)
         return True
 
-    def from_clients(self) -> Iterator[Asked]:
+    def from_client_port(self) -> Iterator[RoutedRequest]:
         """Yield the requests from the clients' port, if clients have a separate port."""
         for frames in self._worker.receive(self._door, DRAIN_MAX) if self._door else ():
             route, raw = self._asked(frames)
@@ -187,10 +195,10 @@ class ServerSockets:
         """Whether a broker has accepted our connection over TCP, with our key if there is one."""
         if self._broker is None or not self._broker.socket.immediate:
             return False
-        self._worker.touched(self._broker.socket)
+        self._worker.mark_used(self._broker.socket)
         return bool(self._broker.socket.poll(0, zmq.POLLOUT))
 
-    def from_foreign_broker(self) -> Iterator[Asked]:
+    def from_external_broker(self) -> Iterator[RoutedRequest]:
         for frames in self._foreign.receive(DRAIN_MAX) if self._foreign else ():
             route, raw = self._asked(frames)
             yield (_FOREIGN, *route), raw
@@ -200,9 +208,9 @@ class ServerSockets:
         for frames in self._reference.receive(DRAIN_MAX):
             yield reply_data(frames[-1])
 
-    def from_strangers(self, ready: set[Socket]) -> Iterator[tuple[int, dict[str, Any]]]:
+    def from_external_peers(self, ready: set[Socket]) -> Iterator[tuple[int, dict[str, Any]]]:
         """Yield the replies of other servers, each with the id of the request that it answers."""
-        for number, raw in (*self.strangers.answers(ready), *self.members.answers(ready)):
+        for number, raw in (*self.strangers.receive_replies(ready), *self.members.receive_replies(ready)):
             yield number, reply_data(raw)
 
     def announcements(self) -> Iterator[Announcement]:
@@ -211,12 +219,12 @@ class ServerSockets:
             if announcement is not None:
                 yield announcement
 
-    def heard(self, topic: bytes) -> Iterator[bytes]:
+    def from_topic(self, topic: bytes) -> Iterator[bytes]:
         """Yield the messages that have arrived on a topic. The first call subscribes to the topic."""
         if self._announcements and topic not in self._topics:
             self._topics.add(topic)
             self._announcements.socket.subscribe(topic)
-            self._worker.touched(self._announcements.socket)
+            self._worker.mark_used(self._announcements.socket)
         for frames in self._announcements.receive(DRAIN_MAX) if self._announcements else ():
             if len(frames) == 2 and frames[0] == topic:
                 yield frames[1]
@@ -232,13 +240,13 @@ class ServerSockets:
     def to_reference(self, request: Request, clock: int, timestamp: float) -> None:
         self._reference.send(DELIMITER, _course_request(request, clock, timestamp))
 
-    def to_stranger(self, address: str, number: int, request: Request, clock: int, timestamp: float) -> None:
+    def to_external_peer(self, address: str, number: int, request: Request, clock: int, timestamp: float) -> None:
         """Send a request to a server, even if the server does not belong to this cluster."""
-        self.strangers.ask(address, number, _course_request(request, clock, timestamp))
+        self.strangers.send_request(address, number, _course_request(request, clock, timestamp))
 
     def to_member(self, address: str, number: int, request: Request, clock: int, timestamp: float) -> None:
         """Send a request to a server of this cluster."""
-        self.members.ask(address, number, _course_request(request, clock, timestamp))
+        self.members.send_request(address, number, _course_request(request, clock, timestamp))
 
     def publish(self, topic: bytes, body: bytes) -> None:
         self._publisher.send(topic, body)
@@ -253,12 +261,12 @@ class ServerSockets:
         else:
             self._worker.send(self._router, (*route, body))
 
-    def meet(self, replica: str, name: str, address: str) -> None:
+    def connect_peer(self, replica: str, name: str, address: str) -> None:
         """Connect to a peer. For a voter, an address in `ServerAddresses.peers` takes precedence over `address`."""
         # Another server might have the name of a voter. That server must receive the reply that the name is taken.
-        near = self._near.get(name, address) if replica in self.peers.kept() or not address else address
+        near = self._near.get(name, address) if replica in self.peers.get_voters() or not address else address
         if near:
-            self.peers.meet(replica, name, near)
+            self.peers.connect(replica, name, near)
 
     def move(self, former: str, host: str) -> None:
         """Use `host` instead of `former` as the address of this computer."""
@@ -267,8 +275,8 @@ class ServerSockets:
             if host_of(bound) == former:
                 with suppress(zmq.ZMQError):  # the system may have closed it already
                     socket.unbind(bound)
-                bind_soon(socket, with_host(bound, host))
-                self._worker.touched(socket)
+                bind_with_retries(socket, with_host(bound, host))
+                self._worker.mark_used(socket)
         if host_of(self.address) == former:
             self.address = with_host(self.address, host)
 
@@ -281,7 +289,7 @@ class ServerSockets:
         """Close the connections to the peers. Call this before the other sockets are closed."""
         self.peers.close()
 
-    def _asked(self, frames: list[bytes]) -> Asked:
+    def _asked(self, frames: list[bytes]) -> RoutedRequest:
         try:
             route, raw = split(frames)
         except UnframedError as error:
@@ -309,7 +317,7 @@ class ServerSockets:
             # A peer reconnects with the same routing id, perhaps before its old connection is closed here.
             router.router_handover = True
             return worker.listen(router, reports_sends=True), None
-        router, door = bind_entrances(context, addresses, "--bind", self._key, worker.guard)
+        router, door = bind_port_pair(context, addresses, "--bind", self._key, worker.guard)
         return worker.listen(router, reports_sends=True), worker.listen(door, reports_sends=True)
 
     def _guard_shared(self, socket: Socket, addresses: Sequence[str]) -> None:

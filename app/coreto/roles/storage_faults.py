@@ -22,13 +22,13 @@ class StorageFaults:
         self._stopping = stopping
         self._abort = abort
         self.cut: Cut | None = None
-        self._has_stored = False
+        self._aborts_after_next_send = False
         self.slow_seconds = 0.0
         self.is_full = False
 
     def before_persist(self, persist: Persist) -> None:
         """Apply faults before a write; raise `sqlite3.OperationalError` to simulate a full disk."""
-        self._die("before-persist", persist)
+        self._abort_if_due("before-persist", persist)
         if self.slow_seconds:
             self._stopping.wait(self.slow_seconds)
         if self.is_full:
@@ -37,13 +37,13 @@ class StorageFaults:
             raise error
 
     def after_persist(self, persist: Persist) -> None:
-        self._die("after-persist", persist)
-        self._has_stored = self.cut == "mid-batch" and bool(persist.log)
+        self._abort_if_due("after-persist", persist)
+        self._aborts_after_next_send = self.cut == "mid-batch" and bool(persist.log)
 
     def after_send(self) -> None:
-        if self._has_stored:
+        if self._aborts_after_next_send:
             self._abort()
 
-    def _die(self, cut: Cut, persist: Persist) -> None:
+    def _abort_if_due(self, cut: Cut, persist: Persist) -> None:
         if self._killed.is_set() or (self.cut == cut and persist.log):
             self._abort()

@@ -26,7 +26,7 @@ class ViewRole(GuardedProxyRole):
     def open(self) -> None:
         self._publishers = self.listen(connected_socket(self._context, zmq.XSUB, self._proxy_sub))
         self._proxy = self.link(self._publishers, "proxy", self._proxy_sub)
-        self.open_exit("--bind")
+        self.open_subscriber_socket("--bind")
 
-    def heard(self) -> list[Frames]:
+    def receive_publications(self) -> list[Frames]:
         return self._proxy.receive(DRAIN_MAX)

@@ -10,7 +10,7 @@ from coreto.core.effects import Route
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.cluster import BROKER, HINT_DELAY, Cluster
 from coreto.wire.envelope import read_reply, write_request
-from coreto.wire.server_list import ENTRANCES
+from coreto.wire.server_list import SERVER_LIST_KEY
 
 _GREETING = b"hello"
 
@@ -51,7 +51,7 @@ class Lines:
         """Return whether the entrance has changed."""
         self.entrances.tick(self._cluster.world.now, is_idle=is_idle)
         for entrance, service in self.entrances.take_probes():
-            self._send(entrance, _GREETING, service, {ENTRANCES: True})
+            self._send(entrance, _GREETING, service, {SERVER_LIST_KEY: True})
         before, self._used = self._used, self._connection()
         return self._used != before
 

@@ -40,7 +40,7 @@ Progress = Callable[[float], None]
 """Receives the share of the work that is done, from 0 to 1."""
 
 
-class Survey(msgspec.Struct, frozen=True):
+class FileSummary(msgspec.Struct, frozen=True):
     """Summary of the database file of a stopped server."""
 
     folder: Path
@@ -49,7 +49,7 @@ class Survey(msgspec.Struct, frozen=True):
     config: Config
 
 
-def survey(folder: Path) -> Survey | None:
+def summarize_file(folder: Path) -> FileSummary | None:
     """Verify the server's file in `folder` and return its summary, or None if there is no server in `folder`.
 
     Raise `StoreError` if the file cannot be used.
@@ -64,25 +64,31 @@ def survey(folder: Path) -> Survey | None:
         store.verify()
         last, configs = store.log.last_batch(), store.log.configs()
         config = configs[-1][1] if configs else bootstrap_record.initial_config
-        return Survey(folder, bootstrap_record, last.position if last else POSITION_ZERO, config)
+        return FileSummary(folder, bootstrap_record, last.position if last else POSITION_ZERO, config)
 
 
 def copy_file(source: Path, target: Path, progress: Progress) -> None:
     """Copy the database of a stopped server to `target`. Raise `StoreError` if that fails, or `DamagedFileError`
     if the database is damaged."""
     # `immutable` lets SQLite read the file from a read-only medium, but without a write-ahead log.
-    how = "mode=rw" if has_wal(source) else "mode=ro&immutable=1"
+    open_mode = "mode=rw" if has_wal(source) else "mode=ro&immutable=1"
     try:
         make_folder(target.parent)
         target.touch(OWNER_ONLY_FILE)
-        address = f"{sqlite_uri(source.absolute().as_uri())}?{how}"
-        connected = sqlite3.connect(address, uri=True, timeout=BUSY_SECONDS)
-        with closing(connected) as old, closing(sqlite3.connect(target)) as new:
-            old.execute("PRAGMA locking_mode = EXCLUSIVE")  # as in `open_database`
-            old.execute("SELECT count(*) FROM sqlite_schema")  # `backup` would wait forever for a file in use
-            new.execute("PRAGMA synchronous = FULL")
-            new.execute("PRAGMA fullfsync = ON")
-            old.backup(new, pages=PAGES_AT_ONCE, progress=lambda _code, left, all_: progress(1 - left / max(all_, 1)))
+        source_uri = f"{sqlite_uri(source.absolute().as_uri())}?{open_mode}"
+        connected = sqlite3.connect(source_uri, uri=True, timeout=BUSY_SECONDS)
+        with closing(connected) as source_database, closing(sqlite3.connect(target)) as target_database:
+            source_database.execute("PRAGMA locking_mode = EXCLUSIVE")  # as in `open_database`
+            source_database.execute(
+                "SELECT count(*) FROM sqlite_schema"
+            )  # `backup` would wait forever for a file in use
+            target_database.execute("PRAGMA synchronous = FULL")
+            target_database.execute("PRAGMA fullfsync = ON")
+            source_database.backup(
+                target_database,
+                pages=PAGES_AT_ONCE,
+                progress=lambda _code, pages_left, pages_total: progress(1 - pages_left / max(pages_total, 1)),
+            )
         sync_directory(target.parent)
     except (OSError, DiskError) as error:
         if isinstance(problem := unusable(source, error), DamagedFileError):

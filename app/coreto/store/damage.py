@@ -33,17 +33,17 @@ None."""
 ENTRY_BYTES_MIN = 8
 """Minimum size of a packed entry, in bytes."""
 _CRC_POLYNOMIAL = 0xEDB88320
-_WORD = 0xFFFFFFFF
+_MASK_32 = 0xFFFFFFFF
 
 
-class Place(NamedTuple):
+class Boundary(NamedTuple):
     """A position in a log: the index of the next entry, and the chain hash of the entry before it."""
 
     first: int
     before: int
 
 
-START = Place(1, 0)
+START = Boundary(1, 0)
 
 
 def checksum(batch: Batch, has_config: bool) -> int:
@@ -58,11 +58,11 @@ def end_checksum(last: int, chain: int) -> int:
 
 def intact_batch(row: Row) -> Batch | None:
     """Return the batch stored in a database row, or None if its checksum is wrong."""
-    first, count, counter, replica, body, chain, stored, has_config = row
+    first, count, counter, replica, body, chain, stored_checksum, has_config = row
     if not isinstance(replica, bytes) or not isinstance(body, bytes):
         return None
     batch = Batch(first, count, Epoch(counter, replica.decode("utf-8", "replace")), body, chain)
-    return batch if checksum(batch, bool(has_config)) == stored else None
+    return batch if checksum(batch, bool(has_config)) == stored_checksum else None
 
 
 def claimed_last(row: Row) -> int:
@@ -71,100 +71,109 @@ def claimed_last(row: Row) -> int:
     If the row's number of entries is invalid, return the index of its first entry.
     """
     first, count, body = row[0], row[1], row[4]
-    believable = isinstance(count, int) and isinstance(body, bytes) and 0 < count * ENTRY_BYTES_MIN <= len(body)
-    return first + count - 1 if believable else first
+    is_plausible = isinstance(count, int) and isinstance(body, bytes) and 0 < count * ENTRY_BYTES_MIN <= len(body)
+    return first + count - 1 if is_plausible else first
 
 
 def chain_before(batch: Batch) -> int:
     """Return the chain hash of the entry before an intact `batch`."""
-    state = batch.chain ^ _WORD
+    state = batch.chain ^ _MASK_32
     for byte in reversed(batch.body):
-        place = _PLACES[state >> 24]
-        state = ((state ^ _TABLE[place]) << 8 & _WORD) | (place ^ byte)
-    return state ^ _WORD
+        table_index = _CRC_INDEX_BY_HIGH_BYTE[state >> 24]
+        state = ((state ^ _CRC_TABLE[table_index]) << 8 & _MASK_32) | (table_index ^ byte)
+    return state ^ _MASK_32
 
 
-def find_damages(rows: Iterable[Row], start: Place, end: Place | None, *, to_the_end: bool) -> tuple[DamagedRange, ...]:
+def find_damages(
+    rows: Iterable[Row], start: Boundary, end: Boundary | None, *, to_the_end: bool
+) -> tuple[DamagedRange, ...]:
     """Return the damaged ranges in consecutive `rows`.
 
     `start` is the position at which the first row should begin. `end` is the position stored in `log_end`, or None if
     it is unknown. `to_the_end` tells whether these are the last rows of the log.
     """
-    walk = _Walk(start)
+    scanner = _DamageScanner(start)
     for row in rows:
-        walk.step(row)
-    walk.finish(end if to_the_end else None)
-    return tuple(walk.found)
+        scanner.add_row(row)
+    scanner.finish(end if to_the_end else None)
+    return tuple(scanner.damages)
 
 
-class _Walk:
+class _DamageScanner:
     """The state of a search for damage: the end of the trusted rows, and the damaged range whose end has not been found
     yet."""
 
-    def __init__(self, start: Place) -> None:
-        self.found: list[DamagedRange] = []
-        self._at = start
-        self._last_trusted_row = start
+    def __init__(self, start: Boundary) -> None:
+        self.damages: list[DamagedRange] = []
+        self._expected = start
+        self._last_trusted_start = start
         """Where the last trusted row began."""
-        self._open: Place | None = None
-        self._last_in_open: Row | None = None
+        self._damage_start: Boundary | None = None
+        self._last_damaged_row: Row | None = None
         """The last row so far in this damaged range. It might show where the range ends."""
 
-    def step(self, row: Row) -> None:
+    def add_row(self, row: Row) -> None:
         batch = intact_batch(row)
-        if self._open is None and batch is not None and batch.first == self._at.first and self._continues(batch):
+        if (
+            self._damage_start is None
+            and batch is not None
+            and batch.first == self._expected.first
+            and self._continues_chain(batch)
+        ):
             self._trust(batch)
             return
-        if self._open is None:
-            in_doubt = batch is not None and batch.first <= self._at.first
-            self._open = self._last_trusted_row if in_doubt else self._at
+        if self._damage_start is None:
+            in_doubt = batch is not None and batch.first <= self._expected.first
+            self._damage_start = self._last_trusted_start if in_doubt else self._expected
             batch = None if in_doubt else batch
-        if batch is not None and batch.first > self._open.first:
-            self._close(batch.first - 1, chain_before(batch))
-            self._at = Place(batch.first, chain_before(batch))
+        if batch is not None and batch.first > self._damage_start.first:
+            self._end_damage(batch.first - 1, chain_before(batch))
+            self._expected = Boundary(batch.first, chain_before(batch))
             self._trust(batch)
         else:
-            self._last_in_open = row
+            self._last_damaged_row = row
 
-    def finish(self, end: Place | None) -> None:
-        if self._open is None and end is not None:
-            if end.first > self._at.first:
-                self._open = self._at
-            elif end.first == self._at.first and end.before != self._at.before:
-                self._open = self._last_trusted_row
-        if self._open is None:
+    def finish(self, end: Boundary | None) -> None:
+        if self._damage_start is None and end is not None:
+            if end.first > self._expected.first:
+                self._damage_start = self._expected
+            elif end.first == self._expected.first and end.before != self._expected.before:
+                self._damage_start = self._last_trusted_start
+        if self._damage_start is None:
             return
-        if end is not None and end.first > self._open.first:
-            self._close(end.first - 1, end.before)
-        elif self._last_in_open is not None:
-            chain = self._last_in_open[5]
-            believable = isinstance(chain, int) and 0 <= chain <= _WORD
-            self._close(max(claimed_last(self._last_in_open), self._open.first), chain if believable else None)
+        if end is not None and end.first > self._damage_start.first:
+            self._end_damage(end.first - 1, end.before)
+        elif self._last_damaged_row is not None:
+            chain = self._last_damaged_row[5]
+            is_plausible = isinstance(chain, int) and 0 <= chain <= _MASK_32
+            self._end_damage(
+                max(claimed_last(self._last_damaged_row), self._damage_start.first), chain if is_plausible else None
+            )
 
-    def _continues(self, batch: Batch) -> bool:
-        return is_intact(batch, self._at.before)
+    def _continues_chain(self, batch: Batch) -> bool:
+        return is_intact(batch, self._expected.before)
 
     def _trust(self, batch: Batch) -> None:
-        self._last_trusted_row = self._at
-        self._at = Place(batch.last + 1, batch.chain)
+        self._last_trusted_start = self._expected
+        self._expected = Boundary(batch.last + 1, batch.chain)
 
-    def _close(self, last: int, chain: int | None) -> None:
-        assert self._open is not None
-        first = self._open
-        if self.found and self.found[-1].last + 1 >= first.first:
-            joined = self.found.pop()
-            first = Place(joined.first, joined.before)
-        self.found.append(DamagedRange(first.first, last, first.before, chain))
-        self._open = self._last_in_open = None
+    def _end_damage(self, last: int, chain: int | None) -> None:
+        assert self._damage_start is not None
+        start = self._damage_start
+        if self.damages and self.damages[-1].last + 1 >= start.first:
+            adjacent = self.damages.pop()
+            start = Boundary(adjacent.first, adjacent.before)
+        self.damages.append(DamagedRange(start.first, last, start.before, chain))
+        self._damage_start = self._last_damaged_row = None
 
 
-def _table() -> tuple[int, ...]:
+def _crc_table() -> tuple[int, ...]:
     values = list(range(256))
     for _bit in range(8):
         values = [value >> 1 ^ (_CRC_POLYNOMIAL if value & 1 else 0) for value in values]
     return tuple(values)
 
 
-_TABLE = _table()
-_PLACES = {value >> 24: place for place, value in enumerate(_TABLE)}
-"""The index of each value in `_TABLE`, by the highest byte of the value."""
+_CRC_TABLE = _crc_table()
+_CRC_INDEX_BY_HIGH_BYTE = {value >> 24: index for index, value in enumerate(_CRC_TABLE)}
+"""The index of each value in `_CRC_TABLE`, by the highest byte of the value."""

@@ -128,7 +128,7 @@ def damaged(problem: Sentence | str) -> DiskError:
 
 def explain(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> Sentence:
     """Return the error and its remedy as a sentence, with no full stop at the end."""
-    code = _kind_of(error)
+    code = _primary_code(error)
     problem = error.args[0] if error.args and isinstance(error.args[0], Sentence) else str(error)
     if code in _DAMAGED:
         return Sentence("file_damaged", {"path": str(path), "problem": problem, "remedy": remedy})
@@ -137,7 +137,7 @@ def explain(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> S
     return Sentence("disk_failed", {"path": str(path), "problem": problem})
 
 
-def _kind_of(error: Exception) -> int:
+def _primary_code(error: Exception) -> int:
     """Return the primary SQLite code of an error."""
     if isinstance(error, OSError) and error.errno == errno.ENOSPC:
         return sqlite3.SQLITE_FULL
@@ -146,12 +146,12 @@ def _kind_of(error: Exception) -> int:
 
 def unusable(path: Path, error: Exception, remedy: Sentence = SERVER_REMEDY) -> StoreError:
     """Return the `StoreError` to raise when one of Coreto's files cannot be opened or read."""
-    if _kind_of(error) in _DAMAGED:
+    if _primary_code(error) in _DAMAGED:
         return DamagedFileError(
             _("The file {path} cannot be used: it is damaged or not a database ({error})", path=path, error=error),
             remedy,
         )
-    if _kind_of(error) == sqlite3.SQLITE_FULL:
+    if _primary_code(error) == sqlite3.SQLITE_FULL:
         return StoreError(_("The disk that holds {path} is full: free some space there, then try again.", path=path))
     return StoreError(
         _(
@@ -188,10 +188,10 @@ def _prepare(
     # Two programs on one file would run the same replica twice. The system releases the lock when the process exits.
     # SQLite needs no shared memory if this is set before the first read, so it can read the file on a full disk.
     connection.execute("PRAGMA locking_mode = EXCLUSIVE")
-    (application,) = connection.execute("PRAGMA application_id").fetchone()
+    (application_id,) = connection.execute("PRAGMA application_id").fetchone()
     (version,) = connection.execute("PRAGMA user_version").fetchone()
-    (objects,) = connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()
-    if objects and application != APPLICATION_ID:
+    (object_count,) = connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()
+    if object_count and application_id != APPLICATION_ID:
         raise StoreError(
             _(
                 "The file {path} was not made by Coreto and was left unchanged: choose another folder with --data.",
@@ -208,7 +208,7 @@ def _prepare(
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute("PRAGMA fullfsync = ON")
-    if not objects:
+    if not object_count:
         _create(connection, schema, newest_format(migrations))
     elif version < newest_format(migrations) and upgrade:
         with transaction(connection):

@@ -47,8 +47,8 @@ def written_by(user: str) -> Selects:
 
 def containing(words: str) -> Selects:
     """Select the texts that contain these words in this order; case, accents and the kind of space do not matter."""
-    wanted = " ".join(comparable(words).split())
-    return lambda command: bool(wanted) and wanted in " ".join(comparable(command.text).split())
+    phrase = " ".join(comparable(words).split())
+    return lambda command: bool(phrase) and phrase in " ".join(comparable(command.text).split())
 
 
 def copies_of(folder: Path, index: int) -> Selects:
@@ -58,10 +58,10 @@ def copies_of(folder: Path, index: int) -> Selects:
     entry = batch.entries()[index - batch.first] if batch else None
     if entry is None or not has_text(entry) or not isinstance(entry.body, Command):
         return lambda _command: False
-    one = entry.body
+    original = entry.body
     return lambda other: (
-        (other.user, other.target, other.text) == (one.user, one.target, one.text)
-        and (other.key[:2] == one.key[:2] or other.id == one.id != "")
+        (other.user, other.target, other.text) == (original.user, original.target, original.text)
+        and (other.key[:2] == original.key[:2] or other.id == original.id != "")
     )
 
 
@@ -77,26 +77,28 @@ def selected(folder: Path, selects: Selects) -> Iterator[tuple[int, Command]]:
 def write_without(source: Path, target: Path, selects: Selects, progress: Progress) -> None:
     """Create a server's file in the folder `target`, with the log from the folder `source` but without the selected
     texts. The file is only fit to begin a new cluster. Raise `StoreError` if a file cannot be used."""
-    with inspected(source) as old, opened(target) as new:
-        bootstrap_record, last = old.bootstrap_record(), old.log.last_batch()
+    with inspected(source) as source_store, opened(target) as target_store:
+        bootstrap_record, last_batch = source_store.bootstrap_record(), source_store.log.last_batch()
         assert bootstrap_record is not None
-        assert last is not None
-        new.store_bootstrap_record(bootstrap_record)
-        eraser, chat = _Eraser(selects), Chat(Tables(new.tables, 0, 0))
-        waiting: list[Batch] = []
-        size = 0
-        for batch in map(eraser.rewrite, _batches(old)):
+        assert last_batch is not None
+        target_store.store_bootstrap_record(bootstrap_record)
+        eraser, chat = _Eraser(selects), Chat(Tables(target_store.tables, 0, 0))
+        pending_batches: list[Batch] = []
+        pending_bytes = 0
+        for batch in map(eraser.rewrite, _batches(source_store)):
             for index, entry in enumerate(batch.entries(), batch.first):
                 chat.apply(index, entry)
-            waiting.append(batch)
-            size += len(batch.body)
-            if size >= WRITE_BYTES or batch.last == last.last:
+            pending_batches.append(batch)
+            pending_bytes += len(batch.body)
+            if pending_bytes >= WRITE_BYTES or batch.last == last_batch.last:
                 tables = chat.tables.take_writes(batch.last, chat.applied, chat.digest)
                 meta = ("checkpoint", (chat.applied, chat.digest)), ("published", (chat.applied,))
-                new.persist(Persist(0, tuple(waiting), (*meta, ("promised", old.promised())), tables))
+                target_store.persist(
+                    Persist(0, tuple(pending_batches), (*meta, ("promised", source_store.promised())), tables)
+                )
                 chat.tables.persisted(batch.last)
-                waiting, size = [], 0
-                progress(batch.last / last.last)
+                pending_batches, pending_bytes = [], 0
+                progress(batch.last / last_batch.last)
 
 
 class _Eraser:
@@ -105,19 +107,19 @@ class _Eraser:
     def __init__(self, selects: Selects) -> None:
         self._selects = selects
         self._chain = 0
-        self._first_at: dict[bytes, int] = {}
+        self._first_index_by_hash: dict[bytes, int] = {}
         """The index at which each erased text came first, by its hash."""
 
     def rewrite(self, batch: Batch) -> Batch:
-        parts = [bytes(part) for part in batch.encoded_entries()]
-        for at, entry in enumerate(batch.entries()):
+        encoded_entries = [bytes(part) for part in batch.encoded_entries()]
+        for offset, entry in enumerate(batch.entries()):
             command = entry.body
             if isinstance(command, Command) and has_text(entry) and self._selects(command):
                 digest = hashlib.blake2b(command.text.encode(), digest_size=16).digest()
-                mark = f"{ERASED}{self._first_at.setdefault(digest, batch.first + at)}"
-                erased = msgspec.structs.replace(command, text=mark)
-                parts[at] = msgspec.msgpack.encode(Entry(entry.lamport, entry.time, erased))
-        body = b"".join(parts)
+                placeholder = f"{ERASED}{self._first_index_by_hash.setdefault(digest, batch.first + offset)}"
+                erased = msgspec.structs.replace(command, text=placeholder)
+                encoded_entries[offset] = msgspec.msgpack.encode(Entry(entry.lamport, entry.time, erased))
+        body = b"".join(encoded_entries)
         self._chain = zlib.crc32(body, self._chain)
         return Batch(batch.first, batch.count, batch.epoch, body, self._chain)
 

@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 OWNER_ONLY_FOLDER, OWNER_ONLY_FILE = 0o700, 0o600
-_OTHERS = stat.S_IRWXG | stat.S_IRWXO
+_ACCESS_OF_OTHERS = stat.S_IRWXG | stat.S_IRWXO
 _ACCESS_LIST, _TOKEN_QUERY, _TOKEN_USER, _USER_BYTES = 4, 8, 1, 256
 """Constants of the Windows functions that set who may use a file, and the maximum bytes of an account."""
 MOVE_SECONDS, MOVE_PAUSE = 2.0, 0.02
@@ -38,8 +38,8 @@ def make_private(path: Path) -> None:
     with contextlib.suppress(OSError):  # some file systems have no modes, or somebody else owns it
         if sys.platform == "win32":
             _set_access_list(path)
-        elif mode & _OTHERS:
-            path.chmod(stat.S_IMODE(mode) & ~_OTHERS)
+        elif mode & _ACCESS_OF_OTHERS:
+            path.chmod(stat.S_IMODE(mode) & ~_ACCESS_OF_OTHERS)
 
 
 def has_modes(folder: Path) -> bool:
@@ -49,7 +49,7 @@ def has_modes(folder: Path) -> bool:
     try:
         with tempfile.NamedTemporaryFile(dir=folder, prefix=".modes-") as probe:
             make_private(Path(probe.name))
-            return sys.platform == "win32" or not Path(probe.name).stat().st_mode & _OTHERS
+            return sys.platform == "win32" or not Path(probe.name).stat().st_mode & _ACCESS_OF_OTHERS
     except OSError:
         return True
 
@@ -66,41 +66,41 @@ if sys.platform == "win32":
     def _access_list() -> ctypes.c_void_p:
         kernel, security = ctypes.windll.kernel32, ctypes.windll.advapi32
         this_process = ctypes.c_void_p(-1)
-        token, name, made = ctypes.c_void_p(), ctypes.c_wchar_p(), ctypes.c_void_p()
+        token, user_id, descriptor = ctypes.c_void_p(), ctypes.c_wchar_p(), ctypes.c_void_p()
         user = ctypes.create_string_buffer(_USER_BYTES)
         security.OpenProcessToken(this_process, _TOKEN_QUERY, ctypes.byref(token))
         security.GetTokenInformation(token, _TOKEN_USER, user, len(user), ctypes.byref(ctypes.c_ulong()))
-        security.ConvertSidToStringSidW(ctypes.c_void_p.from_buffer(user), ctypes.byref(name))
-        rights = "".join(f"(A;OICI;FA;;;{who})" for who in ("SY", "BA", name.value))
-        security.ConvertStringSecurityDescriptorToSecurityDescriptorW(f"D:P{rights}", 1, ctypes.byref(made), None)
+        security.ConvertSidToStringSidW(ctypes.c_void_p.from_buffer(user), ctypes.byref(user_id))
+        rights = "".join(f"(A;OICI;FA;;;{account})" for account in ("SY", "BA", user_id.value))
+        security.ConvertStringSecurityDescriptorToSecurityDescriptorW(f"D:P{rights}", 1, ctypes.byref(descriptor), None)
         kernel.CloseHandle(token)
-        return made
+        return descriptor
 
 
 def write_whole(path: Path, content: bytes) -> None:
     """Write a file that only its owner can use. If this raises `OSError`, an existing file is unchanged."""
-    aside = path.with_name(f"{path.name}.new")
-    aside.unlink(missing_ok=True)
-    handle = os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0), OWNER_ONLY_FILE)
+    temporary = path.with_name(f"{path.name}.new")
+    temporary.unlink(missing_ok=True)
+    handle = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0), OWNER_ONLY_FILE)
     with os.fdopen(handle, "wb") as writer:
-        make_private(aside)  # Windows has ignored the mode
+        make_private(temporary)  # Windows has ignored the mode
         writer.write(content)
         writer.flush()
         os.fsync(writer.fileno())
-    move(aside, path)
+    move(temporary, path)
     sync_directory(path.parent)
 
 
 def move(source: Path, target: Path) -> None:
     """Rename a file or folder to `target`, replacing any file with that name. Raise `OSError` if that fails."""
-    end = time.monotonic() + MOVE_SECONDS
+    deadline = time.monotonic() + MOVE_SECONDS
     while True:
         try:
             source.replace(target)
             return
         except PermissionError:
             # Windows refuses to rename a file that another program reads, such as a virus scanner.
-            if sys.platform != "win32" or time.monotonic() > end:
+            if sys.platform != "win32" or time.monotonic() > deadline:
                 raise
         time.sleep(MOVE_PAUSE)
 

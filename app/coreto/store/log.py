@@ -13,7 +13,7 @@ from coreto.core.effects import RepairWrite
 from coreto.core.interfaces import DamagedRange, DamageError, Value
 from coreto.store.damage import (
     START,
-    Place,
+    Boundary,
     Row,
     chain_before,
     checksum,
@@ -47,13 +47,13 @@ class StoredLog:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self._scrubbed = 0
+        self._last_scrubbed_row = 0
         """The first log index in the last row that `scrub` has verified, or 0 if the next call starts at the first
         row."""
 
     def last_batch(self) -> Batch | None:
         """Return the last batch; raise `DamageError` if it is damaged."""
-        return self._one("ORDER BY first DESC LIMIT 1", ())
+        return self._select_batch("ORDER BY first DESC LIMIT 1", ())
 
     def last_entry(self) -> Entry | None:
         """Return the last entry; raise `DamageError` if its batch is damaged."""
@@ -62,21 +62,21 @@ class StoredLog:
 
     def batch_at(self, index: int) -> Batch | None:
         """Return the batch that holds `index`; raise `DamageError` if it is damaged."""
-        batch = self._one("WHERE first <= ? ORDER BY first DESC LIMIT 1", (index,))
+        batch = self._select_batch("WHERE first <= ? ORDER BY first DESC LIMIT 1", (index,))
         return batch if batch is not None and index <= batch.last else None
 
     def configs(self) -> list[tuple[int, Config]]:
         """Return every configuration with its index; raise `DamageError` if a row with a configuration is damaged."""
         return [
             (index, entry.body)
-            for batch in map(_batch, self._rows("WHERE has_config ORDER BY first", ()))
+            for batch in map(_verified_batch, self._select_rows("WHERE has_config ORDER BY first", ()))
             for index, entry in enumerate(batch.entries(), batch.first)
             if isinstance(entry.body, Config)
         ]
 
     def is_blank(self) -> bool:
         """Whether this log has never had an entry."""
-        return self._last_row() is None and self._end() is None
+        return self._last_row() is None and self._recorded_end() is None
 
     # Searching for damage.
 
@@ -84,45 +84,45 @@ class StoredLog:
         """Verify the log, and return the damaged ranges in order. If `tail_only` is true, verify only the last
         `TAIL_ROWS` rows."""
         start = self._tail_start() if tail_only else START
-        rows = self._rows("WHERE first >= ? ORDER BY first", (start.first,))
-        return find_damages(rows, start, self._end(), to_the_end=True)
+        rows = self._select_rows("WHERE first >= ? ORDER BY first", (start.first,))
+        return find_damages(rows, start, self._recorded_end(), to_the_end=True)
 
     def scrub(self, limit: int) -> None:
         """Verify up to `limit` rows, beginning where the last call stopped. After the last row, continue with the first
         one. Raise `DamageError` if a row is damaged."""
-        before = self._one("WHERE first <= ? ORDER BY first DESC LIMIT 1", (self._scrubbed,))
-        start = Place(before.last + 1, before.chain) if before is not None else START
+        previous_batch = self._select_batch("WHERE first <= ? ORDER BY first DESC LIMIT 1", (self._last_scrubbed_row,))
+        start = Boundary(previous_batch.last + 1, previous_batch.chain) if previous_batch is not None else START
         rows: list[Row] = []
         size = 0
-        for row in self._rows("WHERE first >= ? ORDER BY first LIMIT ?", (start.first, limit)):
+        for row in self._select_rows("WHERE first >= ? ORDER BY first LIMIT ?", (start.first, limit)):
             rows.append(row)
             size += len(row[4] or b"")
             if size > SCRUB_BYTES:
                 break
-        round_ends = not self._exists_behind(rows[-1][0] if rows else start.first)
-        found = find_damages(rows, start, self._end(), to_the_end=round_ends)
-        if found:
-            raise DamageError(found[0].first, found[0].last)
-        self._scrubbed = 0 if round_ends else rows[-1][0]
+        reaches_end = not self._has_row_after(rows[-1][0] if rows else start.first)
+        damages = find_damages(rows, start, self._recorded_end(), to_the_end=reaches_end)
+        if damages:
+            raise DamageError(damages[0].first, damages[0].last)
+        self._last_scrubbed_row = 0 if reaches_end else rows[-1][0]
 
-    def _tail_start(self) -> Place:
+    def _tail_start(self) -> Boundary:
         """Return the position where the last `TAIL_ROWS` rows begin."""
-        for row in self._rows("ORDER BY first DESC LIMIT -1 OFFSET ?", (TAIL_ROWS,)):
+        for row in self._select_rows("ORDER BY first DESC LIMIT -1 OFFSET ?", (TAIL_ROWS,)):
             batch = intact_batch(row)
             # The next row must continue the chain of this one.
             if batch is not None:
-                return Place(batch.last + 1, batch.chain)
+                return Boundary(batch.last + 1, batch.chain)
         return START
 
-    def _exists_behind(self, first: int) -> bool:
+    def _has_row_after(self, first: int) -> bool:
         return self._connection.execute("SELECT 1 FROM log WHERE first > ? LIMIT 1", (first,)).fetchone() is not None
 
-    def _end(self) -> Place | None:
+    def _recorded_end(self) -> Boundary | None:
         sql = "SELECT CAST(last AS INTEGER), CAST(chain AS INTEGER), CAST(checksum AS INTEGER) FROM log_end"
         row = self._connection.execute(sql).fetchone()
         if row is None or end_checksum(row[0], row[1]) != row[2]:
             return None
-        return Place(row[0] + 1, row[1])
+        return Boundary(row[0] + 1, row[1])
 
     # Writing, inside the transaction of the caller.
 
@@ -132,9 +132,9 @@ class StoredLog:
 
         Raise `DamageError` if a change affects a damaged row, or if a repair does not match the entries around it.
         """
-        cuts = {change for change in changes if isinstance(change, int)}
-        for mend in repairs:
-            self._mend(mend, is_last=mend.last + 1 in cuts)
+        truncation_points = {change for change in changes if isinstance(change, int)}
+        for repair in repairs:
+            self._apply_repair(repair, is_last=repair.last + 1 in truncation_points)
         for change in changes:
             if isinstance(change, Batch):
                 self._append(change)
@@ -144,7 +144,7 @@ class StoredLog:
             self._record_end(changes)
 
     def _append(self, batch: Batch) -> None:
-        has_config = may_hold_config(batch) and any(isinstance(e.body, Config) for e in batch.entries())
+        has_config = may_hold_config(batch) and any(isinstance(entry.body, Config) for entry in batch.entries())
         row = (
             batch.first,
             batch.count,
@@ -158,12 +158,14 @@ class StoredLog:
         self._connection.execute("INSERT INTO log VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def _truncate(self, index: int) -> None:
-        cut = self.batch_at(index)
+        cut_batch = self.batch_at(index)
         self._connection.execute("DELETE FROM log WHERE first >= ?", (index,))
-        if cut is not None and cut.first < index:
-            before = self.batch_at(cut.first - 1)
-            self._connection.execute("DELETE FROM log WHERE first = ?", (cut.first,))
-            self._append(slice_batch(cut, cut.first, index - 1, before.chain if before else 0))
+        if cut_batch is not None and cut_batch.first < index:
+            previous_batch = self.batch_at(cut_batch.first - 1)
+            self._connection.execute("DELETE FROM log WHERE first = ?", (cut_batch.first,))
+            self._append(
+                slice_batch(cut_batch, cut_batch.first, index - 1, previous_batch.chain if previous_batch else 0)
+            )
 
     def _record_end(self, changes: Sequence[int | Batch]) -> None:
         if changes:
@@ -172,36 +174,36 @@ class StoredLog:
             row = self._last_row()
             last = intact_batch(row) if row is not None else None
             # A repair alone never moves the end to a lower index.
-            end = self._end()
+            end = self._recorded_end()
             if last is None or (end is not None and last.last + 1 < end.first):
                 return
         end_of_log = (last.last, last.chain) if last is not None else (0, 0)
         values = (*end_of_log, end_checksum(*end_of_log))
         self._connection.execute("INSERT OR REPLACE INTO log_end VALUES (1, ?, ?, ?)", values)
 
-    def _mend(self, mend: RepairWrite, *, is_last: bool) -> None:
-        """Replace the rows in the range of `mend`. If an intact row extends beyond the range, keep its entries outside
+    def _apply_repair(self, repair: RepairWrite, *, is_last: bool) -> None:
+        """Replace the rows in the range of `repair`. If an intact row extends beyond the range, keep its entries outside
         the range.
 
         If `is_last` is true, also delete all rows after the range.
         """
-        self._split(mend.first)
-        self._split(mend.last + 1)
-        self._connection.execute("DELETE FROM log WHERE first BETWEEN ? AND ?", (mend.first, mend.last))
+        self._split_row_at(repair.first)
+        self._split_row_at(repair.last + 1)
+        self._connection.execute("DELETE FROM log WHERE first BETWEEN ? AND ?", (repair.first, repair.last))
         if is_last:
-            self._connection.execute("DELETE FROM log WHERE first > ?", (mend.last,))
-        before, behind = self._intact_at(mend.first - 1), self._intact_at(mend.last + 1)
-        at = START if mend.first == 1 else Place(mend.first, chain_before(mend.batches[0]))
-        at = Place(before.last + 1, before.chain) if before is not None else at
-        for batch in (*mend.batches, *([behind] if behind is not None else [])):
-            if batch.first != at.first or not is_intact(batch, at.before):
-                raise DamageError(mend.first, mend.last)
-            at = Place(batch.last + 1, batch.chain)
-        for batch in mend.batches:
+            self._connection.execute("DELETE FROM log WHERE first > ?", (repair.last,))
+        previous_batch, next_batch = self._intact_batch_at(repair.first - 1), self._intact_batch_at(repair.last + 1)
+        expected = START if repair.first == 1 else Boundary(repair.first, chain_before(repair.batches[0]))
+        expected = Boundary(previous_batch.last + 1, previous_batch.chain) if previous_batch is not None else expected
+        for batch in (*repair.batches, *([next_batch] if next_batch is not None else [])):
+            if batch.first != expected.first or not is_intact(batch, expected.before):
+                raise DamageError(repair.first, repair.last)
+            expected = Boundary(batch.last + 1, batch.chain)
+        for batch in repair.batches:
             self._append(batch)
 
-    def _split(self, index: int) -> None:
-        batch = self._intact_at(index)
+    def _split_row_at(self, index: int) -> None:
+        batch = self._intact_batch_at(index)
         if batch is None or batch.first == index:
             return
         head = slice_batch(batch, batch.first, index - 1, chain_before(batch))
@@ -211,27 +213,27 @@ class StoredLog:
 
     # Rows.
 
-    def _rows(self, rest: str, wanted: Value) -> Iterator[Row]:
-        return iter(self._connection.execute(f"SELECT {_COLUMNS} FROM log {rest}", wanted))
+    def _select_rows(self, clause: str, parameters: Value) -> Iterator[Row]:
+        return iter(self._connection.execute(f"SELECT {_COLUMNS} FROM log {clause}", parameters))
 
-    def _row(self, rest: str, wanted: Value) -> Row | None:
-        row: Row | None = self._connection.execute(f"SELECT {_COLUMNS} FROM log {rest}", wanted).fetchone()
+    def _select_row(self, clause: str, parameters: Value) -> Row | None:
+        row: Row | None = self._connection.execute(f"SELECT {_COLUMNS} FROM log {clause}", parameters).fetchone()
         return row
 
-    def _one(self, rest: str, wanted: Value) -> Batch | None:
-        row = self._row(rest, wanted)
-        return _batch(row) if row is not None else None
+    def _select_batch(self, clause: str, parameters: Value) -> Batch | None:
+        row = self._select_row(clause, parameters)
+        return _verified_batch(row) if row is not None else None
 
     def _last_row(self) -> Row | None:
-        return self._row("ORDER BY first DESC LIMIT 1", ())
+        return self._select_row("ORDER BY first DESC LIMIT 1", ())
 
-    def _intact_at(self, index: int) -> Batch | None:
-        row = self._row("WHERE first <= ? ORDER BY first DESC LIMIT 1", (index,))
+    def _intact_batch_at(self, index: int) -> Batch | None:
+        row = self._select_row("WHERE first <= ? ORDER BY first DESC LIMIT 1", (index,))
         batch = intact_batch(row) if row is not None else None
         return batch if batch is not None and index <= batch.last else None
 
 
-def _batch(row: Row) -> Batch:
+def _verified_batch(row: Row) -> Batch:
     batch = intact_batch(row)
     if batch is None:
         raise DamageError(row[0], claimed_last(row))

@@ -38,7 +38,7 @@ FILE_NAME = "server.db"
 LONE_REMEDY = Sentence("restore_backup")
 """Advice for a damaged file in a cluster that never had another server."""
 _UNBORN = "unborn"
-_FIRST: dict[str, Value] = {
+_INITIAL_VALUES: dict[str, Value] = {
     "incarnation": (0,),
     "promised": (0, ""),
     "commit": (0,),
@@ -71,9 +71,9 @@ def _add_missing_values(connection: sqlite3.Connection) -> None:
     raw = meta.get("birth")
     if raw is None:
         return
-    first = {**_FIRST, "rank": (msgspec.msgpack.decode(raw, type=BootstrapRecord).rank,)}
-    for key in first.keys() - meta.keys():
-        meta.put(key, msgspec.msgpack.encode(first[key]))
+    initial_values = {**_INITIAL_VALUES, "rank": (msgspec.msgpack.decode(raw, type=BootstrapRecord).rank,)}
+    for key in initial_values.keys() - meta.keys():
+        meta.put(key, msgspec.msgpack.encode(initial_values[key]))
 
 
 MIGRATIONS = (
@@ -158,7 +158,7 @@ class ServerStore:
         self.path = folder / FILE_NAME
         self._connection = open_database(self.path, SCHEMA, MIGRATIONS, upgrade=upgrade)
         self._paths = str(self.path), f"{self.path}{WAL_SUFFIX}"
-        self._files = _identities(self._paths)
+        self._file_ids_at_open = _file_ids(self._paths)
         self._meta = StoredMeta(self._connection)
         self.log = StoredLog(self._connection)
         self.tables = StoredTables(self._connection)
@@ -181,7 +181,7 @@ class ServerStore:
         """Store the identity and the initial values of a new server. `addresses`: replica id and address of each peer,
         alternating."""
         assert self.bootstrap_record() is None, "a server is born once"
-        first = {**_FIRST, "rank": (bootstrap_record.rank,)}
+        first = {**_INITIAL_VALUES, "rank": (bootstrap_record.rank,)}
         if addresses:
             first["addresses"] = addresses
         values = {key: msgspec.msgpack.encode(value) for key, value in first.items()}
@@ -189,8 +189,8 @@ class ServerStore:
 
     def store_addresses(self, addresses: dict[str, str]) -> None:
         """Replace the addresses of these peers, by replica id, before the server starts."""
-        former = self._optional_value("addresses", ())
-        merged = dict(zip(former[::2], former[1::2], strict=True)) | addresses
+        stored = self._optional_value("addresses", ())
+        merged = dict(zip(stored[::2], stored[1::2], strict=True)) | addresses
         self._write_meta({"addresses": msgspec.msgpack.encode([part for pair in merged.items() for part in pair])})
 
     def has_run(self) -> bool:
@@ -200,12 +200,12 @@ class ServerStore:
     def was_started(self) -> bool:
         return int(self._value("incarnation")[0]) > 0
 
-    def place(self) -> tuple[int, int]:
+    def stream_position(self) -> tuple[int, int]:
         """Return the sequence number of the last message read from the NATS stream, and the index of the last log entry
         at that point."""
-        return self._stream() or (0, 0)
+        return self._stored_stream_position() or (0, 0)
 
-    def store_place(self, number: int, index: int) -> None:
+    def store_stream_position(self, number: int, index: int) -> None:
         """Record that the NATS stream was read up to message `number`, and that the log then ended with entry
         `index`."""
         self._write_meta({"stream": msgspec.msgpack.encode((number, index))})
@@ -242,7 +242,7 @@ class ServerStore:
             stable=float(self._optional_value("stable", (0.0,))[0]),
             addresses=tuple(str(part) for part in self._optional_value("addresses", ())),
             memory=self._peer_memory(),
-            stream=self._stream(),
+            stream=self._stored_stream_position(),
             is_copy=bool(self._optional_value("is_copy", (0,))[0]),
             rebuilds_to=int(self._optional_value("rebuilds_to", (0,))[0]),
         )
@@ -277,10 +277,10 @@ class ServerStore:
     def enter_cluster(self, bootstrap_record: BootstrapRecord, config: Batch) -> None:
         """Become a server of a different cluster: append `config`, and keep only the log and the tables derived from
         it."""
-        kept = {"published": self._value("published"), "checkpoint": self._value("checkpoint")}
+        kept_values = {"published": self._value("published"), "checkpoint": self._value("checkpoint")}
         values = {
-            **_FIRST,
-            **kept,
+            **_INITIAL_VALUES,
+            **kept_values,
             "rank": (bootstrap_record.rank,),
             "promised": config.epoch,
             "commit": (config.last,),
@@ -298,12 +298,14 @@ class ServerStore:
 
     def verify(self) -> None:
         """Verify the whole file; raise `DiskError` or `DamageError` if it is damaged."""
-        (found,) = self._connection.execute("PRAGMA integrity_check(1)").fetchone()
-        if found != "ok":
-            raise damaged(str(found))
+        (verdict,) = self._connection.execute("PRAGMA integrity_check(1)").fetchone()
+        if verdict != "ok":
+            raise damaged(str(verdict))
         _raise_if_damaged(self.log.damages())
-        last = self.log.last_batch()
-        if max(int(self._value("commit")[0]), int(self._value("checkpoint")[0])) > (last.last if last else 0):
+        last_batch = self.log.last_batch()
+        if max(int(self._value("commit")[0]), int(self._value("checkpoint")[0])) > (
+            last_batch.last if last_batch else 0
+        ):
             raise damaged(Sentence("damaged_length"))
 
     def scrub(self, limit: int) -> None:
@@ -316,17 +318,17 @@ class ServerStore:
 
     def check_files(self) -> None:
         """Raise `MovedError` if the files were moved or deleted."""
-        if _identities(self._paths) != self._files:
+        if _file_ids(self._paths) != self._file_ids_at_open:
             raise MovedError
 
     def known_voters(self, stored: StoredState) -> list[Voter]:
         """Return all current and former voters that are still in the log, each with its last known address."""
-        known = {voter.replica: voter for voter in stored.initial_config.voters}
+        voters = {voter.replica: voter for voter in stored.initial_config.voters}
         with contextlib.suppress(DamageError):
-            known |= {voter.replica: voter for _at, config in self.log.configs() for voter in config.voters}
+            voters |= {voter.replica: voter for _index, config in self.log.configs() for voter in config.voters}
         for replica, address in zip(stored.addresses[::2], stored.addresses[1::2], strict=True):
-            known[replica] = Voter(replica, known[replica].name if replica in known else "", address)
-        return list(known.values())
+            voters[replica] = Voter(replica, voters[replica].name if replica in voters else "", address)
+        return list(voters.values())
 
     def explain(self, error: Exception, *, is_alone: bool = False) -> Sentence:
         """Return the error and its remedy as a sentence, with no full stop at the end.
@@ -350,9 +352,9 @@ class ServerStore:
         raw = self._meta.get(key)
         return tuple(msgspec.msgpack.decode(raw)) if raw is not None else default
 
-    def _stream(self) -> tuple[int, int] | None:
-        place = self._optional_value("stream", ())
-        return (int(place[0]), int(place[1])) if place else None
+    def _stored_stream_position(self) -> tuple[int, int] | None:
+        position = self._optional_value("stream", ())
+        return (int(position[0]), int(position[1])) if position else None
 
     def _peer_memory(self) -> tuple[tuple[str, Value], ...]:
         return tuple((key, self._value(key)) for key in sorted(filter(is_peer_memory_key, self._meta.keys())))
@@ -400,20 +402,20 @@ def _as_disk_error(error: Exception) -> Exception:
     return error
 
 
-def _raise_if_damaged(found: tuple[DamagedRange, ...]) -> None:
-    if found:
-        raise DamageError(found[0].first, found[0].last)
+def _raise_if_damaged(damages: tuple[DamagedRange, ...]) -> None:
+    if damages:
+        raise DamageError(damages[0].first, damages[0].last)
 
 
-def _identities(paths: tuple[str, ...]) -> tuple[tuple[int, int] | None, ...]:
+def _file_ids(paths: tuple[str, ...]) -> tuple[tuple[int, int] | None, ...]:
     """Return the device and inode of each file, or None for a missing file."""
     # This runs at every write, and is slower with `Path` than with strings.
-    return tuple(map(_identity, paths))
+    return tuple(map(_file_id, paths))
 
 
-def _identity(path: str) -> tuple[int, int] | None:
+def _file_id(path: str) -> tuple[int, int] | None:
     try:
-        found = os.stat(path)  # noqa: PTH116 -- slower with a Path
+        status = os.stat(path)  # noqa: PTH116 -- slower with a Path
     except OSError:
         return None
-    return found.st_dev, found.st_ino
+    return status.st_dev, status.st_ino

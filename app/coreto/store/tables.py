@@ -45,9 +45,9 @@ class StoredTables:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self._get = {name: _get_statement(name) for name in TABLES}
-        self._put = {name: _put_statement(name) for name in TABLES}
-        self._delete = {name: _delete_statement(name) for name in TABLES}
+        self._get_statements = {name: _get_statement(name) for name in TABLES}
+        self._put_statements = {name: _put_statement(name) for name in TABLES}
+        self._delete_statements = {name: _delete_statement(name) for name in TABLES}
         self._marks: dict[str | int | float | bytes, bytearray] = {}
         """The key is a range of log indexes (`age` in `requests`); only the latest two ranges are kept. The value
         contains a bit for the hash of every stored request id. If the bit of an id is 0, this id is not stored."""
@@ -55,7 +55,7 @@ class StoredTables:
     def get(self, table: str, key: Key) -> Value | None:
         if table == "requests" and not self._might_have_request(key[0], key[1]):
             return None
-        row: Value | None = self._connection.execute(self._get[table], key).fetchone()
+        row: Value | None = self._connection.execute(self._get_statements[table], key).fetchone()
         return row if row is None or TABLES[table][1] else ()
 
     def scan(
@@ -63,34 +63,34 @@ class StoredTables:
     ) -> Iterable[tuple[Key, Value]]:
         keys, values = TABLES[table]
         conditions = [f"{column} = ?" for column in keys[: len(prefix)]]
-        wanted: list[str | int | float] = list(prefix)
-        for bound, sign in ((after, ">"), (before, "<")):
+        parameters: list[str | int | float] = list(prefix)
+        for bound, comparison in ((after, ">"), (before, "<")):
             # A bound must not repeat the prefix: SQLite would then read all rows from the prefix's first one.
-            known = len(prefix) if len(bound) > len(prefix) and bound[: len(prefix)] == prefix else 0
+            skipped_columns = len(prefix) if len(bound) > len(prefix) and bound[: len(prefix)] == prefix else 0
             if bound:
-                columns = keys[known : len(bound)]
-                conditions.append(f"({', '.join(columns)}) {sign} ({', '.join('?' * len(columns))})")
-                wanted.extend(bound[known:])
+                columns = keys[skipped_columns : len(bound)]
+                conditions.append(f"({', '.join(columns)}) {comparison} ({', '.join('?' * len(columns))})")
+                parameters.extend(bound[skipped_columns:])
         where = f" WHERE {' AND '.join(conditions)}" if conditions else ""
         order = ", ".join(f"{column} DESC" if reverse else column for column in keys)
         sql = f"SELECT {', '.join((*keys, *values))} FROM {table}{where} ORDER BY {order} LIMIT ?"
-        width = len(keys)
-        return [(row[:width], row[width:]) for row in self._connection.execute(sql, (*wanted, limit))]
+        key_columns = len(keys)
+        return [(row[:key_columns], row[key_columns:]) for row in self._connection.execute(sql, (*parameters, limit))]
 
     def write(self, changes: Iterable[TableWrite]) -> None:
         """Write changes, at most one for each row, inside the caller's transaction."""
-        for table, of_table in groupby(changes, key=attrgetter("table")):
-            kept: list[Value] = []
-            deleted: list[Key] = []
-            for change in of_table:
+        for table, table_changes in groupby(changes, key=attrgetter("table")):
+            new_rows: list[Value] = []
+            deleted_keys: list[Key] = []
+            for change in table_changes:
                 if change.value is None:
-                    deleted.append(change.key)
+                    deleted_keys.append(change.key)
                 else:
-                    kept.append(change.key + change.value)
+                    new_rows.append(change.key + change.value)
             if table == "requests":
-                self._mark_requests(kept)
-            self._connection.executemany(self._delete[table], deleted)
-            self._connection.executemany(self._put[table], kept)
+                self._mark_requests(new_rows)
+            self._connection.executemany(self._delete_statements[table], deleted_keys)
+            self._connection.executemany(self._put_statements[table], new_rows)
 
     # Snapshots, inside the caller's transaction.
 
@@ -138,7 +138,7 @@ class StoredTables:
 
 def _get_statement(table: str) -> str:
     keys, values = TABLES[table]
-    return f"SELECT {', '.join(values or ('1',))} FROM {table} WHERE {_equal(keys)}"
+    return f"SELECT {', '.join(values or ('1',))} FROM {table} WHERE {_all_equal_condition(keys)}"
 
 
 def _put_statement(table: str, prefix: str = "") -> str:
@@ -147,8 +147,8 @@ def _put_statement(table: str, prefix: str = "") -> str:
 
 
 def _delete_statement(table: str, prefix: str = "") -> str:
-    return f"DELETE FROM {prefix}{table} WHERE {_equal(TABLES[table][0])}"
+    return f"DELETE FROM {prefix}{table} WHERE {_all_equal_condition(TABLES[table][0])}"
 
 
-def _equal(columns: tuple[str, ...]) -> str:
+def _all_equal_condition(columns: tuple[str, ...]) -> str:
     return " AND ".join(f"{column} = ?" for column in columns)

@@ -10,7 +10,7 @@ from coreto.wire.fast_requests import read_typed
 from coreto.wire.name_codes import NAME_CODE, hash_of
 from coreto.wire.names import printable
 from coreto.wire.refusal import RefusalError
-from coreto.wire.server_list import ENTRANCES
+from coreto.wire.server_list import SERVER_LIST_KEY
 from coreto.wire.services import READERS, Data, Incoming, Level, Refused, Shape, read_id, read_index
 from coreto.wire.timestamps import TimestampKind, read_clock, timestamp_kind, write_timestamp
 
@@ -40,23 +40,25 @@ def _read_envelope(envelope: Data, encoding: Encoding) -> Incoming:
     shape = Shape(encoding, timestamp_kind(data.get("timestamp", envelope.get("timestamp"))))
     service, clock = "", read_clock(envelope, data)
     try:
-        service = _service(envelope)
+        service = _read_service(envelope)
         reader = READERS.get(service)
         if reader is None:
             raise RefusalError("unknown_service", service=printable(service))
         if not isinstance(raw_data, dict) and raw_data is not None:
             raise RefusalError("data_missing")
-        options = _level(data.get("level")), read_id(data.get("id")), read_index(data.get("min_index", 0))
+        options = _read_level(data.get("level")), read_id(data.get("id")), read_index(data.get("min_index", 0))
         fields = data if isinstance(raw_data, dict) else envelope
         request = reader(fields)
     except RefusalError as refusal:
         return Incoming(shape, service if service in READERS else "error", Refused(refusal.rule, refusal.fields), clock)
-    level, name, index = options
+    level, request_id, min_index = options
     code_hash = hash_of(as_text(fields.get(NAME_CODE)) or "")
-    return Incoming(shape, service, request, clock, name, level, index, "", data.get(ENTRANCES) is True, code_hash)
+    return Incoming(
+        shape, service, request, clock, request_id, level, min_index, "", data.get(SERVER_LIST_KEY) is True, code_hash
+    )
 
 
-def _service(envelope: Data) -> str:
+def _read_service(envelope: Data) -> str:
     for key in ("service", "action", "type"):
         service = as_text(envelope.get(key))
         if service is not None:
@@ -64,10 +66,10 @@ def _service(envelope: Data) -> str:
     raise RefusalError("no_service")
 
 
-def _level(wanted: object) -> Level:
-    if not isinstance(wanted, str | None) or wanted not in _LEVELS:
+def _read_level(value: object) -> Level:
+    if not isinstance(value, str | None) or value not in _LEVELS:
         raise RefusalError("bad_level")
-    return _LEVELS[wanted]
+    return _LEVELS[value]
 
 
 def write(shape: Shape, service: str, data: dict[str, Any], clock: int, time: float) -> bytes:

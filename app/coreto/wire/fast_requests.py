@@ -52,8 +52,8 @@ _PUBLISH, _MESSAGE = b"\xa7publish", b"\xa7message"
 _decoder = msgspec.msgpack.Decoder(_Publish | _Direct)
 
 
-_PLAIN = Shape()
-_PLAIN_UNTIL = 1e10
+_DEFAULT_SHAPE = Shape()
+_SECONDS_MAX = 1e10
 """Timestamps up to this one are certainly seconds."""
 
 
@@ -71,11 +71,13 @@ def read_typed(raw: bytes) -> Incoming | None:
         else:
             service = "message"
             request = DirectText(clean_name(data.src), clean_name(data.dst), clean_text(data.message), data.warn)
-        name = read_id(data.id)
+        request_id = read_id(data.id)
     except (*MALFORMED, RefusalError):
         return None
-    is_plain = isinstance(data.timestamp, float) and 0 <= data.timestamp <= _PLAIN_UNTIL
-    shape = _PLAIN if is_plain else Shape("msgpack", timestamp_kind(data.timestamp))
-    level, index = data.level or "session", read_index(data.min_index)
+    has_default_shape = isinstance(data.timestamp, float) and 0 <= data.timestamp <= _SECONDS_MAX
+    shape = _DEFAULT_SHAPE if has_default_shape else Shape("msgpack", timestamp_kind(data.timestamp))
+    level, min_index = data.level or "session", read_index(data.min_index)
     code_hash = hash_of(data.name_code)
-    return Incoming(shape, service, request, as_clock(data.clock), name, level, index, "", data.entrances, code_hash)
+    return Incoming(
+        shape, service, request, as_clock(data.clock), request_id, level, min_index, "", data.entrances, code_hash
+    )

@@ -17,7 +17,7 @@ from collections.abc import Iterable
 from functools import lru_cache
 from typing import NamedTuple
 
-from coreto.wire.names import NAMES_KNOWN
+from coreto.wire.names import NAME_CACHE_SIZE
 
 _CYRILLIC = {
     "A": "a", "VE": "b", "ES": "c", "IE": "e", "EN": "h", "SHHA": "h", "BYELORUSSIAN-UKRAINIAN I": "i", "JE": "j",
@@ -35,11 +35,11 @@ _I_FOR_L = re.compile(r"(?<=[a-z])I(?![a-z]{4})|(?<=[A-Z])I(?=[a-z])")
 """AIice and heIena, but not AnaIsabel."""
 _L_FOR_I = re.compile(r"\bl(?=[bcdfgmnprstvz])")
 """lgor: no name begins with these two letters."""
-_ANY = "?"
+_WILDCARD = "?"
 """Stands for any Latin letter."""
 
 
-class _Shape(NamedTuple):
+class _Skeleton(NamedTuple):
     spellings: frozenset[str]
     """The words in small letters without accents: with the symbols as letters, and as spaces."""
     accents: str
@@ -52,48 +52,57 @@ class Lookalikes:
     def __init__(self, names: Iterable[str]) -> None:
         self._by_length: dict[int, list[tuple[str, str]]] = {}
         for name in sorted(names):
-            for spelling in sorted(_shape(name).spellings):
+            for spelling in sorted(_skeleton(name).spellings):
                 self._by_length.setdefault(len(spelling), []).append((spelling, name))
 
     def of(self, name: str) -> str:
         """Return the name in the set that looks like this one, or an empty string."""
-        spellings, accents = _shape(name)
+        spellings, accents = _skeleton(name)
         for spelling in sorted(spellings):
-            for other, known in self._by_length.get(len(spelling), ()):
-                theirs = _shape(known).accents
-                if all(map(_may_pass_for, spelling, other)) and (accents == theirs or not (accents and theirs)):
-                    return known
+            for known_spelling, known_name in self._by_length.get(len(spelling), ()):
+                known_accents = _skeleton(known_name).accents
+                if all(map(_may_pass_for, spelling, known_spelling)) and (
+                    accents == known_accents or not (accents and known_accents)
+                ):
+                    return known_name
         return ""
 
 
-def _may_pass_for(one: str, other: str) -> bool:
-    return one == other or (one == _ANY and "a" <= other <= "z") or (one == "1" and other in "il")
+def _may_pass_for(letter: str, known_letter: str) -> bool:
+    return (
+        letter == known_letter
+        or (letter == _WILDCARD and "a" <= known_letter <= "z")
+        or (letter == "1" and known_letter in "il")
+    )
 
 
-@lru_cache(NAMES_KNOWN)
-def _shape(name: str) -> _Shape:
+@lru_cache(NAME_CACHE_SIZE)
+def _skeleton(name: str) -> _Skeleton:
     text = unicodedata.normalize("NFKC", name)
-    text = _I_FOR_L.sub(lambda found: found[0].replace("I", "l"), _L_FOR_I.sub("I", text)).casefold()
+    text = _I_FOR_L.sub(lambda match: match[0].replace("I", "l"), _L_FOR_I.sub("I", text)).casefold()
     accents = "".join(character for character in text if _plain_letter(character) != character)
     spellings = (_spelling(text, has_symbols=has_symbols) for has_symbols in (True, False))
-    return _Shape(frozenset(filter(None, spellings)) or frozenset({name}), accents)
+    return _Skeleton(frozenset(filter(None, spellings)) or frozenset({name}), accents)
 
 
 def _spelling(text: str, *, has_symbols: bool) -> str:
-    spaced = "".join(one if _is_of_word(one) or (has_symbols and _is_symbol(one)) else " " for one in text)
-    words = [_word(word) for word in spaced.split()]
+    spaced = "".join(
+        character if _is_word_character(character) or (has_symbols and _is_symbol(character)) else " "
+        for character in text
+    )
+    words = [_as_latin_word(word) for word in spaced.split()]
     return "".join(words) if all(len(word) == 1 for word in words) else " ".join(words)
 
 
-def _word(word: str) -> str:
+def _as_latin_word(word: str) -> str:
     letters = list(map(_plain_letter, word))
     if not any("a" <= letter <= "z" for letter in letters):
         return "".join(_AS_LATIN.get(letter, letter) for letter in letters)
     latin = (_AS_LATIN.get(letter, letter) for letter in letters if unicodedata.category(letter)[0] != "M")
-    return "".join(letter if letter.isascii() and letter.isalnum() else _ANY for letter in latin)
+    return "".join(letter if letter.isascii() and letter.isalnum() else _WILDCARD for letter in latin)
 
 
-def _is_of_word(character: str) -> bool:
+def _is_word_character(character: str) -> bool:
     """Marks count, because they are the vowels of many scripts."""
     return unicodedata.category(character)[0] in "LNM"
 

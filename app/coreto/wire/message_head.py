@@ -24,15 +24,15 @@ class _StampedHead(msgspec.Struct):
     data: _Data = _Data()
 
 
-_decoder = msgspec.msgpack.Decoder(_Head)
-_stamped = msgspec.msgpack.Decoder(_StampedHead)
-_stamped_json = msgspec.json.Decoder(_StampedHead)
+_head_decoder = msgspec.msgpack.Decoder(_Head)
+_stamped_decoder = msgspec.msgpack.Decoder(_StampedHead)
+_stamped_json_decoder = msgspec.json.Decoder(_StampedHead)
 
 
 def service_of(raw: bytes) -> str:
     """Return the `service` of any MessagePack message, or an empty string if it is missing."""
     try:
-        return printable(_decoder.decode(raw).service)
+        return printable(_head_decoder.decode(raw).service)
     except MALFORMED:
         return ""
 
@@ -40,7 +40,7 @@ def service_of(raw: bytes) -> str:
 def stamp_of(raw: bytes) -> tuple[str, int]:
     """Return the `service` and the Lamport value of a message, or an empty string and 0 if they are missing."""
     try:
-        head = (_stamped_json if raw[:1] == b"{" else _stamped).decode(raw)
+        head = (_stamped_json_decoder if raw[:1] == b"{" else _stamped_decoder).decode(raw)
     except MALFORMED:
         return service_of(raw), 0
     return printable(head.service), as_clock(head.data.clock) or 0

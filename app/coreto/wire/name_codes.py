@@ -17,7 +17,7 @@ NAME_CODE = "name_code"
 """The key of the code in a request."""
 TYPED_MAX = 64
 """Maximum characters of a typed code that are read."""
-HASHES_KNOWN = 4_096
+HASH_CACHE_SIZE = 4_096
 """Size of the cache of hashes."""
 
 _LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
@@ -40,25 +40,27 @@ def looks_random(text: str) -> bool:
     """Whether some groups between dashes are unlike a list of numbered things: their letters differ, and not all of
     them can be pronounced."""
     letters = [group[:3] for group in text.lower().split("-")]
-    return len(set(letters)) == len(letters) > 1 and not all(set(three) & set("aeu") for three in letters)
+    return len(set(letters)) == len(letters) > 1 and not all(
+        set(group_letters) & set("aeu") for group_letters in letters
+    )
 
 
-def has_stray_code(text: str, known: Container[str] = ()) -> bool:
-    """Whether an ordinary text contains a code: a `known` one in any form, or another as Coreto writes codes."""
-    return any(code_in(found[0]) in known or looks_random(found[0]) for found in CODE.finditer(text))
+def has_stray_code(text: str, known_codes: Container[str] = ()) -> bool:
+    """Whether an ordinary text contains a code: a `known_codes` one in any form, or another as Coreto writes codes."""
+    return any(code_in(match[0]) in known_codes or looks_random(match[0]) for match in CODE.finditer(text))
 
 
 def code_in(text: str) -> str:
     """Return the first code in a text in its usual form, or an empty string if there is none."""
-    found = CODE.search(text)
-    return "-".join(found.groups()).lower() if found else ""
+    match = CODE.search(text)
+    return "-".join(match.groups()).lower() if match else ""
 
 
-def hash_of(typed: str) -> str:
+def hash_of(typed_code: str) -> str:
     """Return the hash by which the servers know a code. Any other text has a hash that no code has."""
-    return _hash_of(typed[:TYPED_MAX]) if typed else ""
+    return _hash_of(typed_code[:TYPED_MAX]) if typed_code else ""
 
 
-@lru_cache(HASHES_KNOWN)
-def _hash_of(typed: str) -> str:
-    return hashlib.blake2b(code_in(typed).encode(), digest_size=16).hexdigest()
+@lru_cache(HASH_CACHE_SIZE)
+def _hash_of(typed_code: str) -> str:
+    return hashlib.blake2b(code_in(typed_code).encode(), digest_size=16).hexdigest()

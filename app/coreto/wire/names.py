@@ -20,7 +20,7 @@ from coreto.wire.refusal import RefusalError
 RESERVED = frozenset({"servers", "replica", "replicate", "replication"})
 """Names that servers use as topics."""
 
-NAMES_KNOWN = 8_192
+NAME_CACHE_SIZE = 8_192
 """Size of the cache of checked names."""
 
 _UNSAFE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
@@ -43,7 +43,7 @@ _NOT_ASCII = re.compile(r"[^\x00-\x7f]+")
 
 def clean_name(value: str) -> str:
     """Return `value` trimmed and in NFC; raise `RefusalError` if it is not allowed."""
-    return _clean_known_name(value) if len(value) <= NAME_CHARACTERS else _clean_name(value)
+    return _clean_name_cached(value) if len(value) <= NAME_CHARACTERS else _clean_name(value)
 
 
 def _clean_name(value: str) -> str:
@@ -80,7 +80,7 @@ def _has_invisible_character(name: str) -> bool:
 
 def clean_channel(value: str) -> str:
     """Return a channel name in canonical form. Unlike other names, it must not contain white space."""
-    return _clean_known_channel(value) if len(value) <= NAME_CHARACTERS else _clean_channel(value)
+    return _clean_channel_cached(value) if len(value) <= NAME_CHARACTERS else _clean_channel(value)
 
 
 def _clean_channel(value: str) -> str:
@@ -90,8 +90,8 @@ def _clean_channel(value: str) -> str:
     return name
 
 
-_clean_known_name = lru_cache(NAMES_KNOWN)(_clean_name)
-_clean_known_channel = lru_cache(NAMES_KNOWN)(_clean_channel)
+_clean_name_cached = lru_cache(NAME_CACHE_SIZE)(_clean_name)
+_clean_channel_cached = lru_cache(NAME_CACHE_SIZE)(_clean_channel)
 
 
 def clean_text(value: str) -> str:
@@ -120,8 +120,8 @@ def comparable(text: str) -> str:
     return text if text.isascii() else _NOT_ASCII.sub(_without_accents, unicodedata.normalize("NFKD", text))
 
 
-def _without_accents(found: re.Match[str]) -> str:
-    return "".join(filterfalse(unicodedata.combining, found[0]))
+def _without_accents(match: re.Match[str]) -> str:
+    return "".join(filterfalse(unicodedata.combining, match[0]))
 
 
 def mentions(text: str, user: str) -> bool:
@@ -129,14 +129,14 @@ def mentions(text: str, user: str) -> bool:
     name, text = comparable(user), comparable(text)
     if not name or name not in text:
         return False
-    at = "@" if len(user) < BARE_LETTERS_MIN else "@?"
-    return re.search(rf"(?<!\w){at}{re.escape(name)}(?!\w)", text) is not None
+    prefix = "@" if len(user) < BARE_LETTERS_MIN else "@?"
+    return re.search(rf"(?<!\w){prefix}{re.escape(name)}(?!\w)", text) is not None
 
 
 def printable(value: object, limit: int = NAME_CHARACTERS) -> str:
     """Return any value as a short printable string, for an error message."""
-    shown = value if isinstance(value, str) else repr(value)
-    safe = "".join(c if c.isprintable() else "?" for c in shown[: limit + 1])
+    text = value if isinstance(value, str) else repr(value)
+    safe = "".join(character if character.isprintable() else "?" for character in text[: limit + 1])
     return safe if len(safe) <= limit else safe[:limit] + "…"
 
 

@@ -53,44 +53,50 @@ class Announcement(msgspec.Struct, frozen=True):
     cluster: str = ""
 
 
-def write_publication(item: Publication) -> tuple[bytes, bytes]:
-    core, flat = publication_maps(item)
-    flat["data"] = core
-    return item.topic.encode(), encode(flat, "msgpack")
+def write_publication(publication: Publication) -> tuple[bytes, bytes]:
+    data, top_level = publication_maps(publication)
+    top_level["data"] = data
+    return publication.topic.encode(), encode(top_level, "msgpack")
 
 
-def publication_maps(item: Publication) -> tuple[dict[str, Any], dict[str, Any]]:
+def publication_maps(publication: Publication) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the `data` of a publication, and its top-level fields: the same values, their aliases, and Coreto's own
     keys."""
-    user, topic = item.user, item.topic
-    core: dict[str, Any]
-    if item.direct:
-        core = {"src": user, "dst": topic, "message": item.message, "type": "private"}
-        flat: dict[str, Any] = {"service": "message", "user": user, "from": user, "to": topic}
+    user, topic = publication.user, publication.topic
+    data: dict[str, Any]
+    if publication.direct:
+        data = {"src": user, "dst": topic, "message": publication.message, "type": "private"}
+        top_level: dict[str, Any] = {"service": "message", "user": user, "from": user, "to": topic}
     else:
-        core = {"user": user, "channel": topic, "message": item.message, "type": "channel"}
-        flat = {"service": "publish"}
-    core["timestamp"], core["clock"] = item.time, item.clock
-    flat.update(core)
-    flat["seq"], flat["index"], flat["id"] = item.seq, item.index, item.id
-    if item.change:
-        flat["change"] = item.change
-    return core, flat
+        data = {"user": user, "channel": topic, "message": publication.message, "type": "channel"}
+        top_level = {"service": "publish"}
+    data["timestamp"], data["clock"] = publication.time, publication.clock
+    top_level.update(data)
+    top_level["seq"], top_level["index"], top_level["id"] = publication.seq, publication.index, publication.id
+    if publication.change:
+        top_level["change"] = publication.change
+    return data, top_level
 
 
 def write_announcement(
     coordinator: str, rank: int, epoch: int, clock: int, time: float, cluster: str = ""
 ) -> tuple[bytes, bytes]:
     """Return the two frames that announce a coordinator on the topic `servers`."""
-    announced = announcement_map(Announcement(coordinator, rank, epoch, time, clock, cluster))
-    return SERVERS_TOPIC.encode(), encode(announced, "msgpack")
+    fields = announcement_map(Announcement(coordinator, rank, epoch, time, clock, cluster))
+    return SERVERS_TOPIC.encode(), encode(fields, "msgpack")
 
 
-def announcement_map(item: Announcement) -> dict[str, Any]:
+def announcement_map(announcement: Announcement) -> dict[str, Any]:
     """Return an announcement as a map that contains every value twice: at the top level and under `data`."""
-    core: dict[str, Any] = {"coordinator": item.coordinator, "rank": item.rank, "epoch": item.epoch}
-    core |= {"timestamp": item.time, "clock": item.clock} | ({"cluster": item.cluster} if item.cluster else {})
-    return {"service": "election", **core, "data": core}
+    data: dict[str, Any] = {
+        "coordinator": announcement.coordinator,
+        "rank": announcement.rank,
+        "epoch": announcement.epoch,
+    }
+    data |= {"timestamp": announcement.time, "clock": announcement.clock} | (
+        {"cluster": announcement.cluster} if announcement.cluster else {}
+    )
+    return {"service": "election", **data, "data": data}
 
 
 def read_announcement(frames: Sequence[bytes]) -> Announcement | None:
@@ -103,10 +109,10 @@ def read_announcement(frames: Sequence[bytes]) -> Announcement | None:
     if topic != SERVERS_TOPIC.encode():
         return None
     try:
-        fields = _merged(raw)
+        fields = _decode_flattened(raw)
         if fields.get("service", "election") != "election":
             return None
-        coordinator = _coordinator(fields)
+        coordinator = _read_coordinator(fields)
     except (UndecodableError, RefusalError):
         return None
     return Announcement(
@@ -124,7 +130,7 @@ def read_publication(topic: bytes, raw: bytes) -> Publication:
 
     `seq` is 0 if the publication has none.
     """
-    fields = _merged(raw)
+    fields = _decode_flattened(raw)
     user = fields.get("user") or fields.get("src") or fields.get("from")
     message = fields.get("message", fields.get("content"))
     if not isinstance(user, str) or not isinstance(message, str):
@@ -137,7 +143,7 @@ def read_publication(topic: bytes, raw: bytes) -> Publication:
         as_clock(fields.get("seq")) or 0,
         as_clock(fields.get("index")) or 0,
         str(fields.get("id", "")),
-        _seconds(fields.get("timestamp")),
+        _as_float(fields.get("timestamp")),
         as_clock(fields.get("clock")) or 0,
         as_text(fields.get("change")) or "",
     )
@@ -198,7 +204,7 @@ def topic_and_body(frames: Sequence[bytes]) -> tuple[bytes, bytes]:
     return (frames[0], frames[1]) if len(frames) == 2 else (b"", b"")
 
 
-def _merged(raw: bytes) -> dict[Any, Any]:
+def _decode_flattened(raw: bytes) -> dict[Any, Any]:
     value, _ = decode(raw)
     if not isinstance(value, dict):
         raise UndecodableError("a publication is a map")
@@ -206,11 +212,11 @@ def _merged(raw: bytes) -> dict[Any, Any]:
     return {**(nested if isinstance(nested, dict) else {}), **value}
 
 
-def _coordinator(fields: dict[Any, Any]) -> str:
+def _read_coordinator(fields: dict[Any, Any]) -> str:
     return clean_name(as_text(fields.get("coordinator")) or "")
 
 
-def _seconds(value: object) -> float:
+def _as_float(value: object) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float):
         return 0.0
     try:

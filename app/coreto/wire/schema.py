@@ -18,7 +18,7 @@ from coreto.wire.name_codes import NAME_CODE
 Schema = dict[str, Any]
 
 TEXT: Schema = {"type": "string"}
-FILLED: Schema = {"type": "string", "minLength": 1}
+NON_EMPTY_TEXT: Schema = {"type": "string", "minLength": 1}
 COUNT: Schema = {"type": "integer", "minimum": 0}
 STAMPS: Schema = {
     "timestamp": {"type": ["number", "string"], "description": "Unix seconds or milliseconds, or ISO 8601"},
@@ -55,10 +55,10 @@ def schema() -> Schema:
     found = iter(schemas)
     inner = {name: [next(found) for _kind in family] for name, family in families.items()}
     sent = {
-        f"Request.{kind.__struct_config__.tag}": _request(kind, structs[next(found)["$ref"].rpartition("/")[2]])
+        f"Request.{kind.__struct_config__.tag}": _request_schema(kind, structs[next(found)["$ref"].rpartition("/")[2]])
         for kind in requests
     }
-    answered = {"Reply": _reply(), "Published": _publication(), "Announced": _announcement()}
+    answered = {"Reply": _reply_schema(), "Published": _publication_schema(), "Announced": _announcement_schema()}
     document = {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "Coreto",
@@ -77,54 +77,66 @@ def _references(*names: str) -> list[Schema]:
     return [{"$ref": f"#/$defs/{name}"} for name in names]
 
 
-def _map(properties: Schema, *required: str) -> Schema:
+def _object_schema(properties: Schema, *required: str) -> Schema:
     return {"type": "object", "properties": properties, "required": list(required)}
 
 
-def _request(kind: type[services.Request], struct: Schema) -> Schema:
+def _request_schema(kind: type[services.Request], struct: Schema) -> Schema:
     tag = kind.__struct_config__.tag_field
     fields = {name: field for name, field in struct["properties"].items() if name != tag}
-    wanted = [(name, *ALIASES.get(name, ())) for name in struct["required"] if name != tag]
+    required_groups = [(name, *ALIASES.get(name, ())) for name in struct["required"] if name != tag]
     if kind is services.ChangeChannel:
         del fields["change"], fields["text"]
-        wanted.remove(("change",))
-        fields |= {"topic": TEXT, "rename": FILLED, "remove": {"type": "boolean"}}
-    for keys in wanted:
-        fields |= dict.fromkeys(keys, FILLED if fields[keys[0]] == TEXT else fields[keys[0]])
+        required_groups.remove(("change",))
+        fields |= {"topic": TEXT, "rename": NON_EMPTY_TEXT, "remove": {"type": "boolean"}}
+    for keys in required_groups:
+        fields |= dict.fromkeys(keys, NON_EMPTY_TEXT if fields[keys[0]] == TEXT else fields[keys[0]])
     if kind is services.ChangeChannel:
-        wanted.append(("topic", "rename", "remove"))
+        required_groups.append(("topic", "rename", "remove"))
     if kind in (services.Protect, services.Claim):
-        wanted.append((NAME_CODE,))
+        required_groups.append((NAME_CODE,))
     if kind is services.History:
-        wanted.append(("channel", *ALIASES["channel"], "user", *ALIASES["user"]))
-    data = _map({**STAMPS, **OPTIONS, **fields})
-    if wanted:
-        data["allOf"] = [{"anyOf": [{"required": [key]} for key in keys]} for keys in wanted]
+        required_groups.append(("channel", *ALIASES["channel"], "user", *ALIASES["user"]))
+    data = _object_schema({**STAMPS, **OPTIONS, **fields})
+    if required_groups:
+        data["allOf"] = [{"anyOf": [{"required": [key]} for key in keys]} for keys in required_groups]
     service = {key: {"enum": [kind.__struct_config__.tag]} for key in SERVICE_KEYS}
-    envelope = {**_map({**service, "data": data}, "data"), "anyOf": [{"required": [key]} for key in SERVICE_KEYS]}
+    envelope = {
+        **_object_schema({**service, "data": data}, "data"),
+        "anyOf": [{"required": [key]} for key in SERVICE_KEYS],
+    }
     return {"description": struct.get("description", ""), **envelope}
 
 
-def _reply() -> Schema:
+def _reply_schema() -> Schema:
     failure = {"description": TEXT, "code": TEXT, "rule": TEXT}
-    data = _map({"status": TEXT, **failure, **STAMPS}, *STAMPS)
-    envelope = _map({"service": TEXT, "data": data, **STAMPS}, "service", "data", *STAMPS)
+    data = _object_schema({"status": TEXT, **failure, **STAMPS}, *STAMPS)
+    envelope = _object_schema({"service": TEXT, "data": data, **STAMPS}, "service", "data", *STAMPS)
     return {"description": "The reply to any request. `data` also has the fields of its service.", **envelope}
 
 
-def _publication() -> Schema:
-    def of(service: str, sort: str, *names: str) -> Schema:
-        core = {**dict.fromkeys((*names, "message"), TEXT), "type": {"const": sort}, **STAMPS}
-        own = {"service": {"const": service}, "seq": COUNT, "index": COUNT, "id": TEXT, "data": _map(core, *core)}
-        return _map({**core, **own}, *core, *own)
+def _publication_schema() -> Schema:
+    def variant(service: str, message_type: str, *names: str) -> Schema:
+        data_fields = {**dict.fromkeys((*names, "message"), TEXT), "type": {"const": message_type}, **STAMPS}
+        envelope_fields = {
+            "service": {"const": service},
+            "seq": COUNT,
+            "index": COUNT,
+            "id": TEXT,
+            "data": _object_schema(data_fields, *data_fields),
+        }
+        return _object_schema({**data_fields, **envelope_fields}, *data_fields, *envelope_fields)
 
     return {
         "description": "The second frame of a publication; the first is its channel, or the user who receives it.",
-        "anyOf": [of("publish", "channel", "user", "channel"), of("message", "private", "src", "dst")],
+        "anyOf": [variant("publish", "channel", "user", "channel"), variant("message", "private", "src", "dst")],
     }
 
 
-def _announcement() -> Schema:
-    core = {"coordinator": TEXT, "rank": COUNT, "epoch": COUNT, **STAMPS}
-    own = {"service": {"const": "election"}, "data": _map(core, *core)}
-    return {"description": "The second frame on the topic `servers`.", **_map({**core, **own}, *core, *own)}
+def _announcement_schema() -> Schema:
+    data_fields = {"coordinator": TEXT, "rank": COUNT, "epoch": COUNT, **STAMPS}
+    envelope_fields = {"service": {"const": "election"}, "data": _object_schema(data_fields, *data_fields)}
+    return {
+        "description": "The second frame on the topic `servers`.",
+        **_object_schema({**data_fields, **envelope_fields}, *data_fields, *envelope_fields),
+    }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-ENTRANCES = "entrances"
+SERVER_LIST_KEY = "entrances"
 """A request that has `true` under this key gets a `ServerList` under the same key of its reply."""
 SERVERS_MAX = 64
 """Maximum servers in a list."""
@@ -33,16 +33,20 @@ def write_server_list(
 ) -> dict[str, object]:
     """Return the field to add to a reply."""
     reachable = [(name, address) for name, address in servers.items() if address]
-    listed = ServerList(cluster, coordinator, dict(reachable[:SERVERS_MAX]), learners or {}, roles or {})
-    return {ENTRANCES: msgspec.to_builtins(listed)}
+    server_list = ServerList(cluster, coordinator, dict(reachable[:SERVERS_MAX]), learners or {}, roles or {})
+    return {SERVER_LIST_KEY: msgspec.to_builtins(server_list)}
 
 
 def take_server_list(data: dict[str, object]) -> ServerList | None:
     """Remove the list from the `data` of a reply, and return it. Return None if the reply has no valid list."""
-    if ENTRANCES not in data:
+    if SERVER_LIST_KEY not in data:
         return None
     try:
-        found = msgspec.convert(data.pop(ENTRANCES), ServerList)
+        server_list = msgspec.convert(data.pop(SERVER_LIST_KEY), ServerList)
     except msgspec.ValidationError:
         return None
-    return found if 0 < len(found.servers) <= SERVERS_MAX and len(found.learners) <= SERVERS_MAX else None
+    return (
+        server_list
+        if 0 < len(server_list.servers) <= SERVERS_MAX and len(server_list.learners) <= SERVERS_MAX
+        else None
+    )

@@ -326,7 +326,7 @@ class Incoming(msgspec.Struct, array_like=True):
         return self.request if isinstance(self.request, Refused) else None
 
 
-def _pick(data: Data, *keys: str) -> object:
+def _first_present(data: Data, *keys: str) -> object:
     for key in keys:
         if data.get(key) is not None:
             return data[key]
@@ -334,7 +334,7 @@ def _pick(data: Data, *keys: str) -> object:
 
 
 def _string(data: Data, keys: tuple[str, ...]) -> str:
-    value = as_text(_pick(data, *keys))
+    value = as_text(_first_present(data, *keys))
     if value is None:
         raise RefusalError("name_missing", key=keys[0])
     return value
@@ -357,11 +357,11 @@ def _text(data: Data) -> str:
         raise
 
 
-def _optional(data: Data, *keys: str) -> str:
-    return "" if _pick(data, *keys) in (None, "") else _name(data, *keys)
+def _optional_name(data: Data, *keys: str) -> str:
+    return "" if _first_present(data, *keys) in (None, "") else _name(data, *keys)
 
 
-def _natural(data: Data, key: str, default: int | None) -> int | None:
+def _natural_number(data: Data, key: str, default: int | None) -> int | None:
     value = data.get(key)
     if value is None:
         return default
@@ -372,8 +372,8 @@ def _natural(data: Data, key: str, default: int | None) -> int | None:
     return value
 
 
-def _bounded(data: Data, key: str, default: int, most: int) -> int:
-    return min(_natural(data, key, default) or default, most)
+def _bounded_number(data: Data, key: str, default: int, maximum: int) -> int:
+    return min(_natural_number(data, key, default) or default, maximum)
 
 
 def _seconds(data: Data, key: str) -> float | None:
@@ -385,9 +385,9 @@ def _seconds(data: Data, key: str) -> float | None:
     return float(value)
 
 
-def _loose(data: Mapping[Any, Any], key: str) -> str:
+def _string_or_empty(data: Mapping[Any, Any], key: str) -> str:
     value = data.get(key)
-    return value if isinstance(value, str) and value.isprintable() and len(value) <= _LOOSE_CHARACTERS else ""
+    return value if isinstance(value, str) and value.isprintable() and len(value) <= _STRING_CHARACTERS_MAX else ""
 
 
 def read_address(data: Mapping[Any, Any]) -> str:
@@ -398,24 +398,24 @@ def read_address(data: Mapping[Any, Any]) -> str:
     keys.
     """
     for key in ("addr", "address"):
-        if address := _loose(data, key).strip():
+        if address := _string_or_empty(data, key).strip():
             host, _colon, port = address.rpartition(":")
-            is_bare = "://" not in address and host and port.isdecimal()
-            return f"tcp://{address}" if is_bare else address
-    host, port = _loose(data, "host") or _loose(data, "ip"), str(data.get("port"))
+            lacks_scheme = "://" not in address and host and port.isdecimal()
+            return f"tcp://{address}" if lacks_scheme else address
+    host, port = _string_or_empty(data, "host") or _string_or_empty(data, "ip"), str(data.get("port"))
     return f"tcp://{host}:{port}" if host and port.isdecimal() and len(port) <= _PORT_DIGITS else ""
 
 
-def _loose_number(data: Mapping[Any, Any], key: str) -> int:
+def _number_or_zero(data: Mapping[Any, Any], key: str) -> int:
     value = data.get(key)
     return value if type(value) is int and 0 <= value < 2**32 else 0
 
 
-_LOOSE_CHARACTERS = 256
+_STRING_CHARACTERS_MAX = 256
 _PORT_DIGITS = 5
 _SECONDS_MAX = 253_402_300_799.0
 """The last second of the year 9999. Python has no later dates."""
-_USER = ("user", "username", "src", "from")
+_USER_KEYS = ("user", "username", "src", "from")
 
 
 def read_id(value: object) -> str:
@@ -438,57 +438,57 @@ _INDEX_END = 2**53
 def _creator(data: Data) -> str:
     """Return the user who creates a channel, or an empty string if the user name is missing or malformed."""
     try:
-        return _optional(data, "user", "username")
+        return _optional_name(data, "user", "username")
     except RefusalError:
         return ""
 
 
 def _read_history(data: Data) -> History:
-    channel = _channel(data) if _pick(data, "channel", "name") is not None else ""
-    user = "" if channel else _optional(data, *_USER)
+    channel = _channel(data) if _first_present(data, "channel", "name") is not None else ""
+    user = "" if channel else _optional_name(data, *_USER_KEYS)
     if not channel and not user:
         raise RefusalError("history_which")
     return History(
         channel,
         user,
-        "" if channel else _optional(data, "peer"),
-        _natural(data, "after", None),
-        _natural(data, "before", None),
-        _bounded(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
-        _natural(data, "created", 0) or 0,
+        "" if channel else _optional_name(data, "peer"),
+        _natural_number(data, "after", None),
+        _natural_number(data, "before", None),
+        _bounded_number(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
+        _natural_number(data, "created", 0) or 0,
     )
 
 
 def _read_search(data: Data) -> Search:
-    text, places = as_text(data.get("text")) or "", data.get("places") or []
+    text, conversations = as_text(data.get("text")) or "", data.get("places") or []
     if not comparable(text).split():
         raise RefusalError("search_what")
-    if not isinstance(places, list) or len(places) > SEARCH_PLACES_MAX:
+    if not isinstance(conversations, list) or len(conversations) > SEARCH_PLACES_MAX:
         raise RefusalError("search_where", limit=SEARCH_PLACES_MAX)
     return Search(
         clean_text(text),
-        _optional(data, *_USER),
-        tuple(_place({"place": place}) for place in places),
-        _natural(data, "before", 0) or 0,
-        _bounded(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
+        _optional_name(data, *_USER_KEYS),
+        tuple(_conversation({"place": conversation}) for conversation in conversations),
+        _natural_number(data, "before", 0) or 0,
+        _bounded_number(data, "limit", HISTORY_ROWS_DEFAULT, HISTORY_ROWS_MAX),
     )
 
 
-def _read_mark(data: Data) -> MarkPlace:
+def _read_mark_place(data: Data) -> MarkPlace:
     joined = data.get("joined")
     joined = joined if isinstance(joined, bool) else None
-    return MarkPlace(_name(data, *_USER), _place(data), _natural(data, "read", 0) or 0, joined)
+    return MarkPlace(_name(data, *_USER_KEYS), _conversation(data), _natural_number(data, "read", 0) or 0, joined)
 
 
-def _place(data: Data) -> str:
+def _conversation(data: Data) -> str:
     if data.get("place") in (None, ""):
         return ""
-    place = _string(data, ("place",))
-    return f"@{clean_name(place[1:])}" if place.startswith("@") else clean_channel(place)
+    conversation = _string(data, ("place",))
+    return f"@{clean_name(conversation[1:])}" if conversation.startswith("@") else clean_channel(conversation)
 
 
-def _read_change(data: Data) -> ChangeChannel:
-    user, channel = _name(data, *_USER), _channel(data)
+def _read_change_channel(data: Data) -> ChangeChannel:
+    user, channel = _name(data, *_USER_KEYS), _channel(data)
     if data.get("remove") is True:
         return ChangeChannel(user, channel, "remove")
     if data.get("rename") is not None:
@@ -498,7 +498,7 @@ def _read_change(data: Data) -> ChangeChannel:
 
 
 def _read_moderation(data: Data) -> Moderate:
-    user, number = _optional(data, "user"), _natural(data, "number", 0) or 0
+    user, number = _optional_name(data, "user"), _natural_number(data, "number", 0) or 0
     match data.get("action"):
         case "close" | "open" | "slow" as action:
             return Moderate(action, number=number)
@@ -520,7 +520,7 @@ def _read_moderation(data: Data) -> Moderate:
 
 
 def _user_with_code(data: Data) -> str:
-    user = _name(data, *_USER)
+    user = _name(data, *_USER_KEYS)
     _require_code(data)
     return user
 
@@ -535,42 +535,50 @@ def _read_places(data: Data) -> Places:
     ignored = data.get("ignored")
     listed = ignored[:IGNORED_MAX] if isinstance(ignored, list) else []
     names = tuple(name for name in listed if isinstance(name, str) and len(name) <= NAME_CHARACTERS)
-    return Places(_name(data, *_USER), _natural(data, "after", 0) or 0, names)
+    return Places(_name(data, *_USER_KEYS), _natural_number(data, "after", 0) or 0, names)
 
 
 def _read_heartbeat(data: Data) -> Heartbeat:
-    numbers = _loose_number(data, "epoch"), _loose_number(data, "rank")
-    address, leads, replica = read_address(data), data.get("coordinator") is True, _loose(data, "replica")
+    numbers = _number_or_zero(data, "epoch"), _number_or_zero(data, "rank")
+    address, leads, replica = read_address(data), data.get("coordinator") is True, _string_or_empty(data, "replica")
     listed = data.get("silenced")
     silenced = tuple(one for one in listed if isinstance(one, str)) if isinstance(listed, list) else ()
-    return Heartbeat(_name(data, *_USER), address, leads, *numbers, replica, _loose(data, "cluster"), silenced)
+    return Heartbeat(
+        _name(data, *_USER_KEYS), address, leads, *numbers, replica, _string_or_empty(data, "cluster"), silenced
+    )
 
 
 def _read_rank(data: Data) -> RankRequest:
-    loose = read_address(data), _loose(data, "replica"), _loose_number(data, "rank")
-    return RankRequest(_name(data, *_USER), *loose, _loose_number(data, "genesis"), _loose(data, "cluster"))
+    loose = read_address(data), _string_or_empty(data, "replica"), _number_or_zero(data, "rank")
+    return RankRequest(
+        _name(data, *_USER_KEYS), *loose, _number_or_zero(data, "genesis"), _string_or_empty(data, "cluster")
+    )
 
 
 READERS: dict[str, Callable[[Data], AnyRequest]] = {
-    "login": lambda data: Login(_name(data, *_USER)),
+    "login": lambda data: Login(_name(data, *_USER_KEYS)),
     "protect": lambda data: Protect(_user_with_code(data)),
     "claim": lambda data: Claim(_user_with_code(data)),
-    "users": lambda data: Users(_optional(data, "after"), _bounded(data, "limit", LIST_ROWS_MAX, LIST_ROWS_MAX)),
+    "users": lambda data: Users(
+        _optional_name(data, "after"), _bounded_number(data, "limit", LIST_ROWS_MAX, LIST_ROWS_MAX)
+    ),
     "channel": lambda data: CreateChannel(_channel(data), _creator(data)),
-    "channels": lambda data: Channels(_optional(data, "after"), _bounded(data, "limit", LIST_ROWS_MAX, LIST_ROWS_MAX)),
-    "publish": lambda data: PublishText(_name(data, *_USER), _channel(data), _text(data)),
+    "channels": lambda data: Channels(
+        _optional_name(data, "after"), _bounded_number(data, "limit", LIST_ROWS_MAX, LIST_ROWS_MAX)
+    ),
+    "publish": lambda data: PublishText(_name(data, *_USER_KEYS), _channel(data), _text(data)),
     "message": lambda data: DirectText(
         _name(data, "src", "user", "username", "from"), _name(data, "dst", "to"), _text(data), data.get("warn") is True
     ),
     "history": _read_history,
     "search": _read_search,
-    "place": _read_mark,
+    "place": _read_mark_place,
     "places": _read_places,
-    "change_channel": _read_change,
+    "change_channel": _read_change_channel,
     "moderate": _read_moderation,
     "status": lambda _: Status(),
     "clock": lambda data: Clock(_seconds(data, "time"), _seconds(data, "adjust")),
-    "election": lambda data: Election(_loose(data, "coordinator")),
+    "election": lambda data: Election(_string_or_empty(data, "coordinator")),
     "members": lambda _: Members(),
     "promote": lambda data: Promote(_name(data, "name", "server")),
     "remove": lambda data: Remove(_name(data, "name", "server")),

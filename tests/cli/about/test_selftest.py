@@ -4,7 +4,7 @@ import argparse
 import json
 
 from coreto.cli.about import selftest
-from coreto.net.security import Gatekeeper
+from coreto.net.security import ZapHandler
 from tests.support.program import run
 
 SECONDS = 90.0
@@ -35,8 +35,8 @@ def test_selftest_that_runs_servers_as_processes_prints_its_result_as_json():
 
 
 def test_machine_without_encryption_fails_the_selftest_before_a_cluster_starts(monkeypatch, capsys):
-    monkeypatch.setattr(Gatekeeper, "start", lambda _keeper: None)
-    monkeypatch.setattr(Gatekeeper, "stop", lambda _keeper: None)
+    monkeypatch.setattr(ZapHandler, "start", lambda _keeper: None)
+    monkeypatch.setattr(ZapHandler, "stop", lambda _keeper: None)
     monkeypatch.setattr(selftest, "KEY_MS", 300)
     assert selftest.run(argparse.Namespace(json=True, lang="en", processes=False)) == 1
     data = json.loads(capsys.readouterr().out)

@@ -11,7 +11,7 @@ from coreto.cli.parser import parse
 from coreto.core.effects import Persist, TableWrite
 from coreto.launcher.data.folder import DataFolder, FolderLock
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK
-from coreto.store.copies import survey
+from coreto.store.copies import summarize_file
 from coreto.store.reference import ReferenceStore
 from coreto.store.server import FILE_NAME, ServerStore, read_bootstrap_record
 from tests.support.cluster import Cluster
@@ -100,7 +100,7 @@ def bootstrap_record_in(folder):
 
 
 def held(folder):
-    found = survey(folder)
+    found = summarize_file(folder)
     assert found is not None
     return found
 

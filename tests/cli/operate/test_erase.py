@@ -167,7 +167,7 @@ def test_minority_is_refused_because_it_may_lack_acknowledged_messages(data):
 def test_log_in_a_stream_is_refused_with_the_way_out(data):
     alone = shutil.copytree(data / "servers" / "s2", data.parent / "alone")
     with closing(ServerStore(alone)) as store:
-        store.store_place(3, 5)
+        store.store_stream_position(3, 5)
     DataFolder(data).stream.mkdir()
     for folder in (data, alone):
         assert "move-log --to disk" in erase(folder, SECRET, "--yes", status=1).stderr

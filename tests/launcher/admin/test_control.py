@@ -43,7 +43,7 @@ def found(control, file):
 
 @pytest.fixture
 def dealer(context, found):
-    with connected_socket(context, zmq.DEALER, found["address"], patient=True) as made:
+    with connected_socket(context, zmq.DEALER, found["address"], queue_until_connected=True) as made:
         yield made
 
 

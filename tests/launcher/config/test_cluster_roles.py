@@ -12,7 +12,7 @@ from msgspec.structs import replace
 import coreto
 from coreto.launcher.config.cluster_roles import role_configs
 from coreto.launcher.config.role_config import orders_between, read_config, write_config
-from coreto.net.role_commands import Moved, RecordMessages
+from coreto.net.role_commands import HostChanged, RecordMessages
 from tests.support.descriptions import CLOSED, OPEN, SERVERS
 
 
@@ -38,7 +38,7 @@ def test_teacher_chooses_the_voters_exactly_when_the_cluster_is_open(cluster, by
 
 def test_new_address_of_a_machine_that_listens_everywhere_restarts_nothing():
     told = {name: orders for name, orders in changes(OPEN, OPEN.moved("10.0.0.2")).items() if orders != []}
-    assert told == {name: [Moved("10.0.0.1", "10.0.0.2")] for name in SERVERS}
+    assert told == {name: [HostChanged("10.0.0.1", "10.0.0.2")] for name in SERVERS}
 
 
 def test_new_address_of_a_machine_that_listens_on_one_network_restarts_every_role():

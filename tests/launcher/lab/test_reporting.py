@@ -171,7 +171,7 @@ def test_faults_end_if_coreto_up_no_longer_answers(join, listen, monkeypatch):
 @pytest.mark.parametrize("question", [Events(5), InForce()])
 def test_journal_and_active_faults_can_be_read_without_the_cluster_key(context, listen, address, question):
     listen()
-    with connected_socket(context, zmq.DEALER, address, patient=True) as anybody:
+    with connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as anybody:
         anybody.send_multipart([DELIMITER, msgspec.msgpack.encode(question)])
         assert anybody.poll(ARRIVE_MS)
         assert msgspec.msgpack.decode(anybody.recv_multipart()[-1]) == {"asked": type(question).__name__}
@@ -181,7 +181,8 @@ def test_simultaneous_requests_from_many_students_are_answered(context, listen, 
     listen()
     with ExitStack() as stack:
         students = [
-            stack.enter_context(connected_socket(context, zmq.DEALER, address, patient=True)) for _ in range(CLASS)
+            stack.enter_context(connected_socket(context, zmq.DEALER, address, queue_until_connected=True))
+            for _ in range(CLASS)
         ]
         for student in students:
             student.send_multipart([DELIMITER, msgspec.msgpack.encode(Events(5))])
@@ -190,7 +191,7 @@ def test_simultaneous_requests_from_many_students_are_answered(context, listen, 
 
 def test_fault_requests_on_the_open_journal_port_are_ignored(context, listen, address):
     journal, _heard = listen()
-    with connected_socket(context, zmq.DEALER, address, patient=True) as anybody:
+    with connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as anybody:
         for request in (Kill("s1"), Inject((Partition("s1", "s2"),)), InForce()):
             anybody.send_multipart([DELIMITER, msgspec.msgpack.encode(request)])
         assert anybody.poll(ARRIVE_MS)
@@ -219,7 +220,9 @@ def test_report_repeated_after_a_long_interruption_is_recorded_once(context, add
     journal, heard = listen()
     raw = msgspec.Raw(msgspec.json.encode(announced(1)))
     report = msgspec.json.encode(EventBatch(NAME, "life", 1, is_running=True, lines=[raw]))
-    with connected_socket(context, zmq.DEALER, address, patient=True, name=OURS.name_connection(address)) as server:
+    with connected_socket(
+        context, zmq.DEALER, address, queue_until_connected=True, routing_id=OURS.new_peer_id(address)
+    ) as server:
         server.send(report)
         wait_until(lambda: heard.events and journal.find(NAME) is None, "it came, and was silent for too long")
         server.send(report)

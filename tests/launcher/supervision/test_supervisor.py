@@ -10,7 +10,7 @@ from coreto.journal.sink import Ring, nowhere
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.supervision.runner import Ending, StartError
 from coreto.launcher.supervision.supervisor import Supervisor
-from coreto.net.role_commands import Mark, Moved, decode_command
+from coreto.net.role_commands import HostChanged, Mark, decode_command
 from tests.support.descriptions import CLOSED, OPEN, SERVERS
 
 SHARED = ["reference", "proxy", "broker", "view-text"]
@@ -132,7 +132,7 @@ def test_new_address_is_a_command_to_the_running_servers():
     supervisor = started(OPEN)
     supervisor.apply(OPEN.moved("10.0.0.2"))
     assert supervisor.runner.begun == []
-    assert all(Moved("10.0.0.1", "10.0.0.2") in supervisor.runner.roles[name].orders for name in SERVERS)
+    assert all(HostChanged("10.0.0.1", "10.0.0.2") in supervisor.runner.roles[name].orders for name in SERVERS)
 
 
 @pytest.mark.parametrize("failing", ["reference", "broker", "s2"])

@@ -15,7 +15,7 @@ from coreto.cli.statuses import FAILED
 from coreto.cli.teaching.scenario import STATUSES, PromptRunner, report_data, report_lines
 from coreto.journal.sink import nowhere
 from coreto.net.own_address import LOOPBACK
-from coreto.net.security import Gatekeeper, make_key
+from coreto.net.security import ZapHandler, make_key
 from coreto.net.sockets import connected_socket, end_context, inner_socket, make_context
 from coreto.output.control_characters import visible, write_lines
 from coreto.teaching.scenarios.reading import read
@@ -65,12 +65,12 @@ def _missing_part() -> str:
 
 def _can_use_key() -> bool:
     context, key = make_context(), make_key()
-    keeper = Gatekeeper(context, key)
+    keeper = ZapHandler(context, key)
     keeper.start()
     try:
         with inner_socket(context, zmq.ROUTER, [f"tcp://{LOOPBACK}:*"], "--bind", key) as inside:
             address = inside.get_string(zmq.LAST_ENDPOINT)
-            with connected_socket(context, zmq.DEALER, address, patient=True, key=key) as member:
+            with connected_socket(context, zmq.DEALER, address, queue_until_connected=True, key=key) as member:
                 member.send(b"")
                 return bool(inside.poll(KEY_MS))
     finally:

@@ -46,8 +46,8 @@ from coreto.net.own_address import (
     own_host,
     with_host,
 )
-from coreto.net.role_commands import Moved, decode_command, encode_command
-from coreto.net.security import PEER_PORT_STEP, Gatekeeper
+from coreto.net.role_commands import HostChanged, decode_command, encode_command
+from coreto.net.security import PEER_PORT_STEP, ZapHandler
 from coreto.net.sockets import AddressError, end_context, make_context, mark_restarted, was_bound
 from coreto.net.worker import STOP, KilledError, Worker
 from coreto.roles.role import HaltError
@@ -126,7 +126,7 @@ class _Running:
         with ExitStack() as shutdown:
             self._context = make_context()
             shutdown.callback(end_context, self._context)
-            self._gatekeeper = Gatekeeper(self._context, self._key) if self._key else None
+            self._gatekeeper = ZapHandler(self._context, self._key) if self._key else None
             if self._gatekeeper:
                 self._gatekeeper.start()
                 shutdown.callback(self._gatekeeper.stop)
@@ -231,7 +231,7 @@ class _OnScreen(_Running):
         for event in self._monitor.poll(time.monotonic()):
             self._recorder.note(event)
             if isinstance(event, AddressChanged) and event.followed and event.host:
-                role.send_command(encode_command(Moved(event.former, event.host)))
+                role.send_command(encode_command(HostChanged(event.former, event.host)))
 
     def ended(self, sentence: str, error: BaseException) -> None:
         say(sentence)

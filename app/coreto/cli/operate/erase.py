@@ -12,7 +12,7 @@ from coreto.cli.statuses import CommandError
 from coreto.launcher.data.folder import cluster_around
 from coreto.launcher.offline.erase import best_log, erase
 from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed
-from coreto.store.copies import Survey
+from coreto.store.copies import FileSummary
 from coreto.store.erasure import Selects, containing, copies_of, selected, written_by
 from coreto.texts import _
 from coreto.wire.names import printable
@@ -72,13 +72,13 @@ def _data(
     return found | {"servers": names, "last": last, "deleted": [str(path) for path in deleted]}
 
 
-def _selection(options: argparse.Namespace, best: Survey) -> Selects:
+def _selection(options: argparse.Namespace, best: FileSummary) -> Selects:
     if options.erased_user is not None:
         return written_by(options.erased_user)
     return containing(options.words) if options.erased_entry is None else copies_of(best.folder, options.erased_entry)
 
 
-def _preview(best: Survey, selects: Selects) -> tuple[int, list[str]]:
+def _preview(best: FileSummary, selects: Selects) -> tuple[int, list[str]]:
     """Return the number of selected texts, and a line for each of the first ones."""
     count, lines = 0, []
     for count, (index, command) in enumerate(selected(best.folder, selects), 1):
@@ -95,7 +95,7 @@ def _nothing_found(offline: OfflineFolder) -> str:
     return sentence
 
 
-def _warning(offline: OfflineFolder, best: Survey, count: int, deleted: list[Path]) -> str:
+def _warning(offline: OfflineFolder, best: FileSummary, count: int, deleted: list[Path]) -> str:
     sentences = [
         _(
             "Texts that will be erased for good: {count}. All other messages stay, in a NEW cluster that servers on "

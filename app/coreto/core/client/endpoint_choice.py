@@ -26,7 +26,7 @@ from typing import Any, Literal, NamedTuple
 
 from coreto.core.client.round_trips import TRIPS_TO_CONNECT, RoundTrips
 from coreto.core.settings import Settings
-from coreto.wire.server_list import ENTRANCES, ServerList, take_server_list
+from coreto.wire.server_list import SERVER_LIST_KEY, ServerList, take_server_list
 
 Through = Literal["broker", "either", "server"]
 """Where a client enters: only at the broker; at the broker while it works; or at a server while one is known."""
@@ -165,7 +165,7 @@ class EndpointChoice:
         if is_remote and self.server_list.servers and self._probe_deadline == inf:
             self._probe_at = min(self._probe_at, now + PROBE_AFTER + self._round_trips.median)
         needs_list = now >= self._refresh_list_at or (self._is_broker_new and self.current == "broker")
-        return {ENTRANCES: True} if needs_list and self._through != "broker" else {}
+        return {SERVER_LIST_KEY: True} if needs_list and self._through != "broker" else {}
 
     def on_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
         """Handle the reply to a request, and remove the list of servers from its `data`."""
@@ -200,7 +200,7 @@ class EndpointChoice:
             return
         if self._is_server_chosen:
             return
-        if self.address == self._reference and ENTRANCES not in data:
+        if self.address == self._reference and SERVER_LIST_KEY not in data:
             self._reference = ""  # it is not one of Coreto's
         server_list = take_server_list(data)
         if server_list is not None and self.server_list.cluster in ("", server_list.cluster):

@@ -245,7 +245,7 @@ def exchange(address: str, signature: dict[str, Any], request: Request, wait_ms:
     """
     context = make_context()
     try:
-        with connected_socket(context, zmq.DEALER, address, patient=True) as dealer:
+        with connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as dealer:
             dealer.send_multipart((DELIMITER, msgspec.msgpack.encode({**signature, **msgspec.to_builtins(request)})))
             if not dealer.poll(wait_ms):
                 raise TimedOutError("")

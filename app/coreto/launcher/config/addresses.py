@@ -95,7 +95,7 @@ class Addresses(msgspec.Struct, frozen=True):
     def room_address(self) -> RoomAddress:
         """Return what finds the next `advertised_host` when this computer's addresses change."""
         if self.is_open and self.host not in EVERY_INTERFACE:
-            return RoomAddress(self.host, has_stand_ins=False)
+            return RoomAddress(self.host, allows_fallback=False)
         return RoomAddress(self.preferred if has_address(self.preferred) else "")
 
     def tcp(self, port: int, host: str = "") -> str:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.faults.fault import Request
 from coreto.net.own_address import host_of, with_host
-from coreto.net.role_commands import Moved, RecordMessages
+from coreto.net.role_commands import HostChanged, RecordMessages
 from coreto.net.security import ClusterKey, OwnerSecret
 from coreto.roles.server import ServerAddresses
 from coreto.wire.dialect import Dialect
@@ -130,7 +130,7 @@ def orders_between(old: RoleConfig, new: RoleConfig) -> list[Request] | None:
         old = replace(old, detailed=True)
     if isinstance(old, ServerConfig) and isinstance(new, ServerConfig) and old.addresses != new.addresses:
         former, host = host_of(old.addresses.advertise), host_of(new.addresses.advertise)
-        orders.append(Moved(former, host))
+        orders.append(HostChanged(former, host))
         old = replace(old, addresses=replace(old.addresses, advertise=with_host(old.addresses.advertise, host)))
     return orders if old == new else None
 

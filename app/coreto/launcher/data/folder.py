@@ -348,7 +348,7 @@ def new_identities(count: int) -> list[BootstrapRecord]:
 
 def bookmark_of(store: ServerStore) -> Bookmark:
     """Return how far a stopped server has read the NATS stream."""
-    place, index = store.place()
+    place, index = store.stream_position()
     batch = store.log.batch_at(index)
     if batch is None:
         return Bookmark(place)

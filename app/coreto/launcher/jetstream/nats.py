@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING
 
 from coreto.launcher.config.addresses import NATS, NATS_INNER, Addresses, is_free
 from coreto.launcher.jetstream.nats_server import LOG, PROGRAM, SETTINGS, NatsServer, end_orphan, find_program
-from coreto.net.nats_address import read_addresses, shown
+from coreto.net.nats_address import read_addresses, without_logins
 from coreto.net.own_address import LOOPBACK
 from coreto.net.threads import ThreadGroup
 from coreto.store.files import make_folder, write_whole
@@ -148,7 +148,7 @@ class LogStream:
                 _(
                     "The log of this cluster is in NATS at {address}: leave out --log. To move it here, run `coreto "
                     "move-log --to disk --data FOLDER`, and then `coreto move-log --to jetstream --data FOLDER`.",
-                    address=shown(recorded),
+                    address=without_logins(recorded),
                 )
             )
         try:
@@ -201,10 +201,11 @@ class LogStream:
             is_blank = not any(mark.place for mark in read)
             info = self.stream(cluster).describe(read, may_create=is_blank and not (is_moved and read))
         except NoStreamError as error:
-            if error.why.code != "stream_missing" or not is_moved:
+            if error.reason.code != "stream_missing" or not is_moved:
                 raise
             sentence = _(
-                "NATS at {address} does not have the log of this cluster: leave out --log.", address=shown(self.urls)
+                "NATS at {address} does not have the log of this cluster: leave out --log.",
+                address=without_logins(self.urls),
             )
             raise NatsError(sentence) from None
         self._record()

@@ -54,7 +54,9 @@ def _exchange(
     name = TEACHER_ID + secrets.token_bytes(16) if teacher else b""
     try:
         inner = inner_address(address, key)
-        socket = connected_socket(context, zmq.DEALER, inner, patient=True, key=key, teacher=teacher, name=name)
+        socket = connected_socket(
+            context, zmq.DEALER, inner, queue_until_connected=True, key=key, teacher=teacher, routing_id=name
+        )
     except (AddressError, ValueError):
         return b""
     with socket:

@@ -25,9 +25,9 @@ from coreto.launcher.lab.reporting import KILL, START, EventBatch
 from coreto.launcher.supervision.child import ChildMarked, read_line
 from coreto.launcher.supervision.spawn import STOP_SECONDS
 from coreto.net.crash_log import log_crash
-from coreto.net.port_pair import bind_entrances
+from coreto.net.port_pair import bind_port_pair
 from coreto.net.request_frames import UnframedError, split
-from coreto.net.role_commands import Confirmed, encode_command
+from coreto.net.role_commands import ReportConfirmed, encode_command
 from coreto.net.security import ClusterKey, OwnerSecret
 from coreto.net.sockets import Context, Frames, Socket, inner_socket, send
 from coreto.net.worker import PAUSE, RESUME, STOP, Worker
@@ -162,7 +162,7 @@ class JoinedServers(Worker):
             inner.router_handover = True  # a server reconnects, perhaps before its old connection is closed here
             self._inner = self.listen(inner)
         else:
-            inner, public = bind_entrances(self._context, self._addresses, "--base-port", self._key, self.guard)
+            inner, public = bind_port_pair(self._context, self._addresses, "--base-port", self._key, self.guard)
             self._inner, self._public = self.listen(inner), self.listen(public)
 
     def deadline(self, now: float) -> float:
@@ -197,7 +197,7 @@ class JoinedServers(Worker):
             report = msgspec.json.decode(raw, type=EventBatch)
         except MALFORMED:
             return
-        if self._owner is not None and not self._owner.is_named(connection, self._addresses):
+        if self._owner is not None and not self._owner.is_valid_peer_id(connection, self._addresses):
             return
         contact = self._contact(report, connection)
         if contact is None:
@@ -212,7 +212,7 @@ class JoinedServers(Worker):
             if contact.server.is_alive() != report.is_running:
                 contact.server.set_running(is_running=report.is_running)
                 self._listener.changed(report.name)
-        send(self._inner, (connection, encode_command(Confirmed(report.number, time.time()))))
+        send(self._inner, (connection, encode_command(ReportConfirmed(report.number, time.time()))))
         if report.ends:
             self._forget(report.name)
 

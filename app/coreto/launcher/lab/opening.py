@@ -17,7 +17,7 @@ from coreto.launcher.data.key_file import TEACHER_KEY_FILE, own_key
 from coreto.launcher.data.lab_state import LabFile, LabState, read_lab_state
 from coreto.launcher.lab.first_machine import Caller, new_tie_break, roles_at, sealing_key
 from coreto.net.role_commands import Follow
-from coreto.net.security import Gatekeeper
+from coreto.net.security import ZapHandler
 from coreto.net.sockets import Context
 
 
@@ -40,7 +40,7 @@ class Opening:
         self._thread = ThreadPoolExecutor(1, "coreto-caller")
         self._survey: Future[Survey] | None = None
         self._calls: deque[Future[None]] = deque()
-        self._gatekeeper = Gatekeeper(context, self._key)
+        self._gatekeeper = ZapHandler(context, self._key)
         self._gatekeeper.start()
 
     @property

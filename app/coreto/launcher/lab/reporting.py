@@ -30,7 +30,7 @@ from coreto.journal.events import AnyEvent
 from coreto.journal.traffic_events import Traffic
 from coreto.launcher.supervision.child import ChildMarked
 from coreto.net.own_address import with_host
-from coreto.net.role_commands import Confirmed, PutFaults, decode_command, encode_command
+from coreto.net.role_commands import PutFaults, ReportConfirmed, decode_command, encode_command
 from coreto.net.security import ClusterKey, OwnerSecret, inner_address
 from coreto.net.sockets import Context, Socket, connected_socket, send
 from coreto.net.worker import RESUME, Worker
@@ -145,8 +145,8 @@ class Reporting(Worker):
 
     def open(self) -> None:
         inner = inner_address(self._address, self._key)
-        name = self._owner.name_connection(inner) if self._owner and not self._key else b""
-        self._socket = self.listen(connected_socket(self._context, zmq.DEALER, inner, key=self._key, name=name))
+        name = self._owner.new_peer_id(inner) if self._owner and not self._key else b""
+        self._socket = self.listen(connected_socket(self._context, zmq.DEALER, inner, key=self._key, routing_id=name))
 
     def on_message(self, message: bytes) -> None:
         """Report to the computer with this address from now on."""
@@ -169,7 +169,7 @@ class Reporting(Worker):
         """Carry out commands, and send a report if one is due."""
         for frames in self.receive(self._socket, DRAIN_MAX):
             command = decode_command(frames[-1])
-            if isinstance(command, Confirmed):
+            if isinstance(command, ReportConfirmed):
                 self._on_confirmed(command, now)
             else:
                 self._on_command(frames[-1])
@@ -186,7 +186,7 @@ class Reporting(Worker):
         self._socket.linger = int(REPORT_SECONDS * 1000)
         self._send_next(time.monotonic(), ends=True)
 
-    def _on_confirmed(self, confirmed: Confirmed, now: float) -> None:
+    def _on_confirmed(self, confirmed: ReportConfirmed, now: float) -> None:
         if confirmed.number != self._report.number or self._is_confirmed:
             return
         if self._report.is_running and not self._is_known:

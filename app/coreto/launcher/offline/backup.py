@@ -33,7 +33,7 @@ from coreto.launcher.offline.locked_folder import (
     surveys,
 )
 from coreto.launcher.offline.new_cluster import part_of, populate
-from coreto.store.copies import Progress, Survey, copy_file
+from coreto.store.copies import FileSummary, Progress, copy_file
 from coreto.store.files import make_folder, move, sync_directory, write_whole
 from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
 from coreto.texts import _
@@ -108,7 +108,7 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
     return [voter.name for voter in absent] if is_lab and 2 * len(absent) > len(voters) else []
 
 
-def write_backup(found: Sequence[Survey], target: Path, progress: Progress, *, single: bool) -> Manifest:
+def write_backup(found: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool) -> Manifest:
     """Copy these servers, each in the format that it has, to the new folder `target`."""
     made = datetime.now(UTC).isoformat(timespec="seconds")
     servers = tuple(

@@ -24,7 +24,7 @@ from coreto.launcher.offline.locked_folder import (
     surveys,
 )
 from coreto.launcher.offline.new_cluster import part_of, populate
-from coreto.store.copies import Progress, Survey, has_wal
+from coreto.store.copies import FileSummary, Progress, has_wal
 from coreto.store.erasure import Selects, write_without
 from coreto.store.files import move, sync_directory, write_whole
 from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
@@ -35,7 +35,7 @@ _REWRITTEN = "rewritten"
 """The folder of the copy without the texts, inside the folder for new servers."""
 
 
-def best_log(offline: OfflineFolder) -> tuple[Survey, list[str]]:
+def best_log(offline: OfflineFolder) -> tuple[FileSummary, list[str]]:
     """Return the server whose log the new cluster would get, and an error message for each unusable server.
 
     Raise `FolderError` if the log is in a stream, or if acknowledged messages may be missing.
@@ -47,7 +47,7 @@ def best_log(offline: OfflineFolder) -> tuple[Survey, list[str]]:
         _refuse_lab(read_contents(offline.cluster))
     refuse_minority(offline.path, found, problems, single=offline.is_single)
     with inspected(found[0].folder) as store:
-        if store.place() != (0, 0):
+        if store.stream_position() != (0, 0):
             raise _in_stream(offline.path)
     return found[0], list(problems.values())
 
@@ -72,7 +72,7 @@ def _refuse_lab(contents: FolderContents) -> None:
 
 
 def erase(
-    offline: OfflineFolder, best: Survey, selects: Selects, progress: Progress
+    offline: OfflineFolder, best: FileSummary, selects: Selects, progress: Progress
 ) -> tuple[list[BootstrapRecord], int]:
     """Replace the cluster with a new one that lacks the selected texts; return its servers and the length of their log.
 

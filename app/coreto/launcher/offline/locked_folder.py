@@ -15,7 +15,7 @@ from coreto.launcher.data.folder import (
 )
 from coreto.launcher.data.start_decision import FolderContents
 from coreto.launcher.jetstream.nats import end_orphans
-from coreto.store.copies import Survey, survey
+from coreto.store.copies import FileSummary, summarize_file
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import FILE_NAME
 from coreto.texts import N_, Sentence, _
@@ -113,19 +113,19 @@ class OfflineFolder:
             ) from None
 
 
-def surveys(offline: OfflineFolder) -> tuple[list[Survey], dict[str, str]]:
+def surveys(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str, str]]:
     """Return a summary of each usable server, best log first. Also return a dict from folder name to error message, for
     the unusable servers.
 
     Raise `StoreError` if no server is usable, but one might be intact: the disk may be full, for example.
     """
-    found: list[Survey] = []
+    found: list[FileSummary] = []
     problems: dict[str, str] = {}
     obstacle: StoreError | None = None
     remedy = Sentence("server_left_out")
     for folder in offline.server_folders():
         try:
-            one = survey(folder)
+            one = summarize_file(folder)
             if one is not None:
                 offline.cluster.refuse_retired(one.bootstrap_record)
         except StoreError as error:
@@ -163,7 +163,7 @@ def refuse_blank_lab(contents: FolderContents) -> None:
         )
 
 
-def refuse_minority(data: Path, found: list[Survey], problems: dict[str, str], *, single: bool) -> None:
+def refuse_minority(data: Path, found: list[FileSummary], problems: dict[str, str], *, single: bool) -> None:
     """Raise `FolderError` if the usable servers are not a majority."""
     if not found:
         raise nothing_usable(data, problems)

@@ -51,7 +51,7 @@ def move_to_stream(
         raise
     for bootstrap_record in identities:
         with opened(staging / bootstrap_record.name) as store:
-            store.store_place(end, last + 1)  # the last entry has the voters of the new cluster
+            store.store_stream_position(end, last + 1)  # the last entry has the voters of the new cluster
     offline.cluster.replace_servers()
     return identities, last
 
@@ -75,7 +75,7 @@ def move_to_disk(
                     "The NATS stream is gone, or older than the files of {name}. The log is taken from these files, "
                     "up to entry {last}; later messages are lost, if there were any.",
                     name=best.bootstrap_record.name,
-                    last=store.place()[1],
+                    last=store.stream_position()[1],
                 )
             )
     made = populate(offline.cluster.clear_staging(), best.folder / FILE_NAME, progress, single=False)
@@ -88,7 +88,7 @@ def _read_on(store: ServerStore, stream: Stream, folder: Path) -> bool:
     the stream is missing, or ends before the server's log."""
     from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
 
-    _place, index = store.place()
+    _place, index = store.stream_position()
     last = store.log.last_batch()
     if last is not None and last.last > index:
         store.persist(Persist(0, (index + 1,)))
@@ -107,7 +107,7 @@ def _read_on(store: ServerStore, stream: Stream, folder: Path) -> bool:
     try:
         stream.read(bookmark_of(store), take)
     except NoStreamError as error:
-        if error.why.code in ("stream_missing", "stream_older"):
+        if error.reason.code in ("stream_missing", "stream_older"):
             return False
         advice = _(
             "Nothing was moved. To go on without the messages that only NATS has, run `coreto recover --new-cluster "

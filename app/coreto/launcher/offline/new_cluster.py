@@ -9,14 +9,14 @@ from coreto.launcher.data.folder import (
     FolderError,
     new_identities,
 )
-from coreto.store.copies import Progress, Survey, copy_file, enter_new_cluster, epoch_above, survey
+from coreto.store.copies import FileSummary, Progress, copy_file, enter_new_cluster, epoch_above, summarize_file
 from coreto.store.database import DamagedFileError
 from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import _
 from coreto.wire.log import Config, Voter
 
 
-def successors(of: Survey, *, single: bool) -> list[BootstrapRecord]:
+def successors(of: FileSummary, *, single: bool) -> list[BootstrapRecord]:
     """Return the servers of a new cluster that continues this log: one for each voter, or only one if `single` is
     true."""
     if not single:
@@ -35,7 +35,7 @@ def populate(
     first = staging if single else staging / "s1"
     try:
         copy_file(source, first / FILE_NAME, lambda share: None)
-        held = survey(first)
+        held = summarize_file(first)
     except DamagedFileError:
         raise FolderError(_("The file {file} is damaged: choose another backup.", file=source)) from None
     if held is None:

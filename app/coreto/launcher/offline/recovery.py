@@ -26,7 +26,7 @@ from coreto.launcher.offline.locked_folder import (
     surveys,
 )
 from coreto.launcher.offline.new_cluster import populate
-from coreto.store.copies import Progress, Survey, copy_file, has_wal
+from coreto.store.copies import FileSummary, Progress, copy_file, has_wal
 from coreto.store.files import move, sync_directory
 from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import _
@@ -36,7 +36,7 @@ from coreto.wire.log import majority
 class Survivor(msgspec.Struct, frozen=True):
     """The server whose log is kept in a recovery."""
 
-    chosen: Survey
+    chosen: FileSummary
     problems: tuple[str, ...]
     """An error message for each unusable server."""
     needless: bool
@@ -67,7 +67,7 @@ def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
     raise nothing_usable(offline.path, problems)
 
 
-def recover(offline: OfflineFolder, chosen: Survey, progress: Progress) -> tuple[list[BootstrapRecord], int]:
+def recover(offline: OfflineFolder, chosen: FileSummary, progress: Progress) -> tuple[list[BootstrapRecord], int]:
     """Replace the cluster in a folder with a new one that continues the log of the server `chosen`. Return the new
     servers and the length of their log."""
     source = chosen.folder / FILE_NAME

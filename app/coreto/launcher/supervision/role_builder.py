@@ -62,7 +62,7 @@ def _construct(config: RoleConfig, context: Context, sink: Sink) -> Worker:
                 config.backends,
                 key=config.key,
                 owner=config.owner,
-                foreign_backends=config.foreign_backends,
+                external_backends=config.foreign_backends,
                 cluster=config.cluster,
             )
         case ProxyConfig():

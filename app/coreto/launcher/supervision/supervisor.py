@@ -36,7 +36,7 @@ from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.supervision.restarts import Restarts
 from coreto.launcher.supervision.runner import Ending, RoleReports, Runner, StartError, not_ready
 from coreto.launcher.supervision.spawn import STOP_SECONDS
-from coreto.net.role_commands import Back, Gone, RecordHeartbeats, RecordMessages, encode_command
+from coreto.net.role_commands import RecordHeartbeats, RecordMessages, RoleRestarted, RoleStopped, encode_command
 from coreto.texts import N_, ExplainedError, _
 
 FOR_EVER = 1e9
@@ -259,7 +259,7 @@ class Supervisor:
         elif not apart.wait_ready():
             raise StartError(not_ready(name, STOP_SECONDS))
         self._events.note(RoleStarted(role="cluster", name=name))
-        self._send_to_others(name, Back(name))
+        self._send_to_others(name, RoleRestarted(name))
         self._send_heartbeat_window(name)
         self._send_first_machine(name)
 
@@ -304,7 +304,7 @@ class Supervisor:
 
     def _role_gone(self, name: str) -> None:
         self._events.troubles.forget(name)
-        self._send_to_others(name, Gone(name))
+        self._send_to_others(name, RoleStopped(name))
 
     def _send_to_others(self, name: str, command: Request) -> None:
         for other, role in self.runner.roles.items():

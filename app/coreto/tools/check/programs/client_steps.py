@@ -120,7 +120,7 @@ class ClientSteps:
         self._job = job
         self._chance = random.Random(job.seed)
         self._world = world_of(job.seed)
-        socket = connected_socket(context, zmq.DEALER, cluster.broker, patient=True)
+        socket = connected_socket(context, zmq.DEALER, cluster.broker, queue_until_connected=True)
         self._others = Asker(socket, "broker", "", recorder)
         self._count = 0
         self._may_retry = operator.is_tireless and interference.translates

@@ -80,7 +80,7 @@ class RequestTap(Worker):
     def open(self) -> None:
         self._front = self.listen(bound_socket(self._context, zmq.ROUTER, self._binds, "--base-port"))
         self._front.router_handover = 1  # a restarted client may use the same routing id
-        self._back = self.listen(connected_socket(self._context, zmq.DEALER, self._address, patient=True))
+        self._back = self.listen(connected_socket(self._context, zmq.DEALER, self._address, queue_until_connected=True))
 
     def turn(self, ready: set[Socket], now: float) -> None:
         for frames in self.receive(self._front, DRAIN_MAX):
