@@ -3,7 +3,7 @@
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Noop
-from coreto.wire.peer import Append, Fetch, Mismatch
+from coreto.wire.peer import Append, AppendRejected, Fetch
 from tests.core.consensus.replicating import ack, batch_of, holding, write
 from tests.support.machines import (
     Server,
@@ -27,7 +27,7 @@ def establishing(voters="abc"):
     stand(b, "a", "c")
     b.hear(promise(b, "a"))
     assert b.plays(Role.ESTABLISHING)
-    return b, b.node.replica.tenure
+    return b, b.node.replica.coordinator_state
 
 
 def change_voters(server, names):
@@ -36,45 +36,45 @@ def change_voters(server, names):
 
 
 def test_quorum_of_the_former_voters_does_not_count_for_the_new_ones():
-    b, tenure = establishing()
+    b, coordinator_state = establishing()
     later = b.time.now + 2 * TIMEOUT
-    tenure.on_ack(ack("a", 0), later)
-    assert tenure.has_quorum(later)
+    coordinator_state.on_append_accepted(ack("a", 0), later)
+    assert coordinator_state.has_quorum(later)
     change_voters(b, "abcd")
-    assert not tenure.has_quorum(later)
+    assert not coordinator_state.has_quorum(later)
 
 
 def test_new_voters_hold_nothing_until_they_answer():
-    b, tenure = establishing()
+    b, coordinator_state = establishing()
     change_voters(b, "bde")
-    tenure.count()
-    assert tenure.commit == 0
+    coordinator_state.advance_commit_index()
+    assert coordinator_state.commit_index == 0
 
 
 def test_only_voter_is_its_own_quorum():
     a = Server("a", "a", rank=1)
     a.wait(3.0)
-    assert a.node.replica.tenure.has_quorum(a.time.now + 2 * TIMEOUT)
+    assert a.node.replica.coordinator_state.has_quorum(a.time.now + 2 * TIMEOUT)
 
 
 def test_only_new_entries_on_a_voter_are_progress_for_a_noop():
     b = holding([batch_of(1, 1, [Noop(), Noop()])])
     made = stand(b, "a", "c")
     b.hear(promise(b, "a"))
-    tenure, began = b.node.replica.tenure, b.time.now
-    tenure.learners = (replica("x"),)
-    tenure.flush(began)
-    tenure.on_ack(ack("a", 1, made=made), began + TIMEOUT / 2)
-    assert not tenure.is_late(began + TIMEOUT)
-    tenure.on_ack(ack("a", 1, made=made), began + TIMEOUT)
-    tenure.on_ack(ack("x", 2, made=made), began + TIMEOUT)
-    assert tenure.is_late(began + 1.6 * TIMEOUT)
+    coordinator_state, began = b.node.replica.coordinator_state, b.time.now
+    coordinator_state.learners = (replica("x"),)
+    coordinator_state.flush(began)
+    coordinator_state.on_append_accepted(ack("a", 1, made=made), began + TIMEOUT / 2)
+    assert not coordinator_state.is_stalled(began + TIMEOUT)
+    coordinator_state.on_append_accepted(ack("a", 1, made=made), began + TIMEOUT)
+    coordinator_state.on_append_accepted(ack("x", 2, made=made), began + TIMEOUT)
+    assert coordinator_state.is_stalled(began + 1.6 * TIMEOUT)
 
 
 def test_slow_voters_count_for_longer_after_a_late_answer():
-    b, tenure = establishing()
-    b.node.replica._context.timeouts.was_too_short(b.time.now, b.time.now)
-    assert tenure.heard(b.time.now + 1.5 * TIMEOUT) == {replica("a"), replica("c")}
+    b, coordinator_state = establishing()
+    b.node.replica._context.timeouts.on_late_reply(b.time.now, b.time.now)
+    assert coordinator_state.recently_active(b.time.now + 1.5 * TIMEOUT) == {replica("a"), replica("c")}
 
 
 def test_follower_is_sent_the_entries_right_after_those_that_it_acknowledged():
@@ -82,7 +82,7 @@ def test_follower_is_sent_the_entries_right_after_those_that_it_acknowledged():
     establish(b, "a")
     write(b, 1)
     b.said(Append)
-    b.hear(from_peer("a", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)), ack("a", 2))
+    b.hear(from_peer("a", AppendRejected(epoch=epoch(1, "b"), hint=0, seq=10**6)), ack("a", 2))
     write(b, 2)
     assert [sent.prev.index for name, sent in b.said(Append) if name == "a" and sent.batches] == [2]
 
@@ -99,7 +99,7 @@ def test_later_promise_does_not_restart_the_copy_of_the_best_log():
 def test_promises_are_counted_among_the_committed_voters():
     b = Server("b", "abc")
     batches = (batch_of(1, 1, [Noop(), config_of("abcd")]),)
-    b.hear(from_peer("a", Append(epoch=epoch(1), prev=POSITION_ZERO, batches=batches, commit=2, published=0, nonce=1)))
+    b.hear(from_peer("a", Append(epoch=epoch(1), prev=POSITION_ZERO, batches=batches, commit=2, published=0, seq=1)))
     b.wait(DEFAULTS.suspect_low)
     stand(b, "a", "c", "d")
     b.hear(promise(b, "a"))

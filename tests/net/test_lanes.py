@@ -90,11 +90,11 @@ def test_number_of_delayed_messages_is_limited(lane, faults):
 
 
 def test_kind_of_a_message_is_recognised_by_the_service_name_in_its_last_frame(lane, faults):
-    from coreto.wire.peer import CallAnswer, Refuse, write_peer
+    from coreto.wire.peer import PreVoteReply, StaleEpoch, write_peer
 
     faults.put((Drop("s1", "s2", kind="refuse"),))
-    kept = write_peer(CallAnswer(round=1, rank=1, eligible=True, live_coordinator=False, counter_seen=0))
-    lost = write_peer(Refuse(promised=(1, "a")))  # type: ignore[arg-type]
+    kept = write_peer(PreVoteReply(round=1, rank=1, eligible=True, coordinator_is_alive=False, max_epoch_counter=0))
+    lost = write_peer(StaleEpoch(promised=(1, "a")))  # type: ignore[arg-type]
     lane.add([b"route", kept], NOW)
     lane.add([b"route", lost], NOW)
     lane.add([b"route", b"\xff no message"], NOW)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coreto.simulator.script_text import role_text
-from coreto.wire.log import Config, Voter, majority
+from coreto.wire.log import Config, Voter, is_majority
 from tests.support.lenses import scripted
 from tests.support.tools import require
 
@@ -57,7 +57,7 @@ def test_majority_on_the_page_is_that_of_the_servers():
         voters = chance.sample(names, chance.randint(2, len(names)))  # the others are learners
         side = chance.sample(names, chance.randint(1, len(names) - 1))
         cases.append({"names": names, "voters": voters, "side": side})
-        wanted.append([majority(set(side), Config(tuple(Voter(name, name) for name in voters)))] * 4)
+        wanted.append([is_majority(set(side), Config(tuple(Voter(name, name) for name in voters)))] * 4)
     assert model("majority", cases) == wanted
     assert 50 < sum(one[0] for one in wanted) < 250
 

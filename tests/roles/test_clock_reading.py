@@ -7,7 +7,7 @@ from typing import Any, cast
 from coreto.core.settings import DEFAULTS
 from coreto.roles.server_phases import Serving
 from coreto.wire.log import Epoch
-from coreto.wire.peer import ClockAsk
+from coreto.wire.peer import ClockRequest
 
 
 class OneQuestion:
@@ -18,9 +18,9 @@ class OneQuestion:
     def __init__(self) -> None:
         self.arrived = 0.0
 
-    def from_peer_port(self) -> list[ClockAsk]:
+    def from_peer_port(self) -> list[ClockRequest]:
         self.arrived = time.monotonic()
-        return [ClockAsk(epoch=Epoch(1, "r-a"), round=1, attempt=1)]
+        return [ClockRequest(epoch=Epoch(1, "r-a"), round=1, attempt=1)]
 
     def has_rare_input(self, _ready: object) -> bool:
         return True
@@ -40,7 +40,7 @@ class Listening:
     def __init__(self) -> None:
         self.heard_at = 0.0
 
-    def on_peer(self, _message: ClockAsk, now: float) -> bool:
+    def on_peer(self, _message: ClockRequest, now: float) -> bool:
         self.heard_at = now
         return True
 

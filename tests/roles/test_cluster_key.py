@@ -177,7 +177,7 @@ def asker(guarded, server):
 
 def forged():
     header: dict[str, Any] = {"cluster": "cluster", "sender": "stranger", "incarnation": 1}
-    append = Append(**header, epoch=EPOCH, prev=Position(Epoch(0, ""), 0), batches=(), commit=0, published=0, nonce=1)
+    append = Append(**header, epoch=EPOCH, prev=Position(Epoch(0, ""), 0), batches=(), commit=0, published=0, seq=1)
     return [write_peer(append), write_peer(Prepare(**header, epoch=EPOCH, commit=0, handover=True))]
 
 

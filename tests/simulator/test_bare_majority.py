@@ -28,7 +28,7 @@ def promote(cluster, name):
         if (leader := coordinator(cluster)) is None:
             return False
         leader.receive(Asked((b"operator",), write_request("promote", {"name": name}, 1, cluster.world.now)))
-        return name in {voter.name for voter in leader.node.log.config_at(leader.node.replica.commit).voters}
+        return name in {voter.name for voter in leader.node.log.config_at(leader.node.replica.commit_index).voters}
 
     run_until(cluster, is_committed)
 

@@ -142,7 +142,7 @@ def test_copy_counts_again_once_the_others_have_confirmed_its_state(monkeypatch)
     lab = Lab()
     lab.s1.start()
     lab.wait(2)
-    assert lab.s1.node.replica.is_copy
+    assert lab.s1.node.replica.is_unverified
     lab.write(60)
     assert not lab.s1.disk.start().is_copy
 

@@ -20,7 +20,17 @@ from coreto.texts import Catalogue
 from coreto.wire.broker_messages import Answers, BackendMessage, Work, WorkItem
 from coreto.wire.envelope import read, read_reply, write_request
 from coreto.wire.log import Command, Config, Entry, Epoch, Position, RequestKey, Voter
-from coreto.wire.peer import Ack, Append, Call, CallAnswer, Hello, HelloAnswer, PeerMessage, Prepare, Promise
+from coreto.wire.peer import (
+    Append,
+    AppendAccepted,
+    Hello,
+    HelloReply,
+    PeerMessage,
+    Prepare,
+    PreVote,
+    PreVoteReply,
+    Promise,
+)
 from coreto.wire.services import TEACHER
 
 CLUSTER = "c1"
@@ -129,7 +139,7 @@ class Server:
         if self.greeted:
             self._flush()
             for name, hello in self.said(Hello):
-                answer = HelloAnswer(life=hello.nonce, known=True, promised=Epoch(0, ""), match=0)
+                answer = HelloReply(nonce=hello.nonce, accepted=True, promised=Epoch(0, ""), match=0)
                 self.node.on_peer(from_peer(name, answer, incarnation=0), self.time.now)
 
     def hear(self, *messages: PeerMessage) -> None:
@@ -247,10 +257,10 @@ def stand(server: Server, *voters: str, rank: int = 1) -> Epoch:
     """Let a server win a pre-vote with the answers of these voters; return the epoch of its candidacy."""
     server.node.on_rank(rank, server.time.now)
     server.turn()
-    calls = server.said(Call)
+    calls = server.said(PreVote)
     assert calls, "it did not call"
     number = calls[-1][1].round
-    answer = CallAnswer(round=number, rank=0, eligible=True, live_coordinator=False, counter_seen=0)
+    answer = PreVoteReply(round=number, rank=0, eligible=True, coordinator_is_alive=False, max_epoch_counter=0)
     server.hear(*(from_peer(name, answer) for name in voters))
     if not server.plays(Role.CANDIDATE):
         server.turn(server.settings.call_round)
@@ -280,4 +290,4 @@ def acknowledge(server: Server, *names: str) -> None:
     for name in names:
         sent = newest[name]
         match = sent.batches[-1].last if sent.batches else sent.prev.index
-        server.hear(from_peer(name, Ack(epoch=sent.epoch, match=match, nonce=sent.nonce)))
+        server.hear(from_peer(name, AppendAccepted(epoch=sent.epoch, match=match, seq=sent.seq)))

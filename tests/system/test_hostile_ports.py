@@ -16,7 +16,7 @@ import zmq
 
 from coreto.net.security import OwnerSecret
 from coreto.wire.log import Epoch
-from coreto.wire.peer import JoinRefused, Refuse, write_peer
+from coreto.wire.peer import JoinRefused, StaleEpoch, write_peer
 from tests.support import attacks
 from tests.support.attacks import Use, use_of
 from tests.support.cluster import Cluster
@@ -167,7 +167,7 @@ def test_forged_peer_message_does_not_halt_any_server(victim, context):
             for replica, _name in known["genesis"]:
                 header = {"cluster": known["cluster"], "sender": replica, "incarnation": 2**40}
                 forger.send(write_peer(JoinRefused(**header, rule="name_taken")))
-                forger.send(write_peer(Refuse(**header, promised=Epoch(2**30, replica))))
+                forger.send(write_peer(StaleEpoch(**header, promised=Epoch(2**30, replica))))
             forger.send(msgpack.packb({"service": "status", "data": {}}))
             assert forger.poll(ANSWER_MS), "the server still answers"
     assert_serves(victim, context)

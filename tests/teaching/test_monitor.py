@@ -11,7 +11,7 @@ from coreto.core.application_clock import ApplicationClock
 from coreto.core.chat.chat import Chat
 from coreto.core.consensus import replica
 from coreto.core.consensus.replica import Replica
-from coreto.core.consensus.tenure import Tenure
+from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.lamport import Lamport
 from coreto.core.settings import DEFAULTS
 from coreto.faults.links import Inject, Partition
@@ -69,7 +69,7 @@ def test_two_coordinators_in_one_epoch_are_reported_as_a_violation(monkeypatch):
 
     def promise(self, epoch):
         self.promised = epoch
-        self._outbox.remember("promised", tuple(epoch))
+        self._outbox.set_persistent("promised", tuple(epoch))
 
     monkeypatch.setattr(replica, "Epoch", lambda counter, candidate: Epoch(7, "everybody"))
     monkeypatch.setattr(Replica, "_promise", promise)
@@ -100,10 +100,10 @@ def test_acknowledging_without_a_majority_is_reported_as_a_violation(monkeypatch
     """C1, D2: an entry is committed when a majority holds it."""
 
     def count(self):
-        self.commit = max(self.commit, self._log.durable)
+        self.commit_index = max(self.commit_index, self._log.durable_index)
 
     with watched() as cluster:
-        monkeypatch.setattr(Tenure, "count", count)
+        monkeypatch.setattr(CoordinatorState, "advance_commit_index", count)
         coordinator = cluster.client.ask("election")["coordinator"]
         others = ",".join(sorted({"s1", "s2", "s3"} - {coordinator}))
         (own,) = (row["address"] for row in cluster.cluster.info()["servers"] if row["name"] == coordinator)

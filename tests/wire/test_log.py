@@ -19,7 +19,7 @@ from coreto.wire.log import (
     Voter,
     chain_at,
     is_intact,
-    majority,
+    is_majority,
     make_batch,
     may_hold_config,
     slice_batch,
@@ -131,7 +131,7 @@ def test_log_with_a_newer_epoch_is_more_up_to_date_than_a_longer_log(less, more)
 )
 def test_majority_is_counted_only_among_the_voters_of_the_configuration(voters, members, enough):
     """replication.md §2: 2·|S ∩ C| > |C|, no matter how many servers are alive."""
-    assert majority(set(members), Config(tuple(Voter(name, name) for name in voters))) is enough
+    assert is_majority(set(members), Config(tuple(Voter(name, name) for name in voters))) is enough
 
 
 def test_slices_of_entries_from_an_earlier_version_keep_the_chain_hash():

@@ -71,9 +71,9 @@ class Random(Protocol):
 class SharedLog(Protocol):
     """The interface to the replicated log for the code that handles requests and publications."""
 
-    commit: int
+    commit_index: int
     """The entries up to this index are committed."""
-    published: int
+    published_index: int
     """All messages up to this index have been published."""
     coordinator: str
     """Replica id of the coordinator, which may be our own. Empty if none is known."""
@@ -81,7 +81,7 @@ class SharedLog(Protocol):
     """The epoch of the coordinator."""
 
     @property
-    def coordinates(self) -> bool:
+    def is_coordinating(self) -> bool:
         """Whether this server is the coordinator, or will be once the first entry of its epoch is committed."""
 
     @property
@@ -89,11 +89,11 @@ class SharedLog(Protocol):
         """Whether this server is the coordinator and the first entry of its epoch is committed."""
 
     @property
-    def own_noop(self) -> Position:
+    def noop_position(self) -> Position:
         """The first entry of this coordinator's epoch. It inherited all entries before this one."""
 
     @property
-    def takes_commands(self) -> bool:
+    def accepts_commands(self) -> bool:
         """Whether `propose` may be called. Only the coordinator may call it, and not during a handover."""
 
     def propose(self, now: float, commands: list[Command]) -> int:
@@ -103,9 +103,9 @@ class SharedLog(Protocol):
     def lacks_quorum(self, now: float) -> bool:
         """Whether we cannot reach a majority."""
 
-    def ask_majority(self, now: float) -> int:
-        """Ask the other servers whether we are still the coordinator. Return a number to pass to `is_confirmed`."""
+    def start_read_index(self, now: float) -> int:
+        """Ask the other servers whether we are still the coordinator. Return a number for `is_read_confirmed`."""
 
-    def is_confirmed(self, question: int) -> bool:
+    def is_read_confirmed(self, question: int) -> bool:
         """Whether a majority has confirmed that we are still the coordinator. `question`: the number that
-        `ask_majority` returned."""
+        `start_read_index` returned."""

@@ -15,21 +15,21 @@ from coreto.wire.log import Batch, Epoch
 from coreto.wire.message_head import stamp_of
 from coreto.wire.message_ids import other_message_id, peer_message_id, server_message_id
 from coreto.wire.peer import (
-    Ack,
     Append,
+    AppendAccepted,
+    AppendRejected,
     Entries,
     Fetch,
-    HandoverAsk,
-    HandoverNow,
+    ForwardReply,
+    HandoverRequest,
     Hello,
     Join,
-    MendAsk,
-    Mismatch,
     PeerMessage,
     Prepare,
     Promise,
-    Refuse,
-    Result,
+    RepairRequest,
+    StaleEpoch,
+    TimeoutNow,
 )
 from coreto.wire.publication import SERVERS_TOPIC, Announcement, read_announcement
 from coreto.wire.services import WRITES, Heartbeat, ListServers, Request, read_index
@@ -117,7 +117,7 @@ class ServerTraffic(_Traffic):
         """The names that servers have sent, by replica id."""
         self._latest_ack: dict[tuple[str, str], tuple[Epoch, int]] = {}
         """What the latest ack has confirmed, by the replica ids of its sender and its receiver."""
-        node.replica.reports.detailed = node.replica.reports.is_live = True
+        node.replica.reports.is_detailed = node.replica.reports.is_watched = True
 
     # Input; called after the node has handled the message.
 
@@ -249,7 +249,7 @@ class ServerTraffic(_Traffic):
 
     def _is_heartbeat(self, message: PeerMessage, receiver: str) -> bool:
         """Whether a message is an append without entries, or an ack that confirms nothing new."""
-        if not isinstance(message, Ack):
+        if not isinstance(message, AppendAccepted):
             return isinstance(message, Append) and not message.batches
         way, confirmed = (message.sender, receiver), (message.epoch, message.match)
         if self._latest_ack.get(way) == confirmed:
@@ -280,19 +280,19 @@ def entries_of(message: PeerMessage) -> EntryRange:
     match message:
         case Append(epoch=epoch, batches=batches) | Entries(epoch=epoch, batches=batches):
             return epoch.counter, *((batches[0].first, batches[-1].last) if batches else (0, 0))
-        case Ack(epoch=epoch, match=last):
+        case AppendAccepted(epoch=epoch, match=last):
             return epoch.counter, 0, last
-        case Promise(epoch=epoch, last=position) | HandoverAsk(epoch=epoch, last=position):
+        case Promise(epoch=epoch, last=position) | HandoverRequest(epoch=epoch, last=position):
             return epoch.counter, 0, position.index
-        case Prepare(epoch=epoch) | HandoverNow(epoch=epoch) | Refuse(promised=epoch):
+        case Prepare(epoch=epoch) | TimeoutNow(epoch=epoch) | StaleEpoch(promised=epoch):
             return epoch.counter, 0, 0
-        case Mismatch(epoch=epoch, hint=hint):
+        case AppendRejected(epoch=epoch, hint=hint):
             return epoch.counter, 0, hint
         case Fetch(epoch=epoch, after=after, upto=upto):
             return epoch.counter, after + 1, upto
-        case MendAsk(after=after, upto=upto):
+        case RepairRequest(after=after, upto=upto):
             return 0, after + 1, upto
-        case Result(index=index):
+        case ForwardReply(index=index):
             return 0, 0, index
         case _:
             return 0, 0, 0

@@ -330,7 +330,7 @@ class Serving:
         """Return the data for a reply to `status`, including how many committed entries are missing from this server's
         log, and whether it waits for a snapshot."""
         node = self.node
-        return {**node.status(now), "missing": node.replica.missing, "awaits_snapshot": node.snapshot.is_active}
+        return {**node.status(now), "missing": node.replica.missing_entries, "awaits_snapshot": node.snapshot.is_active}
 
     def follow(self, command: Follow) -> None:
         self.node.roles = command.roles

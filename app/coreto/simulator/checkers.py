@@ -15,7 +15,7 @@ from coreto.simulator.chat_model import HIDDEN, PRIVATE
 from coreto.simulator.disk import Disk, configs_in
 from coreto.simulator.virtual_time import World
 from coreto.wire.broker_messages import Answers, BackendMessage
-from coreto.wire.log import Batch, ChannelCommand, Command, Config, Entry, Epoch, chain_at, majority
+from coreto.wire.log import Batch, ChannelCommand, Command, Config, Entry, Epoch, chain_at, is_majority
 from coreto.wire.peer import Append, PeerMessage
 from coreto.wire.publication import SERVERS_TOPIC, Publication, read_publication
 
@@ -144,7 +144,7 @@ class Checkers:
     def after_turn(self, node: Node) -> None:
         """Check a server's commit index and state. Call this after each of its loop iterations."""
         name, commit = node.identity.name, self._commits[node.identity.replica]
-        now = self._commit_of_turn = node.replica.commit
+        now = self._commit_of_turn = node.replica.commit_index
         if now < commit:
             self._fail("I5", f"commit of {name} went back from {commit} to {now}")
         if now != commit:
@@ -192,7 +192,7 @@ class Checkers:
         known = self.committed.get(index)
         holders = {replica for replica, disk in self._disks.items() if self._holds(disk, index, known)}
         in_force = [self._config, *(node.log.config for node in self._nodes.values())]
-        if not any(majority(holders, config) for config in in_force):
+        if not any(is_majority(holders, config) for config in in_force):
             self._fail("I7", f"{name} acknowledged {index}, which only {sorted(holders)} hold")
 
     def _holds(self, disk: Disk, index: int, known: tuple[Epoch, int] | None) -> bool:

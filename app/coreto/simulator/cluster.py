@@ -291,7 +291,7 @@ class Server(VirtualRole):
         else:
             self.node = Node(stored, self.disk, self.disk, environment)
             self._traffic = None if self._recorder is None else ServerTraffic(self.node, self._recorder)
-            self.node.replica.reports.is_live = False  # a seed must give the same run with a journal
+            self.node.replica.reports.is_watched = False  # a seed must give the same run with a journal
             self.node.start(self._world.now)
             self._checkers.started(self.node)
             if profile.is_streamed:

@@ -189,7 +189,7 @@ class Faults:
 
     def _pick(self) -> Server:
         servers = list(self._cluster.servers.values())
-        leading = [s for s in servers if s.node is not None and s.node.replica.tenure is not None]
+        leading = [s for s in servers if s.node is not None and s.node.replica.coordinator_state is not None]
         if leading and self._random.random() < self._profile.crash_coordinator:
             return self._random.choice(leading)
         return self._random.choice(servers)

@@ -14,18 +14,18 @@ import msgspec
 from coreto.core.broker.dispatch import Dispatch
 from coreto.core.chat.chat import Chat, Outcome
 from coreto.core.client.inbox import Inbox
-from coreto.core.consensus import candidacy, election, membership, replica, tenure
+from coreto.core.consensus import candidacy, election, membership, replica, replication
 from coreto.core.consensus.audit import StateHashes
 from coreto.core.consensus.candidacy import Candidacy
 from coreto.core.consensus.election import Election
-from coreto.core.consensus.handover import Asker, Giver
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.handover import HandoverSource, HandoverTarget
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import Outbox
 from coreto.core.consensus.peer_memory import PeerDiskState, PeerMemory
 from coreto.core.consensus.repair import Repair
 from coreto.core.consensus.replica import Replica, Role
-from coreto.core.consensus.tenure import Tenure
+from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.server import publisher
 from coreto.core.server.node import Node
 from coreto.core.server.requests import RequestState, RequestTable
@@ -34,7 +34,7 @@ from coreto.simulator.cluster import Server
 from coreto.simulator.disk import Disk
 from coreto.simulator.virtual_time import CLOCK_START
 from coreto.wire.log import Batch, Config, Epoch, Position, Voter
-from coreto.wire.peer import Ack, Hello, Promise
+from coreto.wire.peer import AppendAccepted, Hello, Promise
 
 RULES: dict[str, list[tuple[Any, str, Callable[[Any], Any]]]] = {}
 """The replacements that remove each rule: a class or module, a name in it, and a function from the old value to the new
@@ -84,15 +84,15 @@ def _send_at_once(kind: type[Any]) -> Callable[..., None]:
 
 
 instead("D1 for promises", Outbox, "send_after_persist")(_send_at_once(Promise))
-instead("D1 for acks", Outbox, "send_after_persist")(_send_at_once(Ack))
+instead("D1 for acks", Outbox, "send_after_persist")(_send_at_once(AppendAccepted))
 
 
-@instead("D2 by length", MachineLog, "truncate")
-def _count_removed_entries(original: Any, log: MachineLog, index: int, commit: int) -> None:
+@instead("D2 by length", ReplicatedLog, "truncate")
+def _count_removed_entries(original: Any, log: ReplicatedLog, index: int, commit: int) -> None:
     """Count entries as durable even after they have been removed from the log and replaced."""
-    durable = log.durable
+    durable = log.durable_index
     original(log, index, commit)
-    log.durable = durable
+    log.durable_index = durable
 
 
 @instead("D3 an epoch is used by one life", Node, "start")
@@ -160,8 +160,10 @@ def _longest_log(_original: Any, candidate: Any) -> Promise:
     return max(found, key=lambda promise: promise.last.index)
 
 
-for _module in (candidacy, tenure):
-    replace("majority of who seems alive", _module, "majority", lambda members, config: bool(members and config.voters))
+for _module in (candidacy, replication):
+    replace(
+        "majority of who seems alive", _module, "is_majority", lambda members, config: bool(members and config.voters)
+    )
 
 
 @instead("E2 pre-vote", Election, "_end_round")
@@ -184,7 +186,7 @@ def _timers_by_wall_clock(original: Any, replica: Replica, now: float) -> None:
 
 
 # Ask for a handover as soon as the coordinator has a lower rank.
-replace("H1 stable", Asker, "wants", lambda self, now: True)
+replace("H1 stable", HandoverTarget, "wants", lambda self, now: True)
 
 
 @instead("H1 higher rank", Replica, "_outranks_coordinator")
@@ -193,11 +195,11 @@ def _ask_whatever_the_rank(_original: Any, replica: Replica) -> bool:
 
 
 # During a handover, accept no commands until the other server has taken over, however long that takes.
-replace("H2 yield", Giver, "tick", lambda self, now: None)
+replace("H2 yield", HandoverSource, "tick", lambda self, now: None)
 # Do not store on disk how long a log must keep up before a handover.
 replace("H4 on disk", Replica, "_remember_stable", lambda self: None)
 # Do not increase the required time after a failed handover.
-replace("H4 for askers in vain", Asker, "failed", lambda self: None)
+replace("H4 for askers in vain", HandoverTarget, "failed", lambda self: None)
 
 
 # The log and its commit index.
@@ -212,7 +214,7 @@ def _accept_old_epochs(original: Any, replica: Replica, message: Any, now: float
 
 
 @instead("A4 truncate always", replica, "adopt_batch")
-def _truncate_always(_original: Any, log: MachineLog, batch: Batch, _commit: int) -> int:
+def _truncate_always(_original: Any, log: ReplicatedLog, batch: Batch, _commit: int) -> int:
     if batch.first <= log.last.index:
         log.truncate(batch.first, 0)
     log.append_batch(log.part(batch, batch.first))
@@ -220,7 +222,7 @@ def _truncate_always(_original: Any, log: MachineLog, batch: Batch, _commit: int
 
 
 @instead("A4 compare epochs", replica, "adopt_batch")
-def _skip_by_index(_original: Any, log: MachineLog, batch: Batch, _commit: int) -> int:
+def _skip_by_index(_original: Any, log: ReplicatedLog, batch: Batch, _commit: int) -> int:
     """Treat two entries as equal if they have the same index."""
     at = max(batch.first, log.last.index + 1)
     if at <= batch.last:
@@ -228,55 +230,65 @@ def _skip_by_index(_original: Any, log: MachineLog, batch: Batch, _commit: int) 
     return batch.last
 
 
-replace("A4 compare epochs", MachineLog, "holds", lambda self, position: position.index <= self.last.index)
+replace("A4 compare epochs", ReplicatedLog, "matches", lambda self, position: position.index <= self.last.index)
 
 
-@instead("C1", Tenure, "count")
-def _count_old_epochs(_original: Any, tenure: Tenure) -> None:
-    holds = tenure.matches() | {tenure._me: tenure._log.durable}
-    marks = sorted(holds.get(voter.replica, 0) for voter in tenure._log.config.voters)
-    tenure.commit = max(tenure.commit, marks[(len(marks) - 1) // 2])
+@instead("C1", CoordinatorState, "advance_commit_index")
+def _count_old_epochs(_original: Any, coordinator_state: CoordinatorState) -> None:
+    holds = coordinator_state.match_indexes() | {coordinator_state._me: coordinator_state._log.durable_index}
+    marks = sorted(holds.get(voter.replica, 0) for voter in coordinator_state._log.config.voters)
+    coordinator_state.commit_index = max(coordinator_state.commit_index, marks[(len(marks) - 1) // 2])
 
 
-replace("C1", Tenure, "established", property(lambda self: True))
+replace("C1", CoordinatorState, "is_established", property(lambda self: True))
 # Publish the inherited messages without waiting for the noop either.
-replace("C1", Replica, "own_noop", property(lambda self: Position(self.promised, min(self.tenure.noop, self.commit))))
+replace(
+    "C1",
+    Replica,
+    "noop_position",
+    property(lambda self: Position(self.promised, min(self.coordinator_state.noop_index, self.commit_index))),
+)
 
 
-@instead("C1 a majority, not all", Tenure, "count")
-def _wait_for_all(_original: Any, tenure: Tenure) -> None:
-    holds = tenure.matches() | {tenure._me: tenure._log.durable}
-    _commit_up_to(tenure, min(holds.get(voter.replica, 0) for voter in tenure._log.config.voters))
+@instead("C1 a majority, not all", CoordinatorState, "advance_commit_index")
+def _wait_for_all(_original: Any, coordinator_state: CoordinatorState) -> None:
+    holds = coordinator_state.match_indexes() | {coordinator_state._me: coordinator_state._log.durable_index}
+    _commit_up_to(coordinator_state, min(holds.get(voter.replica, 0) for voter in coordinator_state._log.config.voters))
 
 
-@instead("M1 learners are not counted", Tenure, "count")
-def _count_learners(_original: Any, tenure: Tenure) -> None:
-    marks = sorted([*tenure.matches().values(), tenure._log.durable], reverse=True)
-    _commit_up_to(tenure, marks[len(tenure._log.config.voters) // 2])
+@instead("M1 learners are not counted", CoordinatorState, "advance_commit_index")
+def _count_learners(_original: Any, coordinator_state: CoordinatorState) -> None:
+    marks = sorted([*coordinator_state.match_indexes().values(), coordinator_state._log.durable_index], reverse=True)
+    _commit_up_to(coordinator_state, marks[len(coordinator_state._log.config.voters) // 2])
 
 
 @instead("C1 a majority of all voters", Replica, "tick")
 @instead("C1 a majority of all voters", Replica, "persisted")
 def _count_those_who_answer(original: Any, replica: Replica, now: float) -> None:
     original(replica, now)
-    if (tenure := replica.tenure) is not None:
-        marks = sorted([*map(tenure.match_of, tenure.heard(now)), tenure._log.durable])
-        _commit_up_to(tenure, marks[(len(marks) - 1) // 2])
-        replica._advance_tenure(now)
+    if (coordinator_state := replica.coordinator_state) is not None:
+        marks = sorted(
+            [
+                *map(coordinator_state.match_index, coordinator_state.recently_active(now)),
+                coordinator_state._log.durable_index,
+            ]
+        )
+        _commit_up_to(coordinator_state, marks[(len(marks) - 1) // 2])
+        replica._follow_coordinator_state(now)
 
 
-replace("C1 a majority of all voters", Tenure, "has_quorum", lambda self, now: True)
+replace("C1 a majority of all voters", CoordinatorState, "has_quorum", lambda self, now: True)
 
 
-def _commit_up_to(tenure: Tenure, held: int) -> None:
-    if held >= tenure.noop and held > tenure.commit:
-        tenure.commit = held
+def _commit_up_to(coordinator_state: CoordinatorState, held: int) -> None:
+    if held >= coordinator_state.noop_index and held > coordinator_state.commit_index:
+        coordinator_state.commit_index = held
 
 
 # Remain the coordinator without replies from a majority.
-replace("C3 check-quorum", Tenure, "has_quorum", lambda self, now: True)
+replace("C3 check-quorum", CoordinatorState, "has_quorum", lambda self, now: True)
 # Answer a linearizable read from the local state, without asking a majority.
-replace("linear reads by ReadIndex", Tenure, "confirmed", property(lambda self: 1 << 60))
+replace("linear reads by ReadIndex", CoordinatorState, "quorum_acked_seq", property(lambda self: 1 << 60))
 # Ignore differences between the states of servers.
 replace("states are compared", StateHashes, "contradicts", lambda self, mark: False)
 
@@ -361,7 +373,10 @@ def _accept_what_is_meant_for_others(original: Any, node: Node, message: Any, no
 
 def _may_change_before_the_noop(members: Membership) -> bool:
     """Change the voters before the noop is committed: the error in Ongaro's thesis of 2014."""
-    return members._replica.tenure is not None and not members._log.config_above(members._replica.commit)[0]
+    return (
+        members._replica.coordinator_state is not None
+        and not members._log.config_after(members._replica.commit_index)[0]
+    )
 
 
 replace("M2 our own epoch first", Membership, "_may_change", property(_may_change_before_the_noop))
@@ -383,7 +398,7 @@ def _add_all_learners(_original: Any, members: Membership, _replica: str) -> Con
 # Promote a learner that has not caught up.
 replace("M1 catch up first", membership, "LAG_MAX", 1 << 30)
 # Treat a removed voter like a new learner.
-replace("M3 removed is removed", MachineLog, "was_voter", lambda self, replica: False)
+replace("M3 removed is removed", ReplicatedLog, "was_voter", lambda self, replica: False)
 # Replace a voter as soon as it does not answer.
 replace("M3 ten minutes", membership, "REPLACE_AFTER", 1.0)
 

@@ -213,7 +213,7 @@ class Simulation:
     def _is_settled(self) -> bool:
         nodes = self._nodes()
         leading = [node for node in nodes if node.replica.role is Role.COORDINATOR]
-        return len(leading) == 1 and len({node.replica.commit for node in nodes}) == 1
+        return len(leading) == 1 and len({node.replica.commit_index for node in nodes}) == 1
 
     def _nodes(self) -> list[Node]:
         return [server.node for server in self.cluster.servers.values() if server.node is not None]
@@ -233,7 +233,9 @@ class Simulation:
                     self._fail("M5", f"{server.name} does not vote again after its disk was replaced")
         newcomer = self.cluster.add_server()
         newcomer.start()
-        if not self._comes_true(lambda: newcomer.node is not None and newcomer.node.replica.commit > 0, SETTLE_MAX):
+        if not self._comes_true(
+            lambda: newcomer.node is not None and newcomer.node.replica.commit_index > 0, SETTLE_MAX
+        ):
             self._fail("M1", "nobody can join after every disk was replaced")
 
     def _is_replaced(self, server: Server) -> bool:
@@ -269,8 +271,8 @@ class Simulation:
         leading = [node.identity.name for node in nodes if node.replica.role is Role.COORDINATOR]
         if len(leading) != 1:
             self._fail("L1", f"coordinators after calm: {leading}")
-        if len({node.replica.commit for node in nodes}) != 1 or len(nodes) != len(self.cluster.servers):
-            self._fail("L1", f"commits after calm: {[node.replica.commit for node in nodes]}")
+        if len({node.replica.commit_index for node in nodes}) != 1 or len(nodes) != len(self.cluster.servers):
+            self._fail("L1", f"commits after calm: {[node.replica.commit_index for node in nodes]}")
 
     def _judge_tables(self) -> None:
         for server in self.cluster.servers.values():

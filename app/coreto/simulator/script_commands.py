@@ -264,8 +264,8 @@ def _forge(stage: Stage, arguments: list[str]) -> None:
     source, target = server_in(stage, arguments[0]), server_in(stage, arguments[1])
     kind = PEER_KINDS[arguments[2]]
     fields = dict(_field(word) for word in arguments[3:])
-    if not fields.keys() <= set(kind.__struct_fields__):
-        raise UsageError(N_("this message has the fields {fields}"), fields=", ".join(kind.__struct_fields__))
+    if not fields.keys() <= set(kind.__struct_encode_fields__):
+        raise UsageError(N_("this message has the fields {fields}"), fields=", ".join(kind.__struct_encode_fields__))
     header = {"cluster": source.disk.cluster, "sender": source.disk.replica, "incarnation": source.disk.incarnation}
     try:
         message: PeerMessage = msgspec.convert({**_FORGED_DEFAULTS, **header, **fields}, kind)
@@ -714,7 +714,7 @@ def _expect_server(stage: Stage, server: Server, arguments: list[str]) -> None:
 
 _STATE: dict[str, Callable[[Node], list[str]]] = {
     "log": lambda node: [entry_text(entry) for _, entry in node.log.entries(1, node.log.last.index)],
-    "commit": lambda node: [str(node.replica.commit)],
+    "commit": lambda node: [str(node.replica.commit_index)],
     "promised": lambda node: [epoch_text(node.replica.promised)],
     "follows": lambda node: [node.coordinator_name() or "nobody"],
     "voters": lambda node: [voter.name for voter in node.log.config.voters],

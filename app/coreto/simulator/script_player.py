@@ -347,7 +347,7 @@ def _view(server: Server) -> ServerView:
         role_text(server),
         epoch_text(replica.promised),
         tuple(entries),
-        replica.commit,
+        replica.commit_index,
         disk,
         server.has_unsynced,
     )

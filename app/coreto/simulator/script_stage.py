@@ -47,7 +47,7 @@ from coreto.simulator.script_text import (
 from coreto.simulator.virtual_time import World
 from coreto.texts import N_
 from coreto.wire.log import Config, Voter
-from coreto.wire.peer import Hello, HelloAnswer, PeerMessage
+from coreto.wire.peer import Hello, HelloReply, PeerMessage
 
 FLAGS = ("silent", "broker", "reference", "small", "no-preempt")
 """Options of a stage (docs/design/scripts.md)."""
@@ -403,7 +403,7 @@ class Stage(Cluster):
 
     def send_peer(self, source: str, target: str, message: PeerMessage) -> None:
         """Queue a message for another server. HELLO messages need no command: `greet` delivers them."""
-        if isinstance(message, Hello | HelloAnswer):
+        if isinstance(message, Hello | HelloReply):
             self._greetings.append(partial(self._greet, source, target, message))
             self.world.at(self.world.now, self.greet)
         else:

@@ -15,23 +15,23 @@ from coreto.texts import N_, _
 from coreto.wire.broker_messages import Answers, SessionRegistered, Work
 from coreto.wire.log import Batch, Command, Config, Entry, Epoch, Noop, Position, RequestKey
 from coreto.wire.peer import (
-    Ack,
     Append,
-    Call,
-    CallAnswer,
+    AppendAccepted,
+    AppendRejected,
     Entries,
     Fetch,
     Forward,
+    ForwardReply,
     Join,
-    JoinElsewhere,
+    JoinRedirect,
     JoinRefused,
-    MendAsk,
-    MendGive,
-    Mismatch,
     Prepare,
+    PreVote,
+    PreVoteReply,
     Promise,
-    Refuse,
-    Result,
+    RepairReply,
+    RepairRequest,
+    StaleEpoch,
 )
 from coreto.wire.publication import SERVERS_TOPIC, read_publication
 from coreto.wire.services import CreateChannel, DirectText, History, Incoming, Login, PublishText
@@ -160,8 +160,8 @@ def _promise_text(message: Promise) -> str:
     return f"{epoch_text(message.epoch)}, last {position_text(message.last)}"
 
 
-def _answer_text(message: CallAnswer) -> str:
-    return f"rank {message.rank}, hears {'a coordinator' if message.live_coordinator else 'nobody'}"
+def _answer_text(message: PreVoteReply) -> str:
+    return f"rank {message.rank}, hears {'a coordinator' if message.coordinator_is_alive else 'nobody'}"
 
 
 def _work_text(message: Work) -> str:
@@ -174,22 +174,22 @@ def _answers_text(message: Answers) -> str:
 
 _DESCRIBE: dict[type, Callable[[Any], str]] = {
     Append: _append_text,
-    Ack: lambda m: f"{epoch_text(m.epoch)} up to {m.match}",
-    Mismatch: lambda m: f"{epoch_text(m.epoch)}, hint {m.hint}",
-    Call: lambda m: f"rank {m.rank}",
-    CallAnswer: _answer_text,
+    AppendAccepted: lambda m: f"{epoch_text(m.epoch)} up to {m.match}",
+    AppendRejected: lambda m: f"{epoch_text(m.epoch)}, hint {m.hint}",
+    PreVote: lambda m: f"rank {m.rank}",
+    PreVoteReply: _answer_text,
     Prepare: lambda m: epoch_text(m.epoch) + (" handover" if m.handover else ""),
     Promise: _promise_text,
-    Refuse: lambda m: f"promised {epoch_text(m.promised)}",
+    StaleEpoch: lambda m: f"promised {epoch_text(m.promised)}",
     Fetch: lambda m: f"{epoch_text(m.epoch)} after {m.after} up to {m.upto}",
     Entries: lambda m: f"{epoch_text(m.epoch)} after {m.prev.index}: {entries_text(m.batches)}",
     Join: lambda m: m.name,
-    JoinElsewhere: lambda m: f"ask {m.name}",
+    JoinRedirect: lambda m: f"ask {m.name}",
     JoinRefused: lambda m: m.rule,
-    MendAsk: lambda m: f"after {m.after} up to {m.upto}",
-    MendGive: lambda m: f"{entries_text(m.batches)}, commit {m.commit}",
+    RepairRequest: lambda m: f"after {m.after} up to {m.upto}",
+    RepairReply: lambda m: f"{entries_text(m.batches)}, commit {m.commit}",
     Forward: lambda m: request_text(m.incoming) + _key_text(m.key),
-    Result: lambda m: f"{m.code} {m.index}" if m.index else m.code,
+    ForwardReply: lambda m: f"{m.code} {m.index}" if m.index else m.code,
     Work: _work_text,
     Answers: _answers_text,
     SessionRegistered: lambda m: f"start {m.session_id}",
@@ -234,7 +234,7 @@ def server_text(server: Server) -> str:
     if server.node is None:
         return f"{name} is {role_text(server)}, {disk}"
     replica, log = server.node.replica, server.node.log
-    of = f" of {replica_name(replica.coordinator)}" if replica.coordinator and replica.tenure is None else ""
+    of = f" of {replica_name(replica.coordinator)}" if replica.coordinator and replica.coordinator_state is None else ""
     entries = ((log.position_at(index).epoch, entry) for index, entry in log.entries(1, log.last.index))
-    state = f"promised {epoch_text(replica.promised)}, log {log_text(entries)}, {disk}, commit {replica.commit}"
+    state = f"promised {epoch_text(replica.promised)}, log {log_text(entries)}, {disk}, commit {replica.commit_index}"
     return f"{name} is {role_text(server)}{of}, {state}"

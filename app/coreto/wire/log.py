@@ -262,7 +262,7 @@ def is_intact(batch: Batch, chain_before: int) -> bool:
     return zlib.crc32(batch.body, chain_before) == batch.chain
 
 
-def majority(members: set[str], config: Config) -> bool:
+def is_majority(members: set[str], config: Config) -> bool:
     """Whether `members` contains more than half of the voters: 2·|S ∩ C| > |C| (replication.md §2)."""
     return 2 * len([voter for voter in config.voters if voter.replica in members]) > len(config.voters)
 

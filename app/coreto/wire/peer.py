@@ -12,7 +12,7 @@ from coreto.wire.services import Incoming
 from coreto.wire.snapshot import SnapshotEnd, TransferId
 from coreto.wire.tagged import TaggedCodec
 
-Mark = tuple[int, int]
+IndexedStateHash = tuple[int, int]
 """An index, and the hash of the state after the entry at this index was applied (replication.md §10)."""
 
 
@@ -41,13 +41,13 @@ class Hello(PeerMessage, frozen=True, kw_only=True, tag="hello"):
     apply: int = APPLY_VERSION
 
 
-class HelloAnswer(PeerMessage, frozen=True, kw_only=True, tag="hello_answer"):
+class HelloReply(PeerMessage, frozen=True, kw_only=True, tag="hello_answer"):
     """The reply to HELLO: the latest state of the receiver's disk that the sender remembers. `known` is false if the
     disk is now in an older state."""
 
-    life: int
+    nonce: int = msgspec.field(name="life")
     """The nonce of the answered HELLO."""
-    known: bool
+    accepted: bool = msgspec.field(name="known")
     promised: Epoch
     match: int
     apply: int = APPLY_VERSION
@@ -69,7 +69,7 @@ class Join(PeerMessage, frozen=True, kw_only=True, tag="join"):
     """Whether the server reads the log from a NATS stream."""
 
 
-class JoinElsewhere(PeerMessage, frozen=True, kw_only=True, tag="join_elsewhere"):
+class JoinRedirect(PeerMessage, frozen=True, kw_only=True, tag="join_elsewhere"):
     """A follower's reply to JOIN: the coordinator that the new server should ask."""
 
     replica: str
@@ -87,23 +87,23 @@ class Leave(PeerMessage, frozen=True, kw_only=True, tag="leave"):
     """Sent by a learner that is shutting down."""
 
 
-class Call(PeerMessage, frozen=True, kw_only=True, tag="call"):
+class PreVote(PeerMessage, frozen=True, kw_only=True, tag="call"):
     """Sent by a voter to ask another voter for its rank, and whether it hears from a coordinator (replication.md
     §6.1)."""
 
     round: int
     rank: int
-    counter_seen: int
+    max_epoch_counter: int = msgspec.field(name="counter_seen")
 
 
-class CallAnswer(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
+class PreVoteReply(PeerMessage, frozen=True, kw_only=True, tag="call_answer"):
     """The reply to CALL: the rank of the sender, and whether the sender hears from a coordinator."""
 
     round: int
     rank: int
     eligible: bool
-    live_coordinator: bool
-    counter_seen: int
+    coordinator_is_alive: bool = msgspec.field(name="live_coordinator")
+    max_epoch_counter: int = msgspec.field(name="counter_seen")
     election: str = "OK"
 
 
@@ -126,7 +126,7 @@ class Promise(PeerMessage, frozen=True, kw_only=True, tag="promise"):
     config_index: int = 0
 
 
-class Refuse(PeerMessage, frozen=True, kw_only=True, tag="refuse"):
+class StaleEpoch(PeerMessage, frozen=True, kw_only=True, tag="refuse"):
     """The reply to a message with an old epoch: the sender has already promised a newer epoch."""
 
     promised: Epoch
@@ -148,14 +148,14 @@ class Entries(PeerMessage, frozen=True, kw_only=True, tag="entries"):
     batches: tuple[Batch, ...]
 
 
-class MendAsk(PeerMessage, frozen=True, kw_only=True, tag="mend_ask"):
+class RepairRequest(PeerMessage, frozen=True, kw_only=True, tag="mend_ask"):
     """Sent by a server with a damaged log to request the entries `after` + 1 to `upto` (replication.md §3, D5)."""
 
     after: int
     upto: int
 
 
-class MendGive(PeerMessage, frozen=True, kw_only=True, tag="mend_give"):
+class RepairReply(PeerMessage, frozen=True, kw_only=True, tag="mend_give"):
     """The reply to MEND_ASK: the entries, and the sender's commit index."""
 
     batches: tuple[Batch, ...]
@@ -171,36 +171,36 @@ class Append(PeerMessage, frozen=True, kw_only=True, tag="append"):
     batches: tuple[Batch, ...]
     commit: int
     published: int
-    nonce: int
+    seq: int = msgspec.field(name="nonce")
     rank: int = 0
-    mark: Mark = (0, 0)
+    state_hash: IndexedStateHash = msgspec.field(default=(0, 0), name="mark")
     """The latest mark (log index and state hash) that a majority of the servers agrees on."""
     is_disputed: bool = False
     """Whether voters have different hashes at a later mark, and no majority decides between them."""
 
 
-class Ack(PeerMessage, frozen=True, kw_only=True, tag="ack"):
+class AppendAccepted(PeerMessage, frozen=True, kw_only=True, tag="ack"):
     """The reply to APPEND: the sender has stored the coordinator's log up to entry `match`."""
 
     epoch: Epoch
     match: int
-    nonce: int
-    mark: Mark = (0, 0)
+    seq: int = msgspec.field(name="nonce")
+    state_hash: IndexedStateHash = msgspec.field(default=(0, 0), name="mark")
     """The sender's latest mark."""
-    is_copy: bool = False
+    is_unverified: bool = msgspec.field(default=False, name="is_copy")
     """Whether the sender's state comes from a snapshot that the other servers have not confirmed yet."""
 
 
-class Mismatch(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
+class AppendRejected(PeerMessage, frozen=True, kw_only=True, tag="mismatch"):
     """The reply to APPEND if the sender's entry at `prev` is missing or has a different epoch. The two logs might agree
     up to `hint`."""
 
     epoch: Epoch
     hint: int
-    nonce: int
+    seq: int = msgspec.field(name="nonce")
 
 
-class SnapshotAsk(PeerMessage, frozen=True, kw_only=True, tag="snapshot_ask"):
+class SnapshotRequest(PeerMessage, frozen=True, kw_only=True, tag="snapshot_ask"):
     """Sent by a server that is far behind to request one part of a snapshot; part 0 begins it (replication.md §10)."""
 
     transfer: TransferId
@@ -236,14 +236,14 @@ class SnapshotRefused(PeerMessage, frozen=True, kw_only=True, tag="snapshot_refu
     transfer: TransferId
 
 
-class HandoverAsk(PeerMessage, frozen=True, kw_only=True, tag="handover_ask"):
+class HandoverRequest(PeerMessage, frozen=True, kw_only=True, tag="handover_ask"):
     """Sent by a follower of higher rank to ask the coordinator to hand over its role (replication.md §6.5)."""
 
     epoch: Epoch
     last: Position
 
 
-class HandoverNow(PeerMessage, frozen=True, kw_only=True, tag="handover_now"):
+class TimeoutNow(PeerMessage, frozen=True, kw_only=True, tag="handover_now"):
     """Sent by the coordinator of `epoch` to hand over its role: the receiver is allowed to become a candidate now."""
 
     epoch: Epoch
@@ -261,7 +261,7 @@ class Forward(PeerMessage, frozen=True, kw_only=True, tag="forward"):
     min_index: int = 0
 
 
-class Result(PeerMessage, frozen=True, kw_only=True, tag="result"):
+class ForwardReply(PeerMessage, frozen=True, kw_only=True, tag="result"):
     """The reply to FORWARD: the outcome (`code`), and the reply for the client."""
 
     number: int
@@ -270,7 +270,7 @@ class Result(PeerMessage, frozen=True, kw_only=True, tag="result"):
     body: bytes
 
 
-class ClockAsk(PeerMessage, frozen=True, kw_only=True, tag="clock_ask"):
+class ClockRequest(PeerMessage, frozen=True, kw_only=True, tag="clock_ask"):
     """Sent by the coordinator of `epoch` to ask for the receiver's application clock (protocol.md §5)."""
 
     epoch: Epoch
@@ -278,7 +278,7 @@ class ClockAsk(PeerMessage, frozen=True, kw_only=True, tag="clock_ask"):
     attempt: int
 
 
-class ClockTell(PeerMessage, frozen=True, kw_only=True, tag="clock_tell"):
+class ClockReply(PeerMessage, frozen=True, kw_only=True, tag="clock_tell"):
     """The reply to CLOCK_ASK: the sender's application clock in Unix seconds."""
 
     epoch: Epoch
@@ -300,33 +300,33 @@ class ClockAdjust(PeerMessage, frozen=True, kw_only=True, tag="clock_adjust"):
 
 AnyPeerMessage = (
     Hello
-    | HelloAnswer
+    | HelloReply
     | Join
-    | JoinElsewhere
+    | JoinRedirect
     | JoinRefused
     | Leave
-    | Call
-    | CallAnswer
+    | PreVote
+    | PreVoteReply
     | Prepare
     | Promise
-    | Refuse
+    | StaleEpoch
     | Fetch
     | Entries
-    | MendAsk
-    | MendGive
+    | RepairRequest
+    | RepairReply
     | Append
-    | Ack
-    | Mismatch
-    | SnapshotAsk
+    | AppendAccepted
+    | AppendRejected
+    | SnapshotRequest
     | SnapshotSent
     | SnapshotPart
     | SnapshotRefused
-    | HandoverAsk
-    | HandoverNow
+    | HandoverRequest
+    | TimeoutNow
     | Forward
-    | Result
-    | ClockAsk
-    | ClockTell
+    | ForwardReply
+    | ClockRequest
+    | ClockReply
     | ClockAdjust
 )
 

@@ -22,7 +22,7 @@ from coreto.client import Client
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
 from coreto.core.chat.word_index import Indexer
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.effects import Persist
 from coreto.core.interfaces import Value
 from coreto.core.settings import DEFAULTS
@@ -95,7 +95,7 @@ def _fill(folder: DataFolder, count: int) -> None:
     epoch, now = Epoch(1, bootstrap_record.replica), time.time()
     entries = (Entry(lamport, now, command) for lamport, command in enumerate(_commands(count), 1))
     with opened(folder.server(bootstrap_record.name)) as store:
-        log, chat = MachineLog(store.log, bootstrap_record.initial_config), Chat(Tables(store.tables, 0, 0))
+        log, chat = ReplicatedLog(store.log, bootstrap_record.initial_config), Chat(Tables(store.tables, 0, 0))
         indexer, indexing = Indexer(chat, log, DEFAULTS.search_segment), 0.0
         while some := list(islice(entries, ROW_ENTRIES * WRITE_ROWS)):
             for at in range(0, len(some), ROW_ENTRIES):
@@ -111,7 +111,7 @@ def _fill(folder: DataFolder, count: int) -> None:
     print(f"{count} messages; their index took {indexing:.1f} s of CPU", flush=True)
 
 
-def _store(store: ServerStore, log: MachineLog, chat: Chat) -> None:
+def _store(store: ServerStore, log: ReplicatedLog, chat: Chat) -> None:
     last = chat.applied
     meta: dict[str, Value] = {
         "promised": log.last.epoch,

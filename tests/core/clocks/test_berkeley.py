@@ -8,13 +8,13 @@ from coreto.core.clocks.berkeley import ATTEMPTS_MAX, ERROR_MARGIN, ROUND_TRIP_G
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockCorrected, ClockJumped, ClockRound
 from coreto.wire.log import Epoch
-from coreto.wire.peer import Append, ClockAdjust, ClockAsk, ClockTell
+from coreto.wire.peer import Append, ClockAdjust, ClockReply, ClockRequest
 from tests.core.clocks.timekeeping import HOUR, Timekeeper
 from tests.support.machines import Server, epoch, from_peer, request
 
 
 def asked(server):
-    return [name for name, _ in server.said(ClockAsk)]
+    return [name for name, _ in server.said(ClockRequest)]
 
 
 # The maximum difference to the value without jitter.
@@ -24,7 +24,7 @@ def test_clock_answer_is_assumed_to_take_half_the_round_trip():
     keeper = Timekeeper("b", "c")
     keeper.time.now += 0.016
     now = keeper.node.clock.read(keeper.time.now)
-    told = ClockTell(epoch=keeper.epoch, round=1, attempt=1, time=now - 0.008)
+    told = ClockReply(epoch=keeper.epoch, round=1, attempt=1, time=now - 0.008)
     keeper.hear(*(from_peer(name, told) for name in "bc"))
     assert keeper.report()["b"].offset == pytest.approx(0.0, abs=1e-6)
     assert keeper.adjusted() == {"b": 0.0, "c": 0.0}
@@ -44,7 +44,7 @@ def test_slow_clock_request_is_repeated_and_the_fastest_answer_is_used():
     keeper.tell(("c", 0.0))
     keeper.time.now += 0.1
     keeper.tell(("b", 0.04))
-    ((name, again),) = keeper.said(ClockAsk)
+    ((name, again),) = keeper.said(ClockRequest)
     assert (name, again.attempt) == ("b", 2)
     keeper.time.now += ROUND_TRIP_GOOD / 2
     keeper.tell(("b", -0.005), attempt=2)
@@ -224,7 +224,7 @@ def test_answer_from_an_earlier_clock_synchronization_is_ignored():
 
 def test_clock_answer_for_a_different_epoch_is_ignored():
     keeper = Timekeeper("b", "c")
-    old = ClockTell(epoch=Epoch(0, ""), round=1, attempt=1, time=5.0)
+    old = ClockReply(epoch=Epoch(0, ""), round=1, attempt=1, time=5.0)
     keeper.hear(*(from_peer(name, old) for name in "bc"))
     assert keeper.told(ClockRound) == []
 
@@ -232,7 +232,7 @@ def test_clock_answer_for_a_different_epoch_is_ignored():
 @pytest.mark.parametrize("time", [math.nan, math.inf, -math.inf])
 def test_clock_answer_without_a_time_is_ignored(time):
     keeper = Timekeeper("b", "c")
-    keeper.hear(from_peer("b", ClockTell(epoch=keeper.epoch, round=1, attempt=1, time=time)))
+    keeper.hear(from_peer("b", ClockReply(epoch=keeper.epoch, round=1, attempt=1, time=time)))
     keeper.tell(("c", 0.5))
     assert keeper.left_out() == {"b": "no_time"}
     assert keeper.adjusted() == {"c": -0.25}
@@ -292,7 +292,7 @@ def test_ten_requests_start_a_clock_synchronization_but_at_most_once_a_second():
 def test_coordinator_replaced_during_a_clock_synchronization_adjusts_no_clock():
     keeper = Timekeeper("b", "c")
     keeper.tell(("b", 3.0))
-    batch = Append(epoch=epoch(9, "c"), prev=keeper.node.log.last, batches=(), commit=0, published=0, nonce=1)
+    batch = Append(epoch=epoch(9, "c"), prev=keeper.node.log.last, batches=(), commit=0, published=0, seq=1)
     keeper.hear(from_peer("c", batch))
     keeper.tell(("c", 3.0))
     keeper.turn(10.0)
@@ -347,7 +347,7 @@ def test_clock_synchronization_is_cancelled_if_the_coordinators_machine_slept():
 def test_clocks_are_synchronized_immediately_after_the_coordinators_machine_slept():
     keeper = Timekeeper("b", "c")
     follow(keeper, 8)
-    keeper.asked = keeper.said(ClockAsk)
+    keeper.asked = keeper.said(ClockRequest)
     keeper.tell(("b", 0.0), ("c", -8 * HOUR))
     assert keeper.adjusted() == {"b": 0.0, "c": 8 * HOUR}
     assert keeper.offset() == 8 * HOUR

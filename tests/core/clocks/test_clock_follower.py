@@ -7,7 +7,7 @@ import pytest
 from coreto.core.clocks.clock_follower import DRIFT_SECONDS_MIN
 from coreto.journal.events import ClockCorrected
 from coreto.wire.log import POSITION_ZERO
-from coreto.wire.peer import Append, ClockAdjust, ClockAsk, ClockTell
+from coreto.wire.peer import Append, ClockAdjust, ClockReply, ClockRequest
 from tests.support.machines import Server, epoch, from_peer, request
 
 NEW, OLD = epoch(5, "a"), epoch(4, "c")
@@ -17,7 +17,7 @@ NEW, OLD = epoch(5, "a"), epoch(4, "c")
 def server():
     """A follower of `a` in its epoch 5."""
     made = Server("b", ("a", "b", "c"))
-    append = Append(epoch=NEW, prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    append = Append(epoch=NEW, prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     made.hear(from_peer("a", append))
     assert made.node.replica.epoch == NEW
     return made
@@ -25,8 +25,8 @@ def server():
 
 def ask(server, number, at=NEW, attempt=1):
     """Ask for the time, and return the reading if there is an answer."""
-    server.hear(from_peer("a", ClockAsk(epoch=at, round=number, attempt=attempt)))
-    told = server.said(ClockTell)
+    server.hear(from_peer("a", ClockRequest(epoch=at, round=number, attempt=attempt)))
+    told = server.said(ClockReply)
     return told[0][1] if told else None
 
 
@@ -99,7 +99,7 @@ def test_clock_request_from_a_lower_epoch_is_ignored(server):
 def test_clock_adjustment_from_a_lower_epoch_is_ignored():
     server = Server("b", ("a", "b", "c"))
     ask(server, 1, at=OLD)
-    append = Append(epoch=NEW, prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    append = Append(epoch=NEW, prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     server.hear(from_peer("a", append))
     adjust(server, 1, 2.0, at=OLD)
     assert clock(server) == 0.0

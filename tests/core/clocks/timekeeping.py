@@ -9,7 +9,7 @@ import msgspec
 from coreto.core.effects import AskServer
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import ClockReading, ClockRound, Event
-from coreto.wire.peer import ClockAdjust, ClockAsk, ClockTell
+from coreto.wire.peer import ClockAdjust, ClockReply, ClockRequest
 from tests.support.machines import Server, establish, from_peer
 
 UNIX = 1_700_000_000.0
@@ -27,20 +27,20 @@ class Timekeeper(Server):
         super().__init__("a", ("a", *others), settings=msgspec.structs.replace(PATIENT, **settings))
         self.epoch = establish(self, *others)
         self.turn()
-        self.asked = self.said(ClockAsk)
+        self.asked = self.said(ClockRequest)
 
     def tell(self, *heads: tuple[str, float], attempt: int = 1, number: int = 0) -> None:
         """Answer with clocks that are ahead of ours by these seconds; by default in the last round."""
         now = self.node.clock.read_corrected(self.time.now)
         number = number or self.asked[-1][1].round
         for name, ahead in heads:
-            tell = ClockTell(epoch=self.epoch, round=number, attempt=attempt, time=now + ahead)
+            tell = ClockReply(epoch=self.epoch, round=number, attempt=attempt, time=now + ahead)
             self.hear(from_peer(name, tell))
 
     def next_round(self) -> None:
         """Wait for the next regular round."""
         self.turn(self.settings.sync_idle)
-        self.asked = self.said(ClockAsk)
+        self.asked = self.said(ClockRequest)
 
     def adjusted(self) -> dict[str, float]:
         """Return the correction for each server."""

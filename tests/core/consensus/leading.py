@@ -7,7 +7,7 @@ from typing import Any
 
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.wire.log import Config
-from coreto.wire.peer import Ack, Append, Join, JoinRefused, Mismatch
+from coreto.wire.peer import Append, AppendAccepted, AppendRejected, Join, JoinRefused
 from tests.support.machines import Server, establish, from_peer, request
 
 STEP = 0.1
@@ -31,9 +31,9 @@ class Lead(Server):
                 return
             self.hear(*acks)
 
-    def ack(self, name: str, sent: Append) -> Ack:
+    def ack(self, name: str, sent: Append) -> AppendAccepted:
         match = sent.batches[-1].last if sent.batches else sent.prev.index
-        return from_peer(name, Ack(epoch=sent.epoch, match=match, nonce=sent.nonce))
+        return from_peer(name, AppendAccepted(epoch=sent.epoch, match=match, seq=sent.seq))
 
     def pass_time(self, seconds: float) -> None:
         for _ in range(round(seconds / STEP)):
@@ -65,7 +65,7 @@ class Lead(Server):
         self.join(who, name)
         self.turn()
         sent = [message for to, message in self.said(Append) if to == who][-1]
-        self.hear(from_peer(who, Mismatch(epoch=sent.epoch, hint=0, nonce=sent.nonce)))
+        self.hear(from_peer(who, AppendRejected(epoch=sent.epoch, hint=0, seq=sent.seq)))
         self.said(Append)
 
     def write(self, count: int) -> None:

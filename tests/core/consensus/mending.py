@@ -13,7 +13,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.log import Batch, Entry, Epoch, make_batch
-from coreto.wire.peer import MendAsk, MendGive, PeerMessage
+from coreto.wire.peer import PeerMessage, RepairReply, RepairRequest
 from tests.support.machines import CLUSTER, Middle, config_of, entry, from_peer, login, replica
 
 VOTERS = ("a", "b", "c")
@@ -50,8 +50,8 @@ def damaged(batches: Sequence[Batch], *firsts: int, header: bool = True) -> Disk
     return disk
 
 
-def give(*batches: Batch, commit: int = 0, name: str = "a") -> MendGive:
-    return from_peer(name, MendGive(batches=tuple(batches), commit=commit))
+def give(*batches: Batch, commit: int = 0, name: str = "a") -> RepairReply:
+    return from_peer(name, RepairReply(batches=tuple(batches), commit=commit))
 
 
 class Patient:
@@ -94,12 +94,12 @@ class Patient:
 
     def asked(self) -> list[tuple[str, int, int]]:
         """Return the requests for entries, as server, first and last index."""
-        found = [letter for letter in self.letters if isinstance(letter.message, MendAsk)]
+        found = [letter for letter in self.letters if isinstance(letter.message, RepairRequest)]
         self.letters = [letter for letter in self.letters if letter not in found]
         return [
             (letter.to.removeprefix("r-"), letter.message.after + 1, letter.message.upto)
             for letter in found
-            if isinstance(letter.message, MendAsk)
+            if isinstance(letter.message, RepairRequest)
         ]
 
     def ask_again(self) -> list[tuple[str, int, int]]:

@@ -1,7 +1,7 @@
 """Logs, writes and acknowledgements for a server that a test drives."""
 
 from coreto.wire.log import RequestKey, make_batch
-from coreto.wire.peer import Ack
+from coreto.wire.peer import AppendAccepted
 from tests.support.machines import Server, entry, epoch, from_peer, request
 
 VOTERS = ("a", "b", "c")
@@ -24,5 +24,5 @@ def write(server, number=2):
     server.work(number, request("login", user="ana"), RequestKey(99, number, 1))
 
 
-def ack(name, match, nonce=10**6, made=None):
-    return from_peer(name, Ack(epoch=made or epoch(1, "b"), match=match, nonce=nonce))
+def ack(name, match, seq=10**6, made=None):
+    return from_peer(name, AppendAccepted(epoch=made or epoch(1, "b"), match=match, seq=seq))

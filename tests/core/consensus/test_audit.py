@@ -5,7 +5,7 @@ import pytest
 from coreto.core.consensus.audit import HASH_INTERVAL, HASHES_MAX, NO_STATE_HASH, StateHashes
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
-from coreto.wire.peer import Ack, Append
+from coreto.wire.peer import Append, AppendAccepted
 from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, login
 
 FIVE = config_of("abcde")
@@ -94,7 +94,9 @@ def log_to(index):
 
 
 def append(*batches, prev=POSITION_ZERO, commit=0, mark=NO_STATE_HASH):
-    message = Append(epoch=epoch(1, "c"), prev=prev, batches=batches, commit=commit, published=0, nonce=1, mark=mark)
+    message = Append(
+        epoch=epoch(1, "c"), prev=prev, batches=batches, commit=commit, published=0, seq=1, state_hash=mark
+    )
     return from_peer("c", message)
 
 
@@ -119,23 +121,25 @@ def own_mark(server):
 
 
 def ack(server, name, mark):
-    return from_peer(name, Ack(epoch=server.node.replica.epoch, match=AT, nonce=10**6, mark=mark))
+    return from_peer(name, AppendAccepted(epoch=server.node.replica.epoch, match=AT, seq=10**6, state_hash=mark))
 
 
 def test_follower_sends_its_state_hash_with_every_ack(follower):
-    follower.said(Ack)
+    follower.said(AppendAccepted)
     follower.hear(append(prev=log_to(AT).position))
-    assert [message.mark for _, message in follower.said(Ack)] == [own_mark(follower)]
+    assert [message.state_hash for _, message in follower.said(AppendAccepted)] == [own_mark(follower)]
 
 
 def test_follower_with_a_different_state_halts_and_explains_what_to_do(follower):
     before = list(follower.disk.batches)
     index, digest = own_mark(follower)
-    follower.said(Ack)
+    follower.said(AppendAccepted)
     follower.hear(append(prev=log_to(AT).position, mark=(index, digest + 1)))
     assert f"entry {AT} differs" in follower.halted
     assert "coreto reset" in follower.halted
-    assert (follower.said(Ack), follower.disk.batches) == ([], before), "it confirms nothing, and its files stay"
+    assert (follower.said(AppendAccepted), follower.disk.batches) == ([], before), (
+        "it confirms nothing, and its files stay"
+    )
 
 
 def test_follower_with_the_same_state_continues(follower):
@@ -162,12 +166,12 @@ def test_coordinator_sends_the_agreed_state_hash(coordinator):
     coordinator.hear(ack(coordinator, "a", own_mark(coordinator)))
     coordinator.said(Append)
     coordinator.turn(DEFAULTS.heartbeat)
-    assert {message.mark for _, message in coordinator.said(Append)} == {own_mark(coordinator)}
+    assert {message.state_hash for _, message in coordinator.said(Append)} == {own_mark(coordinator)}
 
 
 def test_coordinator_does_not_send_a_state_hash_before_a_majority_reports_it(coordinator):
     coordinator.turn(DEFAULTS.heartbeat)
-    assert {message.mark for _, message in coordinator.said(Append)} == {NO_STATE_HASH}
+    assert {message.state_hash for _, message in coordinator.said(Append)} == {NO_STATE_HASH}
 
 
 def test_coordinator_with_a_different_state_halts(coordinator):

@@ -9,7 +9,7 @@ import pytest
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import Batch, Config, Epoch, Noop, Position
-from coreto.wire.peer import Ack, Append, Entries, Fetch, HandoverNow, Prepare, Promise, Refuse
+from coreto.wire.peer import Append, AppendAccepted, Entries, Fetch, Prepare, Promise, StaleEpoch, TimeoutNow
 from tests.core.consensus.mending import rows
 from tests.core.consensus.replicating import VOTERS, batch_of, holding
 from tests.support.machines import (
@@ -119,9 +119,9 @@ def test_candidate_waits_for_its_noop_while_a_voter_copies_the_log():
     made = server.node.replica.promised
     for match in range(1, 11):
         server.turn(DEFAULTS.quorum_timeout * 0.8)
-        server.hear(from_peer("a", Ack(epoch=made, match=match, nonce=10**6)))
+        server.hear(from_peer("a", AppendAccepted(epoch=made, match=match, seq=10**6)))
         assert server.plays(Role.ESTABLISHING), match
-    server.hear(from_peer("a", Ack(epoch=made, match=11, nonce=10**6)))
+    server.hear(from_peer("a", AppendAccepted(epoch=made, match=11, seq=10**6)))
     assert server.plays(Role.COORDINATOR)
 
 
@@ -178,7 +178,7 @@ def test_refusal_by_the_server_with_the_best_log_ends_the_candidacy():
     server = holding([OLD])
     stand(server, "c")
     server.hear(promise(server, "c", NEW.position))
-    server.hear(from_peer("c", Refuse(promised=epoch(9, "c"))))
+    server.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
     assert server.plays(Role.FOLLOWER)
 
 
@@ -226,14 +226,14 @@ def test_server_sends_its_log_only_to_the_candidate_that_has_its_promise():
     assert [item.body for batch in lent.batches for item in batch.entries()] == [login(1, "old"), login(2, "older")]
     server.hear(from_peer("a", Fetch(epoch=epoch(4, "a"), after=0, upto=9)))
     assert server.said(Entries) == []
-    assert [message.promised for _, message in server.said(Refuse)] == [epoch(5, "c")]
+    assert [message.promised for _, message in server.said(StaleEpoch)] == [epoch(5, "c")]
 
 
 def test_committing_the_noop_also_commits_the_entries_of_the_old_epoch(b):
     """§12, noop and C1."""
     server = holding([OLD])
     establish(server, "a")
-    assert server.node.replica.commit == 4
+    assert server.node.replica.commit_index == 4
 
 
 def test_candidate_that_sends_a_promise_for_a_newer_epoch_becomes_a_follower():
@@ -243,7 +243,7 @@ def test_candidate_that_sends_a_promise_for_a_newer_epoch_becomes_a_follower():
     server.hear(from_peer("c", Prepare(epoch=epoch(9, "c"), commit=0)))
     assert server.plays(Role.FOLLOWER)
     assert [(to, message.epoch) for to, message in server.said(Promise)] == [("c", epoch(9, "c"))]
-    assert server.said(Ack) == []
+    assert server.said(AppendAccepted) == []
     assert server.said(Append) == []
 
 
@@ -257,5 +257,5 @@ def test_candidate_outside_the_adopted_configuration_commits_the_log_and_steps_d
     assert b.plays(Role.ESTABLISHING)
     acknowledge(b, "c", "a")
     assert b.plays(Role.FOLLOWER)
-    assert b.node.replica.commit == 3
-    assert [to for to, _ in b.said(HandoverNow)] in (["a"], ["c"])
+    assert b.node.replica.commit_index == 3
+    assert [to for to, _ in b.said(TimeoutNow)] in (["a"], ["c"])

@@ -10,12 +10,12 @@ from coreto.core.consensus.election import STARTUP_SECONDS
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import COUNTER_AHEAD_MAX, DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Epoch
-from coreto.wire.peer import Append, Call, CallAnswer, Fetch, Prepare
+from coreto.wire.peer import Append, Fetch, Prepare, PreVote, PreVoteReply
 from tests.core.consensus.group import Group
 from tests.support.machines import Server, Time, epoch, from_peer
 
 VOTERS = ("a", "b", "c")
-NOBODY = CallAnswer(round=1, rank=1, eligible=True, live_coordinator=False, counter_seen=0)
+NOBODY = PreVoteReply(round=1, rank=1, eligible=True, coordinator_is_alive=False, max_epoch_counter=0)
 
 
 @pytest.fixture
@@ -33,12 +33,12 @@ def answer(name, **changes):
 def heartbeat(name="c", counter=1):
     return from_peer(
         name,
-        Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1),
+        Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1),
     )
 
 
 def calls(server):
-    return [to for to, _ in server.said(Call)]
+    return [to for to, _ in server.said(PreVote)]
 
 
 def test_voter_calls_one_election_when_it_starts(b):
@@ -60,9 +60,9 @@ def test_server_without_a_rank_does_not_call_an_election():
 def test_server_asked_in_an_election_round_changes_nothing_on_its_disk(b):
     """E1 and thesis §9.6: a pre-vote does not raise terms."""
     before = dict(b.disk.meta), b.node.replica.promised
-    b.hear(from_peer("a", Call(round=1, rank=1, counter_seen=77)))
+    b.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=77)))
     assert (b.disk.meta, b.node.replica.promised) == before
-    assert len(b.said(CallAnswer)) == 1
+    assert len(b.said(PreVoteReply)) == 1
 
 
 def test_election_round_ends_after_the_last_answer(b):
@@ -115,7 +115,7 @@ def test_server_without_answers_from_a_majority_does_not_become_a_candidate(b):
 
 def test_server_does_not_become_a_candidate_if_a_majority_hears_from_a_coordinator(b):
     """E2 (a) and thesis §9.6: a server that lost its own links does not depose a healthy coordinator."""
-    b.hear(answer("a", live_coordinator=True), answer("c", live_coordinator=True))
+    b.hear(answer("a", coordinator_is_alive=True), answer("c", coordinator_is_alive=True))
     assert b.plays(Role.FOLLOWER)
     assert b.said(Prepare) == []
 
@@ -154,23 +154,23 @@ def test_server_starts_an_election_round_if_a_server_of_lower_rank_calls_an_elec
     server.turn()
     server.wait(DEFAULTS.call_round + 0.1)
     calls(server)
-    server.hear(from_peer("a", Call(round=1, rank=1, counter_seen=0)))
+    server.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
     assert calls(server) == ["a", "b"]
 
 
 def test_server_only_answers_if_a_server_of_higher_rank_calls_an_election(b):
     b.wait(DEFAULTS.call_round + 0.1)
     calls(b)
-    b.hear(from_peer("c", Call(round=1, rank=3, counter_seen=0)))
+    b.hear(from_peer("c", PreVote(round=1, rank=3, max_epoch_counter=0)))
     assert calls(b) == []
-    assert [to for to, _ in b.said(CallAnswer)] == ["c"]
+    assert [to for to, _ in b.said(PreVoteReply)] == ["c"]
 
 
 def test_server_starts_only_one_round_if_a_server_of_lower_rank_calls_many_elections(b):
     """E1: at most once in each round."""
     calls(b)
     for _ in range(5):
-        b.hear(from_peer("a", Call(round=1, rank=1, counter_seen=0)))
+        b.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
     assert calls(b) == []
 
 
@@ -188,7 +188,7 @@ def test_hearing_from_a_coordinator_resets_the_number_of_yields(b):
     b.hear(answer("a"), answer("c", rank=3))
     b.hear(heartbeat("c"))
     b.wait(3.0)
-    number = b.said(Call)[-1][1].round
+    number = b.said(PreVote)[-1][1].round
     b.hear(answer("a", round=number), answer("c", round=number, rank=3))
     assert b.plays(Role.FOLLOWER)
 
@@ -196,10 +196,10 @@ def test_hearing_from_a_coordinator_resets_the_number_of_yields(b):
 def test_answer_in_an_election_round_says_whether_the_server_hears_from_a_coordinator(b):
     """E1: live means heard within suspect_min."""
     b.hear(heartbeat("c"))
-    b.hear(from_peer("a", Call(round=1, rank=1, counter_seen=0)))
+    b.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
     b.wait(DEFAULTS.suspect_min)
-    b.hear(from_peer("a", Call(round=2, rank=1, counter_seen=0)))
-    assert [message.live_coordinator for _, message in b.said(CallAnswer)] == [True, False]
+    b.hear(from_peer("a", PreVote(round=2, rank=1, max_epoch_counter=0)))
+    assert [message.coordinator_is_alive for _, message in b.said(PreVoteReply)] == [True, False]
 
 
 def test_coordinator_that_sends_nothing_is_suspected_after_a_timeout(b):
@@ -262,20 +262,20 @@ def test_suspended_server_does_not_call_an_election_when_it_continues(b):
     calls(b)
     b.turn(60.0)
     assert calls(b) == []
-    assert b.node.replica.is_live(b.time.now)
+    assert b.node.replica.has_live_coordinator(b.time.now)
     b.wait(1.6)
     assert calls(b) == ["a", "c"], "real silence still counts"
 
 
 def test_next_epoch_has_a_greater_counter_than_any_answer_in_the_election_round(b):
-    """P1: max(counter_seen, promised.counter) + 1."""
-    b.hear(answer("a", counter_seen=41), answer("c", counter_seen=7))
+    """P1: max(max_epoch_counter, promised.counter) + 1."""
+    b.hear(answer("a", max_epoch_counter=41), answer("c", max_epoch_counter=7))
     assert b.node.replica.promised == Epoch(42, "r-b")
 
 
 def test_forged_epoch_counter_is_ignored(b):
     """§4: counters are accepted up to 10^6 above ours."""
-    b.hear(answer("a", counter_seen=COUNTER_AHEAD_MAX + 1), answer("c", counter_seen=7))
+    b.hear(answer("a", max_epoch_counter=COUNTER_AHEAD_MAX + 1), answer("c", max_epoch_counter=7))
     assert b.node.replica.promised == Epoch(8, "r-b")
 
 

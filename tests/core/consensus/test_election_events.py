@@ -17,12 +17,12 @@ from coreto.journal.events import (
 )
 from coreto.wire.log import POSITION_ZERO
 from coreto.wire.message_ids import peer_message_id
-from coreto.wire.peer import Append, Call, CallAnswer, HandoverAsk, Prepare, Promise
+from coreto.wire.peer import Append, HandoverRequest, Prepare, PreVote, PreVoteReply, Promise
 from tests.support.machines import Server, epoch, from_peer
 
 MACHINES = Path(__file__).parents[3] / "app/coreto/core"
 VOTERS = ("a", "b", "c")
-NOBODY = CallAnswer(round=1, rank=1, eligible=True, live_coordinator=False, counter_seen=0)
+NOBODY = PreVoteReply(round=1, rank=1, eligible=True, coordinator_is_alive=False, max_epoch_counter=0)
 
 
 @pytest.fixture
@@ -43,7 +43,7 @@ def answer(name, **changes):
 
 def heartbeat(name="c", counter=1):
     return from_peer(
-        name, Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+        name, Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     )
 
 
@@ -56,7 +56,12 @@ def prepare(name="c", counter=1, **more):
     [
         ([("a", {}), ("c", {"rank": 1})], "runs", (), ()),
         ([("a", {}), ("c", {"rank": 3})], "yielded", (), ("c",)),
-        ([("a", {"live_coordinator": True}), ("c", {"rank": 1, "live_coordinator": True})], "denied", ("a", "c"), ()),
+        (
+            [("a", {"coordinator_is_alive": True}), ("c", {"rank": 1, "coordinator_is_alive": True})],
+            "denied",
+            ("a", "c"),
+            (),
+        ),
     ],
 )
 def test_end_of_an_election_round_is_reported_with_outcome_and_voters(b, answers, outcome, denied, higher):
@@ -131,7 +136,7 @@ def test_request_for_a_handover_is_reported():
     for _ in range(400):
         server.node.on_peer(heartbeat("a"), server.time.now)
         server.turn(0.1)
-        if server.said(HandoverAsk):
+        if server.said(HandoverRequest):
             break
     assert ("c", "asked") in [(event.asker, event.step) for event in told(server, HandoverChanged)]
 
@@ -153,7 +158,7 @@ def test_election_event_says_that_a_server_of_lower_rank_triggered_the_election(
     server.turn()
     server.wait(0.5)
     server.events.clear()
-    server.node.on_peer(from_peer("a", Call(round=1, rank=1, counter_seen=0)), server.time.now)
+    server.node.on_peer(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)), server.time.now)
     server.turn()
     assert [event.reason for event in told(server, CallStarted)] == ["lower_rank"]
 

@@ -5,7 +5,7 @@ import pytest
 
 from coreto.core.consensus.replica import Role
 from coreto.wire.log import POSITION_ZERO, Noop, Position, make_batch
-from coreto.wire.peer import Ack, Append, Mismatch, Prepare, Refuse
+from coreto.wire.peer import Append, AppendAccepted, AppendRejected, Prepare, StaleEpoch
 from tests.support.machines import Server, entry, epoch, from_peer, login, position
 
 VOTERS = ("a", "b", "c")
@@ -24,9 +24,9 @@ def batch(counter, first, count, before=0, name="c"):
 ONE_TO_FIVE = batch(1, 1, 5)
 
 
-def append(prev=POSITION_ZERO, *batches, counter=1, commit=0, published=0, nonce=1, name="c"):
+def append(prev=POSITION_ZERO, *batches, counter=1, commit=0, published=0, seq=1, name="c"):
     message = Append(
-        epoch=epoch(counter, name), prev=prev, batches=batches, commit=commit, published=published, nonce=nonce
+        epoch=epoch(counter, name), prev=prev, batches=batches, commit=commit, published=published, seq=seq
     )
     return from_peer(name, message)
 
@@ -36,7 +36,7 @@ def prepare(counter, name="a", *, handover=False, commit=0):
 
 
 def acks(server):
-    return [(message.match, message.nonce) for _, message in server.said(Ack)]
+    return [(message.match, message.seq) for _, message in server.said(AppendAccepted)]
 
 
 # Copying.
@@ -45,7 +45,7 @@ def acks(server):
 def test_entries_are_on_disk_before_they_are_acknowledged(b):
     """A5 and D1."""
     b.slow_disk = True
-    b.hear(append(POSITION_ZERO, ONE_TO_FIVE, nonce=7))
+    b.hear(append(POSITION_ZERO, ONE_TO_FIVE, seq=7))
     assert acks(b) == []
     b.sync()
     assert b.disk.batches == [ONE_TO_FIVE]
@@ -54,7 +54,7 @@ def test_entries_are_on_disk_before_they_are_acknowledged(b):
 
 def test_follower_counts_the_committed_entries_it_lacks(b):
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE, commit=12))
-    assert b.node.replica.missing == 7
+    assert b.node.replica.missing_entries == 7
 
 
 def test_follower_treats_the_sender_of_an_accepted_append_as_coordinator(b):
@@ -67,7 +67,7 @@ def test_append_from_an_older_epoch_is_refused_and_changes_nothing(b):
     """A2 and I6: fencing."""
     b.hear(prepare(3))
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
-    assert [(to, message.promised) for to, message in b.said(Refuse)] == [("c", epoch(3))]
+    assert [(to, message.promised) for to, message in b.said(StaleEpoch)] == [("c", epoch(3))]
     assert b.entries() == []
     assert b.node.coordinator_name() == ""
 
@@ -87,9 +87,9 @@ def test_append_after_a_missing_or_different_entry_is_answered_with_a_mismatch(b
     """A3: any gap, too, because messages may be lost."""
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
     acks(b)
-    b.hear(append(prev, batch(1, prev.index + 1, 2), counter=2, nonce=8))
-    ((to, message),) = b.said(Mismatch)
-    assert (to, message.nonce) == ("c", 8)
+    b.hear(append(prev, batch(1, prev.index + 1, 2), counter=2, seq=8))
+    ((to, message),) = b.said(AppendRejected)
+    assert (to, message.seq) == ("c", 8)
     assert message.hint <= 5
     assert acks(b) == []
     assert len(b.entries()) == 5
@@ -98,13 +98,13 @@ def test_append_after_a_missing_or_different_entry_is_answered_with_a_mismatch(b
 def test_mismatch_reply_after_a_gap_contains_the_last_index_of_the_log(b):
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
     b.hear(append(position(1, 9, "c")))
-    assert b.said(Mismatch)[0][1].hint == 5
+    assert b.said(AppendRejected)[0][1].hint == 5
 
 
 def test_append_skips_entries_that_already_exist(b):
     """A4."""
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
-    b.hear(append(position(1, 2, "c"), batch(1, 3, 5), nonce=2))
+    b.hear(append(position(1, 2, "c"), batch(1, 3, 5), seq=2))
     assert [body.key.seq for body in b.entries()] == [1, 2, 3, 4, 5, 6, 7]
     assert acks(b) == [(5, 1), (7, 2)]
 
@@ -121,8 +121,8 @@ def test_entry_of_a_different_epoch_replaces_the_rest_of_the_log(b):
 def test_shorter_or_older_append_does_not_truncate_the_log(b):
     """A4 and scenario S7."""
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
-    b.hear(append(POSITION_ZERO, batch(1, 1, 2), nonce=2))
-    b.hear(append(position(1, 1, "c"), nonce=3))
+    b.hear(append(POSITION_ZERO, batch(1, 1, 2), seq=2))
+    b.hear(append(position(1, 1, "c"), seq=3))
     assert len(b.entries()) == 5
     assert acks(b) == [(5, 1), (2, 2), (1, 3)], 'A5: never "my last index"'
 
@@ -131,7 +131,7 @@ def test_commit_index_does_not_exceed_the_index_of_the_last_entry_in_the_message
     """A6: a shorter message must not commit our longer, older suffix."""
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE))
     b.hear(append(position(1, 2, "c"), counter=2, commit=5))
-    assert b.node.replica.commit == 2
+    assert b.node.replica.commit_index == 2
 
 
 def test_follower_adopts_a_higher_commit_index_but_never_a_lower_one(b):
@@ -139,13 +139,13 @@ def test_follower_adopts_a_higher_commit_index_but_never_a_lower_one(b):
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE, commit=4))
     assert b.node.chat.applied == 4
     b.hear(append(POSITION_ZERO, batch(1, 1, 1), commit=1))
-    assert b.node.replica.commit == 4
+    assert b.node.replica.commit_index == 4
 
 
 def test_server_halts_instead_of_truncating_a_committed_entry(b):
     """A4 and D8: an invariant is broken; the server stops and keeps its files."""
     b.hear(append(POSITION_ZERO, ONE_TO_FIVE, commit=5))
-    b.said(Ack)
+    b.said(AppendAccepted)
     b.hear(append(position(1, 2, "c"), make_batch(3, epoch(2, "a"), [entry(Noop())], 0), counter=2, name="a"))
     assert "would remove entry 3" in b.halted
     assert b.disk.batches == [ONE_TO_FIVE]
@@ -166,9 +166,9 @@ def test_messages_from_an_earlier_run_are_dropped(b):
     """§4: wrong incarnation."""
     b.hear(from_peer("c", append(), incarnation=5))
     acks(b)
-    b.hear(from_peer("c", append(nonce=2), incarnation=4))
+    b.hear(from_peer("c", append(seq=2), incarnation=4))
     assert acks(b) == []
-    b.hear(from_peer("c", append(nonce=3), incarnation=6))
+    b.hear(from_peer("c", append(seq=3), incarnation=6))
     assert acks(b) == [(0, 3)]
 
 
@@ -181,16 +181,16 @@ def test_restarted_server_is_a_follower_and_keeps_its_promise_its_log_and_its_co
     b.start()
     assert b.plays(Role.FOLLOWER)
     assert b.node.replica.promised == epoch(4, "c")
-    assert (b.node.log.last.index, b.node.replica.commit, b.node.chat.applied) == (5, 3, 3)
+    assert (b.node.log.last.index, b.node.replica.commit_index, b.node.chat.applied) == (5, 3, 3)
     b.hear(append(counter=3))
-    assert len(b.said(Refuse)) == 1
+    assert len(b.said(StaleEpoch)) == 1
 
 
 def test_incarnation_number_is_on_disk_before_the_first_message(b):
     """§3: incarnation +1 at each start."""
     b.start()
     b.hear(append())
-    assert b.said(Ack)[0][1].incarnation == 2
+    assert b.said(AppendAccepted)[0][1].incarnation == 2
 
 
 def test_unsynced_promise_is_never_sent(b):

@@ -2,11 +2,11 @@
 
 import pytest
 
-from coreto.core.consensus.handover import ASK_AGAIN, LAG_MAX, LOST_SOON, STABLE_MAX, Asker, Giver
+from coreto.core.consensus.handover import ASK_AGAIN, LAG_MAX, LOST_SOON, STABLE_MAX, HandoverSource, HandoverTarget
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS, Settings
 from coreto.wire.log import POSITION_ZERO, RequestKey
-from coreto.wire.peer import Append, HandoverAsk, HandoverNow, Prepare, Refuse
+from coreto.wire.peer import Append, HandoverRequest, Prepare, StaleEpoch, TimeoutNow
 from tests.core.consensus.group import Group
 from tests.core.consensus.leading import Lead
 from tests.support.machines import Server, epoch, establish, from_peer, request, stand
@@ -21,7 +21,7 @@ STABLE = DEFAULTS.stable
 @pytest.fixture
 def asker():
     """Its log has kept up since second 0."""
-    made = Asker(DEFAULTS, 0.0)
+    made = HandoverTarget(DEFAULTS, 0.0)
     made.heard(0.0, equal=True)
     return made
 
@@ -51,7 +51,7 @@ def test_change_of_coordinator_restarts_the_wait_before_a_handover(asker):
 
 
 def test_server_with_preemption_turned_off_does_not_request_a_handover():
-    asker = Asker(Settings(preempt=False), 0.0)
+    asker = HandoverTarget(Settings(preempt=False), 0.0)
     asker.heard(0.0, equal=True)
     assert not asker.wants(1000.0)
     assert asker.deadline() == float("inf")
@@ -81,8 +81,8 @@ def test_failed_handover_doubles_the_wait_before_the_next_handover(asker):
 
 
 def test_stored_wait_before_a_handover_is_used_after_a_restart():
-    assert Asker(DEFAULTS, 80.0).stable == 80.0
-    assert Asker(DEFAULTS, 0.0).stable == STABLE
+    assert HandoverTarget(DEFAULTS, 80.0).stable == 80.0
+    assert HandoverTarget(DEFAULTS, 0.0).stable == STABLE
 
 
 # The coordinator alone.
@@ -91,7 +91,7 @@ def test_stored_wait_before_a_handover_is_used_after_a_restart():
 @pytest.fixture
 def giver():
     """It has coordinated since second 0, long enough at second 100."""
-    return Giver(DEFAULTS, 0.0)
+    return HandoverSource(DEFAULTS, 0.0)
 
 
 def test_coordinator_refuses_a_handover_right_after_its_election(giver):
@@ -139,7 +139,7 @@ def test_second_handover_to_a_server_is_refused_for_a_while_if_the_first_one_fai
 
 def heartbeat(rank=1, *, commit=0, counter=1):
     message = Append(
-        epoch=epoch(counter, "a"), prev=POSITION_ZERO, batches=(), commit=commit, published=0, nonce=1, rank=rank
+        epoch=epoch(counter, "a"), prev=POSITION_ZERO, batches=(), commit=commit, published=0, seq=1, rank=rank
     )
     return from_peer("a", message)
 
@@ -151,7 +151,7 @@ def follow(server, seconds, step=0.1, **changes):
 
 
 def asks(server):
-    return [to for to, _ in server.said(HandoverAsk)]
+    return [to for to, _ in server.said(HandoverRequest)]
 
 
 def test_follower_of_higher_rank_requests_a_handover():
@@ -204,12 +204,12 @@ def lead():
 
 
 def ask(lead, name="c", counter=1):
-    return from_peer(name, HandoverAsk(epoch=epoch(counter, "b"), last=lead.node.log.last))
+    return from_peer(name, HandoverRequest(epoch=epoch(counter, "b"), last=lead.node.log.last))
 
 
 def test_coordinator_hands_over_to_a_follower_with_the_whole_log(lead):
     lead.hear(ask(lead))
-    assert [(to, message.epoch) for to, message in lead.said(HandoverNow)] == [("c", epoch(1, "b"))]
+    assert [(to, message.epoch) for to, message in lead.said(TimeoutNow)] == [("c", epoch(1, "b"))]
 
 
 def test_coordinator_does_not_accept_commands_during_a_handover(lead):
@@ -227,25 +227,25 @@ def test_handover_waits_until_the_next_coordinator_has_the_whole_log(lead):
     lead.work(1, request("login", user="ana"), RequestKey(99, 1, 1))
     lead.settle()
     lead.hear(ask(lead))
-    assert lead.said(HandoverNow) == []
+    assert lead.said(TimeoutNow) == []
     lead.alive = {"a", "c"}
     lead.turn(DEFAULTS.heartbeat)
     lead.settle()
-    assert [to for to, _ in lead.said(HandoverNow)] == ["c"]
+    assert [to for to, _ in lead.said(TimeoutNow)] == ["c"]
 
 
 @pytest.mark.parametrize(("name", "counter"), [("x", 1), ("c", 7)], ids=["no voter", "another epoch"])
 def test_handover_request_from_an_unknown_server_or_for_an_old_epoch_is_ignored(lead, name, counter):
     lead.hear(ask(lead, name, counter))
-    assert lead.said(HandoverNow) == []
-    assert lead.node.replica.takes_commands
+    assert lead.said(TimeoutNow) == []
+    assert lead.node.replica.accepts_commands
 
 
 def test_server_that_is_told_to_take_over_becomes_a_candidate():
     """H3: voters answer although their coordinator is alive."""
     server = Server("b", VOTERS, rank=2)
     server.hear(heartbeat())
-    server.hear(from_peer("a", HandoverNow(epoch=epoch(1, "a"))))
+    server.hear(from_peer("a", TimeoutNow(epoch=epoch(1, "a"))))
     assert server.plays(Role.CANDIDATE)
     assert {message.handover for _, message in server.said(Prepare)} == {True}
 
@@ -254,7 +254,7 @@ def test_server_that_is_told_to_take_over_becomes_a_candidate():
 def test_order_to_take_over_from_the_wrong_server_or_epoch_is_ignored(name, counter):
     server = Server("b", VOTERS, rank=2)
     server.hear(heartbeat())
-    server.hear(from_peer(name, HandoverNow(epoch=epoch(counter, "a"))))
+    server.hear(from_peer(name, TimeoutNow(epoch=epoch(counter, "a"))))
     assert server.plays(Role.FOLLOWER)
 
 
@@ -287,7 +287,7 @@ def test_wait_before_a_handover_keeps_doubling_across_restarts():
 def test_doubled_wait_after_a_failed_handover_is_stored():
     server = Server("b", VOTERS, rank=2)
     server.hear(heartbeat())
-    server.hear(from_peer("a", HandoverNow(epoch=epoch(1, "a"))))
+    server.hear(from_peer("a", TimeoutNow(epoch=epoch(1, "a"))))
     server.wait(DEFAULTS.quorum_timeout + 0.2)
     assert server.plays(Role.FOLLOWER)
     assert server.disk.meta["stable"] == (2 * STABLE,)
@@ -296,7 +296,7 @@ def test_doubled_wait_after_a_failed_handover_is_stored():
 def test_wait_before_a_handover_stays_the_same_if_an_ordinary_candidacy_fails():
     server = Server("b", VOTERS)
     stand(server, "a", "c")
-    server.hear(from_peer("a", Refuse(promised=epoch(9))))
+    server.hear(from_peer("a", StaleEpoch(promised=epoch(9))))
     server.turn()
     assert server.plays(Role.FOLLOWER)
     assert "stable" not in server.disk.meta
@@ -338,7 +338,7 @@ def test_long_wait_before_a_handover_delays_neither_writes_nor_an_election(stabl
     group.cut = set()
     group.pass_time(3.0)
     assert group.coordinators() == ["b"]
-    assert group["b"].node.replica.takes_commands
+    assert group["b"].node.replica.accepts_commands
     group.cut = {"b"}
     group.pass_time(DEFAULTS.suspect_high + 2 * DEFAULTS.call_round)
-    assert group["c"].node.replica.takes_commands
+    assert group["c"].node.replica.accepts_commands

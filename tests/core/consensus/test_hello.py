@@ -8,7 +8,7 @@ from coreto.core.consensus.peer_memory import HELLO_RETRY_INTERVAL
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
-from coreto.wire.peer import Ack, Append, Call, CallAnswer, Hello, HelloAnswer, Prepare, Promise
+from coreto.wire.peer import Append, AppendAccepted, Hello, HelloReply, Prepare, PreVote, PreVoteReply, Promise
 from tests.core.consensus.group import Group
 from tests.support.machines import Server, config_of, entry, epoch, establish, from_peer, login, promise, request, stand
 
@@ -31,11 +31,11 @@ def life_of(server):
 
 
 def answer(name, life, *, known=True, promised=0, match=0):
-    return from_peer(name, HelloAnswer(life=life, known=known, promised=epoch(promised), match=match))
+    return from_peer(name, HelloReply(nonce=life, accepted=known, promised=epoch(promised), match=match))
 
 
 def append(*batches, counter=1):
-    message = Append(epoch=epoch(counter, "c"), prev=POSITION_ZERO, batches=batches, commit=0, published=0, nonce=1)
+    message = Append(epoch=epoch(counter, "c"), prev=POSITION_ZERO, batches=batches, commit=0, published=0, seq=1)
     return from_peer("c", message)
 
 
@@ -70,7 +70,13 @@ def test_coordinator_sends_hello_to_a_voter_that_does_not_answer():
     hellos(b)
     for _ in range(round((DEFAULTS.quorum_timeout + HELLO_RETRY_INTERVAL) / DEFAULTS.heartbeat) + 2):
         b.turn(DEFAULTS.heartbeat)
-        b.hear(*(from_peer("a", Ack(epoch=m.epoch, match=0, nonce=m.nonce)) for to, m in b.said(Append) if to == "a"))
+        b.hear(
+            *(
+                from_peer("a", AppendAccepted(epoch=m.epoch, match=0, seq=m.seq))
+                for to, m in b.said(Append)
+                if to == "a"
+            )
+        )
     assert set(hellos(b)) == {"c"}
 
 
@@ -87,9 +93,9 @@ def test_candidate_sends_hello_to_voters_that_have_not_sent_a_promise():
 
 def test_server_does_not_call_an_election_before_a_majority_accepts_its_hello(b):
     b.wait(3.0)
-    assert b.said(Call) == []
+    assert b.said(PreVote) == []
     b.hear(answer("a", life_of(b)))
-    assert [to for to, _ in b.said(Call)] == ["a", "c"]
+    assert [to for to, _ in b.said(PreVote)] == ["a", "c"]
 
 
 def test_server_does_not_send_a_promise_before_a_majority_accepts_its_hello(b):
@@ -101,27 +107,27 @@ def test_server_does_not_send_a_promise_before_a_majority_accepts_its_hello(b):
 
 
 def test_server_answers_election_messages_even_before_its_hello_is_accepted(b):
-    call = from_peer("a", Call(round=1, rank=1, counter_seen=0))
+    call = from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0))
     b.hear(call)
     life = life_of(b)
     b.hear(answer("a", life))
     b.hear(call)
-    assert [(message.eligible, message.rank) for _, message in b.said(CallAnswer)] == [(True, 2), (True, 2)]
+    assert [(message.eligible, message.rank) for _, message in b.said(PreVoteReply)] == [(True, 2), (True, 2)]
 
 
 def test_server_copies_the_log_before_its_hello_is_accepted(b):
     """An ACK is not a vote: it reports the content of the disk."""
     b.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0)))
-    assert [message.match for _, message in b.said(Ack)] == [1]
+    assert [message.match for _, message in b.said(AppendAccepted)] == [1]
 
 
 def test_server_does_not_call_an_election_if_only_one_of_four_peers_accepts_its_hello():
     server = Server("b", "abcde", rank=2, greeted=False)
     life = life_of(server)
     server.hear(answer("a", life))
-    assert server.said(Call) == []
+    assert server.said(PreVote) == []
     server.hear(answer("d", life))
-    assert server.said(Call) != []
+    assert server.said(PreVote) != []
 
 
 def test_more_voters_must_accept_the_hello_after_the_cluster_grows(b):
@@ -149,7 +155,7 @@ def test_answer_to_the_hello_of_an_earlier_run_is_ignored(b):
     """The answer neither accepts nor contradicts the current run."""
     life = life_of(b)
     b.hear(answer("a", life + 1), answer("c", life + 1, known=False, promised=9, match=9))
-    assert (b.said(Call), b.halted) == ([], "")
+    assert (b.said(PreVote), b.halted) == ([], "")
 
 
 # Refused servers.
@@ -228,6 +234,6 @@ def test_server_stores_the_promises_and_acknowledgements_of_its_peers():
     b = Server("b", VOTERS)
     b.hear(*(from_peer(name, Hello(promised=epoch(0), last=0, nonce=5)) for name in "ac"))
     made = establish(b, "a", "c")
-    b.hear(from_peer("a", Ack(epoch=made, match=1, nonce=10**6)))
+    b.hear(from_peer("a", AppendAccepted(epoch=made, match=1, seq=10**6)))
     b.ask(request("login", user="ana"))
     assert b.disk.meta["peer r-a"] == (1, 5, *made, 1)

@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.consensus.peer_memory import HELLO_RETRY_INTERVAL
 from coreto.wire.log import POSITION_ZERO, make_batch
-from coreto.wire.peer import Append, Call, Hello, HelloAnswer, Prepare, Promise
+from coreto.wire.peer import Append, Hello, HelloReply, Prepare, PreVote, Promise
 from tests.core.consensus.group import Group
 from tests.support.machines import Server, config_of, entry, epoch, from_peer, position, request
 
@@ -36,7 +36,7 @@ def test_two_of_three_elect_although_the_restarted_one_knows_only_two_voters(beh
     group.cut = {behind}
     group.pass_time(0.1)
     assert {name: voters_of(group[name]) for name in "bc"} == {"b": "abc", "c": "abc", behind: "ab"}
-    assert group["a"].node.replica.commit == group["a"].node.log.last.index
+    assert group["a"].node.replica.commit_index == group["a"].node.log.last.index
     group.cut = {"a"}
     group[behind].start()
     assert elects(group)
@@ -60,12 +60,12 @@ def test_three_of_five_elect_although_one_of_them_knows_neither_of_the_others():
 def accepted(server, name, **fields):
     server.wait(HELLO_RETRY_INTERVAL + 0.1)
     life = server.said(Hello)[-1][1].nonce
-    server.hear(from_peer(name, HelloAnswer(life=life, known=True, promised=epoch(0), match=0, **fields)))
+    server.hear(from_peer(name, HelloReply(nonce=life, accepted=True, promised=epoch(0), match=0, **fields)))
 
 
 def change_voters(server, names):
     batch = make_batch(1, epoch(1), [entry(config_of(names))], 0)
-    append = Append(epoch=epoch(1), prev=POSITION_ZERO, batches=(batch,), commit=0, published=0, nonce=1)
+    append = Append(epoch=epoch(1), prev=POSITION_ZERO, batches=(batch,), commit=0, published=0, seq=1)
     server.hear(from_peer("a", append))
 
 
@@ -74,7 +74,7 @@ def test_server_calls_an_election_if_a_change_of_the_voters_has_completed_its_ma
     accepted(c, "b")
     change_voters(c, "abc")
     c.wait(3.0)
-    assert {to for to, _ in c.said(Call)} == {"a", "b"}
+    assert {to for to, _ in c.said(PreVote)} == {"a", "b"}
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.core.consensus.log import MachineLog, TruncationError
+from coreto.core.consensus.log import ReplicatedLog, TruncationError
 from coreto.core.effects import Persist
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
@@ -20,7 +20,7 @@ def disk():
 
 @pytest.fixture
 def log(disk):
-    return MachineLog(disk, GENESIS)
+    return ReplicatedLog(disk, GENESIS)
 
 
 def save(log, disk, number):
@@ -33,7 +33,7 @@ def noops(count):
 
 
 def test_empty_log_has_last_index_zero_and_no_entries(log):
-    assert (log.last.index, log.durable, log.chain, log.config) == (0, 0, 0, GENESIS)
+    assert (log.last.index, log.durable_index, log.chain, log.config) == (0, 0, 0, GENESIS)
     assert log.entry(1) is None
     assert log.read_range(0, 0) == ()
 
@@ -41,10 +41,10 @@ def test_empty_log_has_last_index_zero_and_no_entries(log):
 def test_entry_can_be_read_immediately_and_is_durable_after_its_disk_write(log, disk):
     log.append(epoch(1), noops(2))
     writes = log.take_writes(1)
-    assert (log.last, log.durable) == (position(1, 2), 0)
+    assert (log.last, log.durable_index) == (position(1, 2), 0)
     disk.sync(Persist(1, writes))
     log.persisted(1)
-    assert log.durable == 2
+    assert log.durable_index == 2
 
 
 def test_entries_truncated_during_their_disk_write_do_not_count_as_durable(log):
@@ -55,9 +55,9 @@ def test_entries_truncated_during_their_disk_write_do_not_count_as_durable(log):
     log.append(epoch(2, "b"), noops(2))
     log.take_writes(2)
     log.persisted(1)
-    assert log.durable == 2
+    assert log.durable_index == 2
     log.persisted(2)
-    assert log.durable == 4
+    assert log.durable_index == 4
 
 
 def test_disk_write_of_replaced_entries_does_not_make_the_new_ones_durable(log):
@@ -67,7 +67,7 @@ def test_disk_write_of_replaced_entries_does_not_make_the_new_ones_durable(log):
     log.truncate(1, 0)
     log.append(epoch(2, "b"), noops(5))
     log.persisted(1)
-    assert log.durable == 0
+    assert log.durable_index == 0
 
 
 def test_earlier_disk_write_does_not_make_later_entries_durable(log):
@@ -75,7 +75,7 @@ def test_earlier_disk_write_does_not_make_later_entries_durable(log):
     log.take_writes(1)
     log.append(epoch(1), noops(1))
     log.persisted(1)
-    assert log.durable == 1
+    assert log.durable_index == 1
     assert log.has_writes
 
 
@@ -106,8 +106,8 @@ def test_entries_on_disk_are_in_the_log_after_a_restart(log, disk):
     log.append(epoch(1), [entry(NEWER), entry(Noop())])
     save(log, disk, 1)
     log.append(epoch(1), noops(1))
-    again = MachineLog(disk, GENESIS)
-    assert (again.last, again.durable, again.config) == (position(1, 2), 2, NEWER)
+    again = ReplicatedLog(disk, GENESIS)
+    assert (again.last, again.durable_index, again.config) == (position(1, 2), 2, NEWER)
     assert again.chain == log.chain_at(2)
 
 
@@ -116,8 +116,8 @@ def test_latest_configuration_applies_before_it_is_committed(log):
     log.append(epoch(1), [entry(Noop()), entry(NEWER)])
     assert log.config == NEWER
     assert (log.config_at(1), log.config_at(2)) == (GENESIS, NEWER)
-    assert log.config_above(1) == (2, NEWER)
-    assert log.config_above(2) == (0, None)
+    assert log.config_after(1) == (2, NEWER)
+    assert log.config_after(2) == (0, None)
 
 
 def test_previous_configuration_applies_again_after_a_truncation(log, disk):
@@ -148,9 +148,9 @@ def test_batch_that_does_not_continue_the_log_raises_an_assertion_error(log):
 
 def test_log_contains_an_entry_only_if_index_and_epoch_match(log):
     log.append(epoch(1), noops(2))
-    assert log.holds(position(1, 2))
-    assert not log.holds(position(2, 2))
-    assert not log.holds(position(1, 3))
+    assert log.matches(position(1, 2))
+    assert not log.matches(position(2, 2))
+    assert not log.matches(position(1, 3))
 
 
 def test_entries_read_together_are_limited_in_bytes_but_include_at_least_one_batch(log):
@@ -182,11 +182,11 @@ def test_old_entries_are_read_from_disk_and_new_ones_from_memory(log, disk):
 
 
 def test_genesis_configuration_needs_no_log_entry(disk):
-    assert MachineLog(disk, Config(())).config == Config(())
+    assert ReplicatedLog(disk, Config(())).config == Config(())
 
 
 def test_fewer_batches_are_kept_in_memory_if_they_are_large(disk):
-    log = MachineLog(disk, GENESIS)
+    log = ReplicatedLog(disk, GENESIS)
     text, at_once = "x" * 1000, 100
     for number in range(1, 101):
         bodies = [Command("publish", RequestKey(1, n, 1), "", "ana", "geral", text) for n in range(at_once)]

@@ -4,7 +4,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.effects import Persist
 from coreto.simulator.disk import Disk
 from coreto.wire.log import Noop, make_batch
@@ -20,7 +20,7 @@ class LogAgainstAList(RuleBasedStateMachine):
     def __init__(self):
         super().__init__()
         self.disk = Disk("a", "r-a", "c1", GENESIS)
-        self.log = MachineLog(self.disk, GENESIS)
+        self.log = ReplicatedLog(self.disk, GENESIS)
         self.model: list[tuple[int, int]] = []
         self.waiting: list[Persist] = []
         self.count = 0
@@ -65,7 +65,7 @@ class LogAgainstAList(RuleBasedStateMachine):
     @precondition(lambda self: not self.waiting and not self.log.has_writes)
     @rule()
     def restart(self):
-        self.log = MachineLog(self.disk, GENESIS)
+        self.log = ReplicatedLog(self.disk, GENESIS)
 
     @rule(data=st.data())
     def read_range(self, data):
@@ -92,13 +92,13 @@ class LogAgainstAList(RuleBasedStateMachine):
     @invariant()
     def what_counts_as_durable_is_on_disk(self):
         held = [(b.epoch.counter, item.lamport) for b in self.disk.batches for item in b.entries()]
-        durable = self.log.durable
+        durable = self.log.durable_index
         assert held[:durable] == self.model[:durable]
 
     @invariant()
     def with_an_idle_disk_all_is_durable(self):
         if not self.waiting and not self.log.has_writes:
-            assert self.log.durable == len(self.model)
+            assert self.log.durable_index == len(self.model)
 
 
 TestLogAgainstAList = LogAgainstAList.TestCase

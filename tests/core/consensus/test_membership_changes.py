@@ -9,7 +9,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import MembersChanged, VoterMissing
 from coreto.wire.log import Voter
-from coreto.wire.peer import Ack, Append, Call, CallAnswer, HandoverNow
+from coreto.wire.peer import Append, AppendAccepted, PreVote, PreVoteReply, TimeoutNow
 from tests.core.consensus.leading import Lead
 from tests.core.server.chatting import Town
 from tests.support.machines import Server, acknowledge, establish, from_peer, promise, request, stand
@@ -51,11 +51,11 @@ def test_new_voter_counts_towards_the_majority_as_soon_as_its_entry_is_logged(le
     lead.alive = {"a"}
     lead.change("promote", "x")
     lead.settle()
-    assert lead.node.replica.commit == lead.node.log.last.index - 1
+    assert lead.node.replica.commit_index == lead.node.log.last.index - 1
     lead.alive = {"a", "x"}
     lead.turn(DEFAULTS.heartbeat)
     lead.settle()
-    assert lead.node.replica.commit == lead.node.log.last.index
+    assert lead.node.replica.commit_index == lead.node.log.last.index
 
 
 def test_removed_voter_no_longer_counts_towards_the_majority():
@@ -66,7 +66,7 @@ def test_removed_voter_no_longer_counts_towards_the_majority():
     lead.turn(DEFAULTS.spare_delay)
     lead.settle()
     assert lead.names == ["b", "c", "d"]
-    assert lead.node.replica.commit == lead.node.log.last.index, "b and itself are two of three"
+    assert lead.node.replica.commit_index == lead.node.log.last.index, "b and itself are two of three"
 
 
 def test_removed_voter_gets_no_more_entries(lead):
@@ -217,7 +217,7 @@ def test_removed_coordinator_hands_over_after_its_removal_is_committed(lead):
     lead.turn(DEFAULTS.heartbeat)
     lead.settle()
     assert lead.plays(Role.FOLLOWER)
-    ((to, _),) = lead.said(HandoverNow)
+    ((to, _),) = lead.said(TimeoutNow)
     assert to in "ab"
 
 
@@ -227,7 +227,7 @@ def test_removed_coordinator_hands_over_to_the_voter_with_the_longest_log():
     lead.change("remove", "f")
     lead.turn(DEFAULTS.spare_delay)
     lead.settle()
-    ((to, _),) = lead.said(HandoverNow)
+    ((to, _),) = lead.said(TimeoutNow)
     assert to in "bcd"
 
 
@@ -235,7 +235,7 @@ def test_removed_coordinator_does_not_count_towards_the_majority(lead):
     lead.alive = {"b"}
     lead.change("remove", "c")
     lead.settle()
-    assert lead.node.replica.commit == lead.node.log.last.index - 1
+    assert lead.node.replica.commit_index == lead.node.log.last.index - 1
     assert lead.plays(Role.COORDINATOR)
 
 
@@ -257,8 +257,8 @@ def test_a_removed_coordinator_does_not_call_an_election(lead):
 def test_removed_coordinator_cannot_be_elected(lead):
     lead.change("remove", "c")
     lead.settle()
-    lead.hear(from_peer("a", Call(round=1, rank=1, counter_seen=0)))
-    assert [message.eligible for _, message in lead.said(CallAnswer)] == [False]
+    lead.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    assert [message.eligible for _, message in lead.said(PreVoteReply)] == [False]
 
 
 # Automatic changes.
@@ -283,7 +283,7 @@ def test_old_replica_of_a_voter_is_kept_until_the_new_replica_is_committed(lead)
     lead.pass_time(DEFAULTS.quorum_timeout + 0.2)
     lead.lag("a2", name="a")
     lead.alive = set()
-    lead.hear(from_peer("a2", Ack(epoch=lead.node.replica.epoch, match=lead.node.log.last.index, nonce=10**6)))
+    lead.hear(from_peer("a2", AppendAccepted(epoch=lead.node.replica.epoch, match=lead.node.log.last.index, seq=10**6)))
     lead.pass_time(0.1)
     assert lead.replicas == ["a", "b", "c", "a2"]
 

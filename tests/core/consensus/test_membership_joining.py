@@ -7,7 +7,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.effects import Connect
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO
-from coreto.wire.peer import Ack, Append, Hello, Join, JoinElsewhere, JoinRefused, Mismatch
+from coreto.wire.peer import Append, AppendAccepted, AppendRejected, Hello, Join, JoinRedirect, JoinRefused
 from tests.core.consensus.leading import Lead
 from tests.support.machines import Server, epoch, from_peer
 
@@ -25,7 +25,7 @@ def connected(server):
 
 
 def append():
-    message = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    message = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     return from_peer("c", message)
 
 
@@ -38,7 +38,7 @@ def test_coordinator_connects_to_a_newcomer_and_sends_it_the_whole_log(lead):
     lead.turn()
     assert ("r-x", "x", "at x") in connected(lead)
     sent = [message for to, message in lead.said(Append) if to == "x"][-1]
-    lead.hear(from_peer("x", Mismatch(epoch=sent.epoch, hint=0, nonce=sent.nonce)))
+    lead.hear(from_peer("x", AppendRejected(epoch=sent.epoch, hint=0, seq=sent.seq)))
     lead.turn(DEFAULTS.spare_delay)
     batches = [batch for to, message in lead.said(Append) if to == "x" for batch in message.batches]
     assert (batches[0].first, batches[-1].last) == (1, lead.node.log.last.index)
@@ -57,9 +57,9 @@ def test_learners_do_not_count_towards_a_commit(lead):
     lead.learn("x")
     lead.learn("y")
     lead.alive = {"x", "y"}
-    before = lead.node.replica.commit
+    before = lead.node.replica.commit_index
     lead.write(1)
-    assert lead.node.replica.commit == before
+    assert lead.node.replica.commit_index == before
 
 
 def test_learners_do_not_count_towards_the_coordinators_quorum(lead):
@@ -73,16 +73,16 @@ def test_learners_do_not_count_towards_the_coordinators_quorum(lead):
 def test_learner_that_does_not_answer_does_not_delay_commits(lead):
     lead.lag("x")
     lead.write(3)
-    assert lead.node.replica.commit == lead.node.log.last.index
+    assert lead.node.replica.commit_index == lead.node.log.last.index
 
 
 def test_ack_of_an_unknown_server_is_ignored(lead):
     lead.alive = set()
-    before = lead.node.replica.commit
+    before = lead.node.replica.commit_index
     lead.write(1)
-    strangers = (Ack(epoch=lead.node.replica.epoch, match=10, nonce=10**6) for _ in range(2))
+    strangers = (AppendAccepted(epoch=lead.node.replica.epoch, match=10, seq=10**6) for _ in range(2))
     lead.hear(*(from_peer(name, ack) for name, ack in zip("xy", strangers, strict=True)))
-    assert lead.node.replica.commit == before
+    assert lead.node.replica.commit_index == before
 
 
 def test_coordinator_connects_to_the_new_address_of_a_learner(lead):
@@ -206,7 +206,7 @@ def test_follower_answers_a_join_request_with_the_address_of_the_coordinator():
     server.node.on_list([{"name": "c", "address": "at c"}], server.time.now)
     server.hear(append())
     server.hear(from_peer("x", Join(name="x", address="at x")))
-    ((to, message),) = server.said(JoinElsewhere)
+    ((to, message),) = server.said(JoinRedirect)
     assert (to, message.replica, message.name, message.address) == ("x", "r-c", "c", "at c")
     assert ("r-x", "x", "at x") in connected(server)
 
@@ -216,4 +216,4 @@ def test_follower_without_a_coordinator_does_not_answer_a_join_request():
     server.hear(append())
     server.wait(DEFAULTS.suspect_min)
     server.hear(from_peer("x", Join(name="x", address="at x")))
-    assert (server.said(JoinElsewhere), server.said(JoinRefused)) == ([], [])
+    assert (server.said(JoinRedirect), server.said(JoinRefused)) == ([], [])

@@ -7,7 +7,7 @@ from coreto.core.consensus.replica import Role
 from coreto.core.effects import Connect
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Config, RequestKey, make_batch
-from coreto.wire.peer import Ack, Append, Call, CallAnswer, Forward, Join, JoinElsewhere, JoinRefused
+from coreto.wire.peer import Append, AppendAccepted, Forward, Join, JoinRedirect, JoinRefused, PreVote, PreVoteReply
 from tests.core.consensus.group import Group
 from tests.support.machines import Server, config_of, entry, epoch, from_peer, login, request
 
@@ -27,9 +27,7 @@ def joins(server):
 
 
 def append(*batches, name="c", counter=1, commit=0):
-    message = Append(
-        epoch=epoch(counter, name), prev=POSITION_ZERO, batches=batches, commit=commit, published=0, nonce=1
-    )
+    message = Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=batches, commit=commit, published=0, seq=1)
     return from_peer(name, message)
 
 
@@ -98,7 +96,7 @@ def test_voter_does_not_send_a_join_request():
 
 def test_learner_sends_its_join_request_to_the_reported_coordinator(x):
     joins(x)
-    x.hear(from_peer("a", JoinElsewhere(replica="r-n", name="n", address="at n")))
+    x.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert joins(x) == ["n"]
     assert Connect("r-n", "n", "at n") in x.others
 
@@ -106,7 +104,7 @@ def test_learner_sends_its_join_request_to_the_reported_coordinator(x):
 def test_learner_that_hears_from_a_coordinator_ignores_addresses_of_other_coordinators(x):
     x.hear(append())
     joins(x)
-    x.hear(from_peer("a", JoinElsewhere(replica="r-n", name="n", address="at n")))
+    x.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert joins(x) == []
 
 
@@ -114,14 +112,14 @@ def test_newcomer_learns_the_address_of_the_server_that_sends_it_entries(x):
     """The replica at that address cannot answer without knowing the address of the newcomer."""
     x.hear(append(name="n"))
     joins(x)
-    x.hear(from_peer("a", JoinElsewhere(replica="r-n", name="n", address="at n")))
+    x.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert Connect("r-n", "n", "at n") in x.others
     assert joins(x) == ["n"]
 
 
 def test_voter_ignores_the_address_of_another_coordinator():
     server = Server("b", VOTERS, rank=2)
-    server.hear(from_peer("a", JoinElsewhere(replica="r-n", name="n", address="at n")))
+    server.hear(from_peer("a", JoinRedirect(replica="r-n", name="n", address="at n")))
     assert joins(server) == []
 
 
@@ -145,20 +143,20 @@ def test_refusal_from_a_server_other_than_the_coordinator_is_ignored(x):
 
 def test_learner_copies_and_applies_the_log(x):
     x.hear(append(make_batch(1, epoch(1, "c"), [entry(login(1))], 0), commit=1))
-    assert [message.match for _, message in x.said(Ack)] == [1]
+    assert [message.match for _, message in x.said(AppendAccepted)] == [1]
     assert x.node.chat.applied == 1
 
 
 def test_learner_never_calls_an_election(x):
     x.hear(append())
-    x.said(Call)
+    x.said(PreVote)
     x.wait(5.0)
-    assert (x.said(Call), x.plays(Role.FOLLOWER)) == ([], True)
+    assert (x.said(PreVote), x.plays(Role.FOLLOWER)) == ([], True)
 
 
 def test_learner_asked_in_an_election_round_answers_that_it_is_not_eligible(x):
-    x.hear(from_peer("a", Call(round=1, rank=1, counter_seen=0)))
-    assert [message.eligible for _, message in x.said(CallAnswer)] == [False]
+    x.hear(from_peer("a", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    assert [message.eligible for _, message in x.said(PreVoteReply)] == [False]
 
 
 def test_status_of_a_learner_gives_learner_as_its_role(x):
@@ -172,7 +170,7 @@ def test_learner_becomes_a_voter_as_soon_as_it_has_the_configuration_entry(x):
     follow(x, 2 * JOIN_INTERVAL)
     assert joins(x) == []
     x.wait(DEFAULTS.suspect_high + 1.0)
-    assert {to for to, _ in x.said(Call)} == {"a", "b", "c"}
+    assert {to for to, _ in x.said(PreVote)} == {"a", "b", "c"}
 
 
 # A voter that was removed while it was down.
@@ -181,9 +179,9 @@ def test_learner_becomes_a_voter_as_soon_as_it_has_the_configuration_entry(x):
 def denied(server, *, live):
     """All voters answer its call."""
     server.turn()
-    number = server.said(Call)[-1][1].round
+    number = server.said(PreVote)[-1][1].round
     for name in "ac":
-        answer = CallAnswer(round=number, rank=1, eligible=True, live_coordinator=live, counter_seen=0)
+        answer = PreVoteReply(round=number, rank=1, eligible=True, coordinator_is_alive=live, max_epoch_counter=0)
         server.hear(from_peer(name, answer))
 
 

@@ -61,7 +61,7 @@ def check(lead: Lead) -> None:
     for (_, before), (_, config) in pairwise(found):
         assert len(set(before.voters) ^ set(config.voters)) == 1, (before, config)
         assert config.voters, "nobody votes"
-    uncommitted = [index for index, _ in found if index > lead.node.replica.commit]
+    uncommitted = [index for index, _ in found if index > lead.node.replica.commit_index]
     assert len(uncommitted) <= 1
 
 

@@ -10,12 +10,12 @@ from coreto.core.lamport import Lamport
 from coreto.journal.events import BrokerOpened
 from coreto.wire.broker_messages import Answers, RegisterSession
 from coreto.wire.envelope import read_reply
-from coreto.wire.peer import Fetch, Refuse
+from coreto.wire.peer import Fetch, StaleEpoch
 from coreto.wire.publication import Publication
 from coreto.wire.services import Incoming, Login, Shape
 from tests.support.machines import epoch
 
-REFUSE = Refuse(promised=epoch(3))
+REFUSE = StaleEpoch(promised=epoch(3))
 LOGIN = Incoming(Shape(), "login", Login("ana"))
 
 
@@ -34,7 +34,7 @@ def kinds(outbox):
 
 
 def persist(outbox):
-    outbox.persist(Persist(outbox.next_number))
+    outbox.persist(Persist(outbox.next_write_number))
 
 
 def test_peer_message_gets_a_sender_a_timestamp_and_a_lamport_value(outbox):
@@ -48,7 +48,7 @@ def test_peer_message_gets_a_sender_a_timestamp_and_a_lamport_value(outbox):
 def test_lamport_values_increase_in_the_order_of_sending(outbox):
     outbox.send_after_persist("r-b", REFUSE)
     persist(outbox)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     outbox.send("r-c", REFUSE)
     first = [effect.message.clock for effect in outbox.take(1.0) if isinstance(effect, SendPeer)]
     outbox.persisted(1)
@@ -60,7 +60,7 @@ def test_message_sent_after_a_change_waits_until_the_change_is_on_disk(outbox):
     """D1: persist before sending."""
     outbox.send_after_persist("r-b", REFUSE)
     persist(outbox)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     assert kinds(outbox) == ["Persist"]
     outbox.persisted(1)
     assert kinds(outbox) == ["SendPeer"]
@@ -69,9 +69,9 @@ def test_message_sent_after_a_change_waits_until_the_change_is_on_disk(outbox):
 def test_message_waits_for_the_disk_write_in_progress(outbox):
     """The message may depend on the change that is not on disk yet."""
     persist(outbox)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     outbox.send_after_persist("r-b", REFUSE)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     assert kinds(outbox) == ["Persist"]
     outbox.persisted(1)
     assert kinds(outbox) == ["SendPeer"]
@@ -79,10 +79,10 @@ def test_message_waits_for_the_disk_write_in_progress(outbox):
 
 def test_older_disk_write_does_not_release_messages_that_wait_for_a_newer_one(outbox):
     persist(outbox)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     outbox.send_after_persist("r-b", REFUSE)
     persist(outbox)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     outbox.persisted(1)
     assert kinds(outbox) == ["Persist", "Persist"]
     outbox.persisted(2)
@@ -94,7 +94,7 @@ def test_finished_disk_write_releases_all_waiting_messages_in_order(outbox):
     for turn in range(3):
         outbox.send_after_persist("r-b", Fetch(epoch=epoch(1), after=turn, upto=9))
         persist(outbox)
-        outbox.close_turn(dirty=False)
+        outbox.end_iteration(has_unwritten_changes=False)
     assert list(outbox.take(1.0))
     outbox.persisted(3)
     assert [effect.message.after for effect in outbox.take(1.0)] == [0, 1, 2]
@@ -102,18 +102,18 @@ def test_finished_disk_write_releases_all_waiting_messages_in_order(outbox):
 
 def test_message_is_sent_immediately_if_no_disk_write_is_in_progress(outbox):
     outbox.send_after_persist("r-b", REFUSE)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     assert kinds(outbox) == ["SendPeer"]
 
 
 def test_only_the_newest_value_of_a_key_is_written_with_the_next_disk_write(outbox):
-    outbox.remember("rank", (3,))
-    outbox.remember("rank", (4,))
-    assert outbox.has_meta
+    outbox.set_persistent("rank", (3,))
+    outbox.set_persistent("rank", (4,))
+    assert outbox.has_persistent_values
     persist(outbox)
     persist(outbox)
     assert [effect.meta for effect in outbox.take(1.0)] == [(("rank", (4,)),), ()]
-    assert not outbox.has_meta
+    assert not outbox.has_persistent_values
 
 
 def test_disk_write_with_a_wrong_number_raises_an_assertion_error(outbox):
@@ -124,7 +124,7 @@ def test_disk_write_with_a_wrong_number_raises_an_assertion_error(outbox):
 def test_answers_sent_together_share_one_frame(outbox):
     for number in (1, 2):
         outbox.answer(BrokerOrigin("br", number, 1), LOGIN, {"status": "sucesso"}, "ok", 9)
-    outbox.close_turn(dirty=False)
+    outbox.end_iteration(has_unwritten_changes=False)
     (effect,) = outbox.take(1.0)
     assert isinstance(effect, SendBroker)
     assert isinstance(effect.message, Answers)

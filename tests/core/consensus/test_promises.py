@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.settings import COUNTER_AHEAD_MAX, DEFAULTS
 from coreto.wire.log import POSITION_ZERO, make_batch
-from coreto.wire.peer import Ack, Append, Prepare, Promise, Refuse
+from coreto.wire.peer import Append, AppendAccepted, Prepare, Promise, StaleEpoch
 from tests.support.machines import Server, entry, epoch, from_peer, position
 
 VOTERS = ("a", "b", "c")
@@ -15,9 +15,9 @@ def b():
     return Server("b", VOTERS)
 
 
-def append(prev=POSITION_ZERO, *batches, counter=1, commit=0, published=0, nonce=1, name="c"):
+def append(prev=POSITION_ZERO, *batches, counter=1, commit=0, published=0, seq=1, name="c"):
     message = Append(
-        epoch=epoch(counter, name), prev=prev, batches=batches, commit=commit, published=published, nonce=nonce
+        epoch=epoch(counter, name), prev=prev, batches=batches, commit=commit, published=published, seq=seq
     )
     return from_peer(name, message)
 
@@ -39,7 +39,7 @@ def test_promise_is_on_disk_before_it_is_sent(b):
 def test_refusal_of_an_older_epoch_contains_the_promised_epoch(b):
     """P2."""
     b.hear(prepare(3), prepare(2, "c"))
-    assert [(to, message.promised) for to, message in b.said(Refuse)] == [("c", epoch(3))]
+    assert [(to, message.promised) for to, message in b.said(StaleEpoch)] == [("c", epoch(3))]
     assert len(b.said(Promise)) == 1
 
 
@@ -47,7 +47,7 @@ def test_candidate_with_the_larger_id_wins_if_both_epoch_counters_are_equal(b):
     """Scenario S5: their epochs differ, and at most one of them is established."""
     b.hear(prepare(3, "c"), prepare(3, "a"))
     assert [to for to, _ in b.said(Promise)] == ["c"]
-    assert [to for to, _ in b.said(Refuse)] == ["a"]
+    assert [to for to, _ in b.said(StaleEpoch)] == ["a"]
 
 
 def test_repeated_prepare_message_is_answered_again(b):
@@ -60,7 +60,7 @@ def test_repeated_prepare_message_is_answered_again(b):
 def test_server_that_hears_from_a_coordinator_ignores_a_candidate(b):
     """P2: it does not even send a refusal."""
     b.hear(append())
-    b.said(Ack)
+    b.said(AppendAccepted)
     b.hear(prepare(9))
     assert b.letters == []
     assert b.node.replica.promised == epoch(1, "c")

@@ -6,7 +6,7 @@ import pytest
 from coreto.core.consensus.repair import RETRY_INTERVAL
 from coreto.journal.events import LogDamaged
 from coreto.wire.log import POSITION_ZERO
-from coreto.wire.peer import Append, Call, Hello, Join, MendAsk, MendGive, Prepare
+from coreto.wire.peer import Append, Hello, Join, Prepare, PreVote, RepairReply, RepairRequest
 from tests.core.consensus.mending import Patient, damaged, divided, give, rows
 from tests.support.machines import Server, epoch, from_peer
 
@@ -303,10 +303,10 @@ def test_entries_that_arrive_during_a_write_are_requested_again():
     "message",
     [
         Prepare(epoch=epoch(9), commit=0),
-        Call(round=1, rank=1, counter_seen=0),
-        Append(epoch=epoch(9), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1),
+        PreVote(round=1, rank=1, max_epoch_counter=0),
+        Append(epoch=epoch(9), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1),
         Hello(promised=epoch(9), last=0, nonce=1),
-        MendAsk(after=0, upto=12),
+        RepairRequest(after=0, upto=12),
     ],
     ids=lambda message: type(message).__name__,
 )
@@ -354,8 +354,8 @@ def test_server_sends_requested_entries_with_its_commit_index():
     server.disk.batches = list(LOG)
     server.disk.meta["commit"] = (9,)
     server.start()
-    server.hear(from_peer("b", MendAsk(after=4, upto=8)))
-    ((to, message),) = server.said(MendGive)
+    server.hear(from_peer("b", RepairRequest(after=4, upto=8)))
+    ((to, message),) = server.said(RepairReply)
     assert (to, message.batches, message.commit) == ("b", (MIDDLE,), 9)
 
 
@@ -363,5 +363,5 @@ def test_server_sends_only_entries_that_it_has():
     server = Server("a", ("a", "b", "c"))
     server.disk.batches = LOG[:2]
     server.start()
-    server.hear(from_peer("b", MendAsk(after=4, upto=12)), from_peer("b", MendAsk(after=8, upto=12)))
-    assert [message.batches for _, message in server.said(MendGive)] == [(MIDDLE,), ()]
+    server.hear(from_peer("b", RepairRequest(after=4, upto=12)), from_peer("b", RepairRequest(after=8, upto=12)))
+    assert [message.batches for _, message in server.said(RepairReply)] == [(MIDDLE,), ()]

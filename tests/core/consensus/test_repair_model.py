@@ -6,11 +6,11 @@ import msgspec
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
 from coreto.wire.log import Batch
-from coreto.wire.peer import MendGive
+from coreto.wire.peer import RepairReply
 from tests.core.consensus.mending import VOTERS, Patient, damaged, divided, give, rows
 from tests.support.machines import config_of, epoch, replica
 
@@ -36,11 +36,11 @@ class Peer:
     def __init__(self, name: str, batches: list[Batch], commit: int) -> None:
         disk = Disk(name, replica(name), "c1", config_of(VOTERS))
         disk.batches = batches
-        self._log = MachineLog(disk, config_of(VOTERS), SMALL)
+        self._log = ReplicatedLog(disk, config_of(VOTERS), SMALL)
         self.name = name
         self.commit = commit
 
-    def answer(self, first: int, upto: int) -> MendGive:
+    def answer(self, first: int, upto: int) -> RepairReply:
         batches = self._log.read_range(first - 1, min(upto, self._log.last.index))
         return give(*batches, commit=self.commit, name=self.name)
 

@@ -16,7 +16,7 @@ REPLACED = Config(ADDED.voters[1:])
 
 def copy_log(server, *configs, commit):
     batch = make_batch(1, epoch(1, "c"), [entry(config) for config in configs], 0)
-    append = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(batch,), commit=commit, published=0, nonce=1)
+    append = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(batch,), commit=commit, published=0, seq=1)
     server.hear(from_peer("c", append))
 
 

@@ -11,7 +11,7 @@ from coreto.journal.events import RoleChanged
 from coreto.texts import Sentence
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Noop, make_batch
-from coreto.wire.peer import Call, CallAnswer
+from coreto.wire.peer import PreVote, PreVoteReply
 from tests.support.machines import Server, entry, epoch, from_peer, login, promise, request, stand
 
 
@@ -148,5 +148,5 @@ def test_server_that_cannot_read_the_stream_lets_no_lower_rank_wait_for_it():
     server = Server("a", ("a", "b", "c"), rank=3, is_streamed=True)
     for trouble in (None, Sentence("stream_login")):
         server.node.on_stream_trouble(trouble, server.time.now)
-        server.hear(from_peer("b", Call(round=1, rank=1, counter_seen=0)))
-    assert [answer.eligible for _to, answer in server.said(CallAnswer)] == [True, False]
+        server.hear(from_peer("b", PreVote(round=1, rank=1, max_epoch_counter=0)))
+    assert [answer.eligible for _to, answer in server.said(PreVoteReply)] == [True, False]

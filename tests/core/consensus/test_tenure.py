@@ -6,7 +6,7 @@ import pytest
 from coreto.core.consensus.replica import Role
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Epoch, Noop, RequestKey, make_batch
-from coreto.wire.peer import Append, Entries, Prepare, Promise, Refuse
+from coreto.wire.peer import Append, Entries, Prepare, Promise, StaleEpoch
 from tests.core.consensus.replicating import ack, write
 from tests.support.machines import (
     Server,
@@ -39,11 +39,11 @@ def b():
 
 def test_answer_counts_towards_the_quorum_as_soon_as_it_arrives(b):
     """C3: a new answer must replace the cached result, even at the same moment."""
-    tenure = b.node.replica.tenure
+    coordinator_state = b.node.replica.coordinator_state
     b.time.now += b.settings.quorum_timeout
-    assert not tenure.has_quorum(b.time.now)
-    tenure.on_ack(ack("a", 2), b.time.now)
-    assert tenure.has_quorum(b.time.now)
+    assert not coordinator_state.has_quorum(b.time.now)
+    coordinator_state.on_append_accepted(ack("a", 2), b.time.now)
+    assert coordinator_state.has_quorum(b.time.now)
 
 
 @pytest.mark.parametrize(("voters", "answers"), [(3, 1), (5, 2), (7, 3)])
@@ -53,13 +53,13 @@ def test_read_is_confirmed_by_a_majority_that_answered_different_heartbeats(vote
     b = Server("b", names)
     establish(b, *[name for name in names if name != "b"][:answers])
     replica = b.node.replica
-    question = replica.ask_majority(b.time.now)
+    question = replica.start_read_index(b.time.now)
     b.turn()
     appends = dict(b.said(Append))
     for number, name in enumerate([name for name in names if name != "b"][:answers]):
-        assert not replica.is_confirmed(question), number
-        b.hear(ack(name, 1, nonce=appends[name].nonce))
-    assert replica.is_confirmed(question)
+        assert not replica.is_read_confirmed(question), number
+        b.hear(ack(name, 1, seq=appends[name].seq))
+    assert replica.is_read_confirmed(question)
 
 
 # Committing.
@@ -67,9 +67,9 @@ def test_read_is_confirmed_by_a_majority_that_answered_different_heartbeats(vote
 
 def test_entry_is_committed_when_a_majority_has_it_on_disk(b):
     """C1."""
-    assert b.node.replica.commit == 1
+    assert b.node.replica.commit_index == 1
     b.hear(ack("a", 2))
-    assert b.node.replica.commit == 2
+    assert b.node.replica.commit_index == 2
 
 
 def test_coordinators_copy_of_an_entry_counts_towards_the_majority_only_when_it_is_on_disk():
@@ -79,9 +79,9 @@ def test_coordinators_copy_of_an_entry_counts_towards_the_majority_only_when_it_
     b.slow_disk = True
     write(b)
     b.hear(ack("a", 2))
-    assert b.node.replica.commit == 1
+    assert b.node.replica.commit_index == 1
     b.sync()
-    assert b.node.replica.commit == 2
+    assert b.node.replica.commit_index == 2
 
 
 def test_two_followers_can_commit_an_entry_before_the_coordinator_has_it_on_disk():
@@ -90,7 +90,7 @@ def test_two_followers_can_commit_an_entry_before_the_coordinator_has_it_on_disk
     b.slow_disk = True
     write(b)
     b.hear(ack("a", 2), ack("c", 2))
-    assert b.node.replica.commit == 2
+    assert b.node.replica.commit_index == 2
 
 
 def test_disk_write_of_entries_that_were_truncated_does_not_count_towards_a_commit():
@@ -99,7 +99,7 @@ def test_disk_write_of_entries_that_were_truncated_does_not_count_towards_a_comm
     b.slow_disk = True
     old = make_batch(1, epoch(1, "c"), [entry(login(n)) for n in range(1, 6)], 0)
     b.hear(
-        from_peer("c", Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(old,), commit=0, published=0, nonce=1))
+        from_peer("c", Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(old,), commit=0, published=0, seq=1))
     )
     b.wait(DEFAULTS.suspect_low)
     stand(b, "a", "c")
@@ -110,7 +110,7 @@ def test_disk_write_of_entries_that_were_truncated_does_not_count_towards_a_comm
     assert b.node.log.last.index == 2
     b.hear(ack("a", 1, made=b.node.replica.promised))
     b.sync(1)
-    assert b.node.log.durable == 0, "the disk is five long, but with other bytes"
+    assert b.node.log.durable_index == 0, "the disk is five long, but with other bytes"
     b.hear(ack("a", 2, made=b.node.replica.promised))
     assert b.plays(Role.ESTABLISHING)
     b.sync()
@@ -122,30 +122,30 @@ def test_entries_of_an_older_epoch_are_committed_with_a_newer_entry():
     b = Server("b", VOTERS)
     old = make_batch(1, epoch(1, "c"), [entry(Noop()), entry(login(1))], 0)
     b.hear(
-        from_peer("c", Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(old,), commit=0, published=0, nonce=1))
+        from_peer("c", Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(old,), commit=0, published=0, seq=1))
     )
     b.wait(DEFAULTS.suspect_low)
     made = stand(b, "a", "c")
     b.hear(promise(b, "a"))
     b.hear(ack("a", 2, made=made))
-    assert b.node.replica.commit == 0
+    assert b.node.replica.commit_index == 0
     b.hear(ack("a", 3, made=made))
-    assert b.node.replica.commit == 3
+    assert b.node.replica.commit_index == 3
 
 
 def test_ack_for_a_different_epoch_does_not_count_towards_a_commit(b):
     b.hear(ack("a", 2, made=epoch(7, "b")))
-    assert b.node.replica.commit == 1
+    assert b.node.replica.commit_index == 1
 
 
 def test_ack_of_a_learner_does_not_count_towards_a_commit(b):
     b.hear(ack("x", 2), ack("y", 2))
-    assert b.node.replica.commit == 1
+    assert b.node.replica.commit_index == 1
 
 
 def test_ack_beyond_the_end_of_the_log_commits_only_existing_entries(b):
     b.hear(ack("a", 10**9))
-    assert b.node.replica.commit == 2
+    assert b.node.replica.commit_index == 2
 
 
 @pytest.mark.parametrize(("voters", "helpers"), [("abcd", "ac"), ("abcde", "ac")])
@@ -154,9 +154,9 @@ def test_commit_needs_more_than_half_of_the_voters(voters, helpers):
     establish(b, *helpers)
     write(b)
     b.hear(ack("a", 2))
-    assert b.node.replica.commit == 1
+    assert b.node.replica.commit_index == 1
     b.hear(ack("c", 2))
-    assert b.node.replica.commit == 2
+    assert b.node.replica.commit_index == 2
 
 
 # The end of a tenure.
@@ -178,12 +178,12 @@ def test_coordinator_with_one_of_two_followers_stays_coordinator(b):
 
 def test_refusal_with_a_newer_epoch_ends_the_tenure(b):
     """C4."""
-    b.hear(from_peer("a", Refuse(promised=epoch(9, "c"))))
+    b.hear(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
     assert b.plays(Role.FOLLOWER)
 
 
 def test_refusal_with_an_older_epoch_is_ignored(b):
-    b.hear(from_peer("a", Refuse(promised=Epoch(0, "r-c"))))
+    b.hear(from_peer("a", StaleEpoch(promised=Epoch(0, "r-c"))))
     assert b.plays(Role.COORDINATOR)
 
 
@@ -191,7 +191,7 @@ def test_resumed_coordinator_steps_down_only_for_a_newer_epoch(b):
     """E6 and scenario S32: it reads its messages first, finds the newer epoch, and follows."""
     b.turn(10.0)
     assert b.plays(Role.COORDINATOR)
-    newer = Append(epoch=epoch(9, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    newer = Append(epoch=epoch(9, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     b.time.now += 10.0
     b.hear(from_peer("c", newer))
     assert b.plays(Role.FOLLOWER)
@@ -215,5 +215,5 @@ def test_restarted_coordinator_starts_as_a_follower(b):
 def test_lag_of_each_follower_is_computed_from_its_answers(b):
     b.turn(DEFAULTS.heartbeat)
     acknowledge(b, "a")
-    assert b.node.replica.tenure is not None
-    assert b.node.replica.tenure.matches() == {"r-a": 2, "r-c": 0}
+    assert b.node.replica.coordinator_state is not None
+    assert b.node.replica.coordinator_state.match_indexes() == {"r-a": 2, "r-c": 0}

@@ -4,7 +4,7 @@ import pytest
 
 from coreto.core.settings import DEFAULTS, IN_FLIGHT_MAX
 from coreto.wire.log import RequestKey
-from coreto.wire.peer import Ack, Append, Mismatch
+from coreto.wire.peer import Append, AppendAccepted, AppendRejected
 from tests.support.machines import (
     Server,
     epoch,
@@ -37,8 +37,8 @@ def sent_to(server, name):
     return [message for to, message in server.said(Append) if to == name]
 
 
-def ack(name, match, nonce=10**6, made=None):
-    return from_peer(name, Ack(epoch=made or epoch(1, "b"), match=match, nonce=nonce))
+def ack(name, match, seq=10**6, made=None):
+    return from_peer(name, AppendAccepted(epoch=made or epoch(1, "b"), match=match, seq=seq))
 
 
 def test_append_contains_the_position_of_the_preceding_entry(b):
@@ -87,14 +87,14 @@ def test_new_coordinator_sends_entries_immediately_to_the_follower_that_answers(
     made = stand(server, "a")
     server.hear(promise(server, "a"))
     server.said(Append)
-    server.hear(from_peer("a", Mismatch(epoch=made, hint=0, nonce=1)))
+    server.hear(from_peer("a", AppendRejected(epoch=made, hint=0, seq=1)))
     (message,) = sent_to(server, "a")
     assert message.batches
 
 
 def test_append_is_repeated_from_the_index_given_in_a_mismatch_answer(b):
     """A3."""
-    b.hear(ack("a", 2), from_peer("c", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)))
+    b.hear(ack("a", 2), from_peer("c", AppendRejected(epoch=epoch(1, "b"), hint=0, seq=10**6)))
     b.turn(DEFAULTS.spare_delay)
     (message,) = sent_to(b, "c")
     assert message.prev.index == 0
@@ -104,7 +104,7 @@ def test_append_is_repeated_from_the_index_given_in_a_mismatch_answer(b):
 def test_acknowledged_entries_are_never_sent_again_after_a_mismatch(b):
     b.hear(ack("a", 2))
     sent_to(b, "a")
-    b.hear(from_peer("a", Mismatch(epoch=epoch(1, "b"), hint=0, nonce=10**6)))
+    b.hear(from_peer("a", AppendRejected(epoch=epoch(1, "b"), hint=0, seq=10**6)))
     assert all(message.prev.index == 2 for message in sent_to(b, "a"))
 
 
@@ -114,7 +114,7 @@ def test_queue_of_entries_for_a_slow_follower_is_bounded(b):
         write(b, number)
         b.hear(ack("a", number + 1))
     assert len([message for message in sent_to(b, "c") if message.batches]) <= IN_FLIGHT_MAX
-    assert b.node.replica.commit == 12
+    assert b.node.replica.commit_index == 12
 
 
 def test_heartbeats_are_sent_if_there_are_no_new_entries(b):

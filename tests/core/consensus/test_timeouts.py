@@ -3,10 +3,10 @@
 import pytest
 
 from coreto.core.consensus.replica import Role
-from coreto.core.consensus.timeouts import CALM, DOUBLINGS_MAX, OVERDUE_MAX, Timeouts
+from coreto.core.consensus.timeouts import CALM, DOUBLINGS_MAX, OVERDUE_MAX, TimeoutBackoff
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, Position
-from coreto.wire.peer import Ack, Append, Call, CallAnswer, Promise
+from coreto.wire.peer import Append, AppendAccepted, PreVote, PreVoteReply, Promise
 from tests.support.machines import Server, epoch, establish, from_peer, stand
 
 VOTERS = ("a", "b", "c")
@@ -21,18 +21,18 @@ def b():
 
 
 def test_timeout_grows_with_late_answers_and_shrinks_when_they_stop():
-    timeouts = Timeouts()
+    timeouts = TimeoutBackoff()
     assert timeouts.factor(0.0) == 1
     for now in range(DOUBLINGS_MAX + 2):
-        timeouts.was_too_short(now - MOMENT, now)
+        timeouts.on_late_reply(now - MOMENT, now)
     assert [timeouts.factor(now + CALM * n) for n in range(4)] == [4, 2, 1, 1]
 
 
 @pytest.mark.parametrize(("now", "factor"), [(OVERDUE_MAX, 4), (OVERDUE_MAX + MOMENT, 1)], ids=["stall", "outage"])
 def test_answers_that_were_held_up_together_are_judged_by_the_first(now, factor):
-    timeouts = Timeouts()
+    timeouts = TimeoutBackoff()
     for expired_at in (0.0, 1.0, 2.0):
-        timeouts.was_too_short(expired_at, now)
+        timeouts.on_late_reply(expired_at, now)
     assert timeouts.factor(now) == factor
 
 
@@ -57,10 +57,12 @@ def test_candidate_without_promises_does_not_wait_longer_next_time(b):
 
 def stand_again(server):
     """Let `a` answer the next call immediately."""
-    server.said(Call)
-    while not (calls := server.said(Call)):
+    server.said(PreVote)
+    while not (calls := server.said(PreVote)):
         server.turn(MOMENT)
-    answer = CallAnswer(round=calls[-1][1].round, rank=0, eligible=True, live_coordinator=False, counter_seen=0)
+    answer = PreVoteReply(
+        round=calls[-1][1].round, rank=0, eligible=True, coordinator_is_alive=False, max_epoch_counter=0
+    )
     server.hear(from_peer("a", answer))
     server.turn(DEFAULTS.call_round)
     assert server.plays(Role.CANDIDATE)
@@ -70,7 +72,7 @@ def test_coordinator_that_stepped_down_because_of_late_answers_waits_longer_next
     before = establish(b, "a")
     b.wait(TIMEOUT + MOMENT)
     assert b.plays(Role.FOLLOWER), "C3"
-    b.hear(from_peer("a", Ack(epoch=before, match=1, nonce=1)))
+    b.hear(from_peer("a", AppendAccepted(epoch=before, match=1, seq=1)))
     b.wait(3 * TIMEOUT)
     stand_again(b)
     b.hear(from_peer("a", Promise(epoch=b.node.replica.promised, last=POSITION_ZERO, commit=0, config=None)))
@@ -81,9 +83,9 @@ def test_coordinator_that_stepped_down_because_of_late_answers_waits_longer_next
 def test_late_answer_in_an_election_round_is_accepted_until_the_next_round(b):
     b.node.on_rank(1, b.time.now)
     b.turn()
-    number = b.said(Call)[-1][1].round
+    number = b.said(PreVote)[-1][1].round
     b.turn(2 * DEFAULTS.call_round)
-    answer = CallAnswer(round=number, rank=0, eligible=True, live_coordinator=False, counter_seen=0)
+    answer = PreVoteReply(round=number, rank=0, eligible=True, coordinator_is_alive=False, max_epoch_counter=0)
     b.hear(from_peer("a", answer))
     assert b.plays(Role.FOLLOWER), "the others may answer too"
     b.turn(DEFAULTS.call_round)
@@ -98,16 +100,20 @@ def test_late_answer_in_an_election_round_is_accepted_until_the_next_round(b):
 def test_voter_waits_longer_for_a_coordinator_that_was_only_slow(b, returned, answers, waits):
     b.hear(heartbeat("c", 1))
     b.wait(DEFAULTS.suspect_high + MOMENT)
-    number = b.said(Call)[-1][1].round
+    number = b.said(PreVote)[-1][1].round
     b.hear(heartbeat(returned, 2))
     if answers:
-        b.hear(from_peer("c", CallAnswer(round=number, rank=0, eligible=True, live_coordinator=True, counter_seen=0)))
+        b.hear(
+            from_peer(
+                "c", PreVoteReply(round=number, rank=0, eligible=True, coordinator_is_alive=True, max_epoch_counter=0)
+            )
+        )
     b.hear(heartbeat(returned, 2))
     b.wait(DEFAULTS.suspect_high + MOMENT)
-    assert (b.said(Call) == []) is waits
+    assert (b.said(PreVote) == []) is waits
 
 
 def heartbeat(name, counter):
     return from_peer(
-        name, Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+        name, Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     )

@@ -6,7 +6,7 @@ import pytest
 
 from coreto.core.consensus.bootstrap import JOIN_TIMEOUT, JOIN_TIMEOUT_WITHOUT_REFERENCE, ClusterDiscovery
 from coreto.wire.log import APPLY_VERSION, POSITION_ZERO, Epoch
-from coreto.wire.peer import Append, HelloAnswer, Join, JoinRefused, Leave
+from coreto.wire.peer import Append, HelloReply, Join, JoinRefused, Leave
 from tests.support.machines import Server, establish, from_peer
 
 VOTERS = ("a", "b", "c")
@@ -52,7 +52,7 @@ def test_leave_message_from_a_voter_is_ignored(c):
 def test_stopping_learner_sends_a_leave_message():
     learner = Server("d", VOTERS)
     learner.hear(
-        from_peer("c", Append(epoch=Epoch(1, "r-c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1))
+        from_peer("c", Append(epoch=Epoch(1, "r-c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1))
     )
     learner.node.leave()
     learner.turn()
@@ -80,13 +80,13 @@ def test_refused_learner_of_a_different_version_halts_and_reports_the_reason():
 
 def test_voter_halts_if_its_peers_have_a_different_version():
     server = Server("a", VOTERS, greeted=False)
-    answer = HelloAnswer(life=0, known=True, promised=Epoch(0, ""), match=0, apply=OTHER)
+    answer = HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, apply=OTHER)
     server.hear(from_peer("b", answer, incarnation=0))
     assert "coreto --version" in server.halted
 
 
 def test_voter_that_was_not_upgraded_does_not_halt_the_majority(c):
-    c.hear(from_peer("b", HelloAnswer(life=0, known=True, promised=Epoch(0, ""), match=0, apply=APPLY_VERSION - 1)))
+    c.hear(from_peer("b", HelloReply(nonce=0, accepted=True, promised=Epoch(0, ""), match=0, apply=APPLY_VERSION - 1)))
     assert not c.halted
 
 

@@ -9,7 +9,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.wire.broker_messages import Answers, Ready, RegisterSession, WorkItem
 from coreto.wire.envelope import read
 from coreto.wire.log import Noop, RequestKey, make_batch
-from coreto.wire.peer import Ack, Append
+from coreto.wire.peer import Append, AppendAccepted
 from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, request
 
 VOTERS = ("a", "b", "c")
@@ -20,7 +20,7 @@ def append(follower, count=1):
     """Let the coordinator send entries, and say that all earlier ones are committed."""
     log, made = follower.node.log, epoch(1, "c")
     batches = (make_batch(log.last.index + 1, made, [entry(Noop())] * count, log.chain),) if count else ()
-    message = Append(epoch=made, prev=log.last, batches=batches, commit=log.last.index, published=0, nonce=1)
+    message = Append(epoch=made, prev=log.last, batches=batches, commit=log.last.index, published=0, seq=1)
     follower.hear(from_peer("c", message))
 
 
@@ -42,23 +42,25 @@ def busy():
 
 def test_busy_follower_stores_and_acknowledges_at_once_and_applies_a_moment_later(busy):
     node = busy.node
-    assert busy.said(Ack)[-1][1].match == node.log.durable == node.log.last.index
-    assert node.chat.applied < node.replica.commit
+    assert busy.said(AppendAccepted)[-1][1].match == node.log.durable_index == node.log.last.index
+    assert node.chat.applied < node.replica.commit_index
     assert node.deadline() <= busy.time.now + PAUSE_SECONDS
     busy.time.now = node.deadline()
     busy.turn()
-    assert node.chat.applied == node.replica.commit
+    assert node.chat.applied == node.replica.commit_index
 
 
 def test_busy_follower_applies_at_once_for_a_read(busy):
-    busy.work(-1, request("users"), min_index=busy.node.replica.commit)
-    assert [(answer.code, answer.data["index"]) for answer in busy.answers()] == [("ok", busy.node.replica.commit)]
+    busy.work(-1, request("users"), min_index=busy.node.replica.commit_index)
+    assert [(answer.code, answer.data["index"]) for answer in busy.answers()] == [
+        ("ok", busy.node.replica.commit_index)
+    ]
 
 
 def test_busy_follower_notices_a_broken_connection_at_once(busy):
     busy.node.on_disconnected("r-c", busy.time.now)
     busy.turn()
-    assert busy.node.election.calling
+    assert busy.node.election.is_pre_voting
 
 
 def test_timers_run_however_long_a_server_is_busy(busy):
@@ -74,7 +76,7 @@ def test_follower_under_light_load_applies_at_once():
     for _ in range(2 * DEFAULTS.busy_after):
         server.time.now += 2 * PAUSE_SECONDS
         append(server)
-        assert server.node.chat.applied == server.node.replica.commit
+        assert server.node.chat.applied == server.node.replica.commit_index
 
 
 def test_answers_to_many_writes_leave_before_their_publications():
@@ -86,7 +88,9 @@ def test_answers_to_many_writes_leave_before_their_publications():
     asked += [request("publish", user="ana", channel="geral", message=text) for text in "12"]
     items = [WorkItem(n, RequestKey(start, n, 1), 4500, 0, read(raw)) for n, raw in enumerate(asked, 1)]
     server.from_broker(server.frame(*items))
-    node.on_peer(from_peer("a", Ack(epoch=node.replica.epoch, match=node.log.last.index, nonce=1)), server.time.now)
+    node.on_peer(
+        from_peer("a", AppendAccepted(epoch=node.replica.epoch, match=node.log.last.index, seq=1)), server.time.now
+    )
     node.flush(server.time.now)
     effects = [e.message if isinstance(e, SendBroker) else e for e in node.take(server.time.now)]
     assert [type(e) for e in effects if isinstance(e, Answers | Publish)] == [Answers, Publish, Publish]
@@ -115,7 +119,7 @@ def test_idle_follower_wakes_only_for_heartbeats_and_still_reports_to_the_broker
 def test_idle_follower_suspects_a_silent_coordinator_in_time(idle):
     """It must not take its own sleep for a suspension (E6)."""
     heard, patience = idle.time.now, idle.node.election.patience
-    while not idle.node.election.calling and idle.time.now < heard + 2 * patience:
+    while not idle.node.election.is_pre_voting and idle.time.now < heard + 2 * patience:
         idle.time.now = idle.node.deadline()
         idle.turn()
     assert idle.time.now == pytest.approx(heard + patience)

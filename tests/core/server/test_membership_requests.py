@@ -7,7 +7,7 @@ from coreto.core.server.admin_requests import CHANGES_MAX
 from coreto.core.settings import DEFAULTS
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import POSITION_ZERO, Noop, make_batch
-from coreto.wire.peer import Append, Refuse
+from coreto.wire.peer import Append, StaleEpoch
 from coreto.wire.services import TEACHER
 from tests.core.consensus.leading import Lead
 from tests.support.machines import ROUTE, Server, entry, epoch, from_peer, request
@@ -83,7 +83,7 @@ def test_outcome_of_a_membership_change_is_unknown_if_the_coordinator_steps_down
     """The next coordinator may commit or replace it."""
     lead.alive = set()
     lead.change("promote", "x")
-    lead.hear(from_peer("a", Refuse(promised=epoch(9, "a"))))
+    lead.hear(from_peer("a", StaleEpoch(promised=epoch(9, "a"))))
     (answer,) = told(lead)
     assert (answer["status"], answer["code"]) == ("erro", "unknown")
 
@@ -98,7 +98,7 @@ def test_membership_change_is_not_confirmed_if_its_log_entry_was_replaced(lead):
     lead.hear(
         from_peer(
             "a",
-            Append(epoch=epoch(9, "a"), prev=before, batches=(other,), commit=other.last, published=0, nonce=1),
+            Append(epoch=epoch(9, "a"), prev=before, batches=(other,), commit=other.last, published=0, seq=1),
         )
     )
     assert [answer["code"] for answer in told(lead)] == ["unknown"]
@@ -106,7 +106,7 @@ def test_membership_change_is_not_confirmed_if_its_log_entry_was_replaced(lead):
 
 def test_membership_change_sent_to_a_follower_is_refused_with_the_coordinators_name():
     server = Server("b", VOTERS)
-    heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     server.hear(from_peer("c", heartbeat))
     answer = server.ask(request("promote", name="x"))
     assert (answer["code"], answer["rule"]) == ("bad_request", "not_coordinator")

@@ -11,7 +11,7 @@ from coreto.wire.broker_messages import Answers, OtherCluster, Ready, WorkItem
 from coreto.wire.envelope import read
 from coreto.wire.limits import CLOCK_AHEAD_MAX, CLOCK_MAX
 from coreto.wire.log import POSITION_ZERO, Noop, Position, RequestKey, make_batch
-from coreto.wire.peer import Ack, Append, Join, Prepare, Promise
+from coreto.wire.peer import Append, AppendAccepted, Join, Prepare, Promise
 from coreto.wire.services import Heartbeat, RankRequest
 from tests.core.server.chatting import Town
 from tests.support.machines import Server, entry, epoch, establish, from_peer, request
@@ -48,11 +48,11 @@ def test_server_writes_to_disk_only_once_for_messages_handled_together():
     """Group commit."""
     server = Server("b", VOTERS)
     server.slow_disk = True
-    heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     server.hear(from_peer("c", heartbeat), from_peer("c", heartbeat))
     assert len(server.unsynced) == 1
     server.sync()
-    assert len(server.said(Ack)) == 2
+    assert len(server.said(AppendAccepted)) == 2
 
 
 def test_follower_writes_new_entries_before_it_applies_old_ones():
@@ -61,13 +61,13 @@ def test_follower_writes_new_entries_before_it_applies_old_ones():
     epoch_one, entries = epoch(1, "c"), [entry(Noop()), entry(Noop())]
     first = make_batch(1, epoch_one, entries[:1], 0)
     second = make_batch(2, epoch_one, entries[1:], first.chain)
-    append = Append(epoch=epoch_one, prev=POSITION_ZERO, batches=(first,), commit=0, published=0, nonce=1)
+    append = Append(epoch=epoch_one, prev=POSITION_ZERO, batches=(first,), commit=0, published=0, seq=1)
     server.hear(from_peer("c", append))
     node, now = server.node, server.time.now
     prev = Position(epoch_one, 1)
     node.wake(now)
     node.on_peer(
-        from_peer("c", Append(epoch=epoch_one, prev=prev, batches=(second,), commit=1, published=0, nonce=2)), now
+        from_peer("c", Append(epoch=epoch_one, prev=prev, batches=(second,), commit=1, published=0, seq=2)), now
     )
     node.tick(now)
     node.flush(now)
@@ -87,7 +87,7 @@ def test_coordinator_writes_to_disk_only_after_it_has_sent_appends_and_answers()
     ((_, told), *_) = server.said(Append)
     node, now = server.node, server.time.now + DEFAULTS.spare_delay
     node.wake(now)
-    node.on_peer(from_peer("b", Ack(epoch=told.epoch, nonce=told.nonce, match=node.log.last.index)), now)
+    node.on_peer(from_peer("b", AppendAccepted(epoch=told.epoch, seq=told.seq, match=node.log.last.index)), now)
     node.on_backend(server.frame(WorkItem(2, RequestKey(2, 2, 1), 4500, 0, read(request("login", user="bia")))), now)
     node.tick(now)
     effects: list[object] = []
@@ -101,7 +101,7 @@ def test_coordinator_writes_to_disk_only_after_it_has_sent_appends_and_answers()
 
 def test_iteration_without_a_change_writes_nothing_to_disk():
     server = Server("b", VOTERS)
-    heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    heartbeat = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     server.hear(from_peer("c", heartbeat))
     server.slow_disk = True
     server.hear(from_peer("c", heartbeat))
@@ -190,13 +190,11 @@ def test_halted_server_acknowledges_nothing_and_keeps_its_files():
     before = list(server.disk.batches)
     other = make_batch(1, epoch(9, "c"), [entry(Noop())], 0)
     server.hear(
-        from_peer(
-            "c", Append(epoch=epoch(9, "c"), prev=POSITION_ZERO, batches=(other,), commit=0, published=0, nonce=1)
-        )
+        from_peer("c", Append(epoch=epoch(9, "c"), prev=POSITION_ZERO, batches=(other,), commit=0, published=0, seq=1))
     )
     assert "would remove entry" in server.halted
     server.wait(1.0)
-    assert (server.disk.batches, server.said(Ack)) == (before, [])
+    assert (server.disk.batches, server.said(AppendAccepted)) == (before, [])
 
 
 # External servers.

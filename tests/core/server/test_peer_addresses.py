@@ -39,7 +39,7 @@ def told(server, *rows):
 
 
 def append(*batches):
-    message = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=batches, commit=0, published=0, nonce=1)
+    message = Append(epoch=epoch(1, "c"), prev=POSITION_ZERO, batches=batches, commit=0, published=0, seq=1)
     return from_peer("c", message)
 
 

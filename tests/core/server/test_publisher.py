@@ -6,7 +6,7 @@ from coreto.core.consensus.replica import Role
 from coreto.wire.broker_messages import RegisterSession, WorkItem
 from coreto.wire.envelope import read
 from coreto.wire.log import POSITION_ZERO, Command, ModerateCommand, Noop, RequestKey, make_batch
-from coreto.wire.peer import Append, Refuse
+from coreto.wire.peer import Append, StaleEpoch
 from coreto.wire.publication import read_publication
 from tests.core.server.chatting import Town
 from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, request, stand
@@ -94,7 +94,7 @@ def follower(count, commit, published, then=()):
         batches=(talk(count, then=then),),
         commit=commit,
         published=published,
-        nonce=1,
+        seq=1,
     )
     server.hear(from_peer("c", made))
     return server
@@ -155,8 +155,8 @@ def test_index_of_the_last_published_message_is_sent_with_appends_and_stored(b):
 
 def test_deposed_coordinator_stops_publishing(b):
     b.work(3, *say("oi", 3))
-    b.hear(from_peer("c", Refuse(promised=epoch(9, "c"))))
-    late = Append(epoch=epoch(9, "c"), prev=b.node.log.last, batches=(), commit=5, published=4, nonce=1)
+    b.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
+    late = Append(epoch=epoch(9, "c"), prev=b.node.log.last, batches=(), commit=5, published=4, seq=1)
     b.hear(from_peer("c", late))
     assert b.node.chat.applied == 5
     assert messages(b) == []

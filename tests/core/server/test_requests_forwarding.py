@@ -5,7 +5,7 @@ import pytest
 from coreto.wire.broker_messages import RegisterSession
 from coreto.wire.envelope import read
 from coreto.wire.log import POSITION_ZERO, RequestKey
-from coreto.wire.peer import Ack, Append, CallAnswer, Forward, Result
+from coreto.wire.peer import Append, AppendAccepted, Forward, ForwardReply, PreVoteReply
 from tests.support.machines import Server, acknowledge, epoch, establish, from_peer, request
 
 VOTERS = ("a", "b", "c")
@@ -30,7 +30,7 @@ def follower():
 
 
 def append(name, counter=1):
-    made = Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    made = Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     return from_peer(name, made)
 
 
@@ -43,7 +43,7 @@ def codes(server):
 
 
 def result(name, number, code, index=0):
-    return from_peer(name, Result(number=number, code=code, index=index, body=b"\x81\xa4data\x80"))
+    return from_peer(name, ForwardReply(number=number, code=code, index=index, body=b"\x81\xa4data\x80"))
 
 
 def forwarded(server):
@@ -121,7 +121,7 @@ def test_write_without_a_broker_key_is_forwarded_only_once(follower):
 def test_forwarded_request_is_not_forwarded_again(follower):
     """A FORWARD that reaches a follower is definitely not logged by it."""
     follower.hear(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
-    ((to, message),) = follower.said(Result)
+    ((to, message),) = follower.said(ForwardReply)
     assert (to, message.number, message.code) == ("a", 4, "no_coordinator")
     assert forwarded(follower) == []
 
@@ -129,7 +129,7 @@ def test_forwarded_request_is_not_forwarded_again(follower):
 def test_coordinator_answers_a_forwarded_request_with_the_reply_for_the_client(b):
     b.hear(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
     acknowledge(b, "a")
-    ((to, message),) = b.said(Result)
+    ((to, message),) = b.said(ForwardReply)
     assert (to, message.number, message.code, message.index) == ("a", 4, "ok", 3)
     assert b"sucesso" in message.body
 
@@ -138,10 +138,10 @@ def test_request_forwarded_to_an_earlier_run_of_the_coordinator_is_ignored(b):
     """That run may have definitely refused it before the network delivered it a second time."""
     b.start()
     establish(b, "a")
-    b.said(Result)
+    b.said(ForwardReply)
     last = b.node.log.last
     b.hear(from_peer("a", Forward(epoch=epoch(1, "b"), number=4, key=key(1), incoming=read(LOGIN), left_ms=900)))
-    assert (b.node.log.last, b.said(Result)) == (last, [])
+    assert (b.node.log.last, b.said(ForwardReply)) == (last, [])
 
 
 def test_repeated_result_is_ignored(follower):
@@ -150,5 +150,5 @@ def test_repeated_result_is_ignored(follower):
     follower.hear(result("c", number, "ok", 9), result("c", number, "ok", 9))
     follower.wait(5.0)
     assert len(follower.answers()) == 1
-    assert follower.said(Ack)
-    assert follower.said(CallAnswer) == []
+    assert follower.said(AppendAccepted)
+    assert follower.said(PreVoteReply) == []

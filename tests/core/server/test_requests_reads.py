@@ -5,7 +5,7 @@ import pytest
 
 from coreto.core.settings import DEFAULTS
 from coreto.wire.log import POSITION_ZERO, ChannelCommand, Command, Noop, RequestKey, make_batch
-from coreto.wire.peer import Ack, Append, Forward, Refuse, Result
+from coreto.wire.peer import Append, AppendAccepted, Forward, ForwardReply, StaleEpoch
 from tests.support.machines import Server, acknowledge, entry, epoch, establish, from_peer, login, request
 
 VOTERS = ("a", "b", "c")
@@ -30,9 +30,9 @@ def follower():
     return server
 
 
-def append(count, commit, name="c", nonce=1):
+def append(count, commit, name="c", seq=1):
     batch = make_batch(1, epoch(1, name), [entry(Noop(), n) for n in range(count)], 0)
-    made = Append(epoch=epoch(1, name), prev=POSITION_ZERO, batches=(batch,), commit=commit, published=0, nonce=nonce)
+    made = Append(epoch=epoch(1, name), prev=POSITION_ZERO, batches=(batch,), commit=commit, published=0, seq=seq)
     return from_peer(name, made)
 
 
@@ -42,7 +42,7 @@ def codes(server):
 
 def ack_newest(server, name):
     newest = dict(server.said(Append))[name]
-    server.hear(from_peer(name, Ack(epoch=newest.epoch, match=newest.prev.index, nonce=newest.nonce)))
+    server.hear(from_peer(name, AppendAccepted(epoch=newest.epoch, match=newest.prev.index, seq=newest.seq)))
 
 
 # Session.
@@ -57,7 +57,7 @@ def test_session_read_waits_until_the_server_has_applied_the_required_entries(fo
     """§8: a client reads its own writes, and never a state older than one it has already seen."""
     follower.work(-1, ask(), min_index=5)
     assert follower.answers() == []
-    follower.hear(append(5, 5, nonce=2))
+    follower.hear(append(5, 5, seq=2))
     assert codes(follower) == [(-1, "ok", 5)]
 
 
@@ -90,7 +90,7 @@ def test_lagging_follower_forwards_a_read_to_the_coordinator(follower):
     follower.wait(DEFAULTS.read_wait + 0.1)
     ((to, message),) = follower.said(Forward)
     assert (to, message.min_index, message.key) == ("c", 5, None)
-    follower.hear(from_peer("c", Result(number=message.number, code="ok", index=5, body=b"\x80")))
+    follower.hear(from_peer("c", ForwardReply(number=message.number, code="ok", index=5, body=b"\x80")))
     assert codes(follower) == [(-1, "ok", 5)]
 
 
@@ -136,12 +136,12 @@ def test_linearizable_read_waits_for_new_answers_from_a_majority(b):
 
 
 def test_answer_to_an_older_append_does_not_confirm_a_linearizable_read(b):
-    """§8: ACKs to APPENDs sent after the read arrived (nonce)."""
+    """§8: ACKs to APPENDs sent after the read arrived (seq)."""
     b.turn(DEFAULTS.heartbeat)
     before = dict(b.said(Append))
     b.work(-1, ask("linear"))
     for name, sent in before.items():
-        b.hear(from_peer(name, Ack(epoch=sent.epoch, match=1, nonce=sent.nonce)))
+        b.hear(from_peer(name, AppendAccepted(epoch=sent.epoch, match=1, seq=sent.seq)))
     assert b.answers() == []
 
 
@@ -154,7 +154,7 @@ def test_write_is_refused_for_a_closed_class_only_by_a_coordinator_that_a_majori
     b.work(1, request("channel", channel="x", id="mine"), RequestKey(1, 1, 1), source="192.168.0.23")
     assert b.answers() == []
     if is_deposed:
-        b.hear(from_peer("a", Refuse(promised=epoch(9, "c"))))
+        b.hear(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
     else:
         ack_newest(b, "a")
     assert [answer.code for answer in b.answers()] == ([] if is_deposed else ["bad_request"])
@@ -168,7 +168,7 @@ def test_linearizable_read_immediately_sends_heartbeats(b):
 def test_linearizable_read_at_a_deposed_coordinator_fails(b):
     """Scenario S6: a linearizable read on the old side never succeeds."""
     b.work(-1, ask("linear"))
-    b.hear(from_peer("a", Refuse(promised=epoch(9, "c"))))
+    b.hear(from_peer("a", StaleEpoch(promised=epoch(9, "c"))))
     assert codes(b) == [(-1, "no_coordinator", 0)]
 
 
@@ -210,7 +210,7 @@ def test_linearizable_read_reflects_every_write_acknowledged_before_it_began(b):
     """I9."""
     b.work(1, request("login", user="ana"), RequestKey(9, 1, 1))
     acknowledge(b, "a")
-    index = b.node.replica.commit
+    index = b.node.replica.commit_index
     b.answers()
     b.said(Append)
     b.work(-1, ask("linear"))

@@ -8,7 +8,7 @@ from coreto.core.settings import DEFAULTS, REQUESTS_HELD_MAX
 from coreto.wire.broker_messages import RegisterSession, SessionRegistered, WorkItem
 from coreto.wire.envelope import read, read_reply
 from coreto.wire.log import POSITION_ZERO, Command, Noop, RequestKey, make_batch
-from coreto.wire.peer import Append, Forward, HandoverNow, Hello, HelloAnswer, Refuse
+from coreto.wire.peer import Append, Forward, Hello, HelloReply, StaleEpoch, TimeoutNow
 from tests.support.machines import (
     Server,
     acknowledge,
@@ -36,7 +36,7 @@ def b():
 
 
 def append(name, counter=1):
-    made = Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, nonce=1)
+    made = Append(epoch=epoch(counter, name), prev=POSITION_ZERO, batches=(), commit=0, published=0, seq=1)
     return from_peer(name, made)
 
 
@@ -68,9 +68,9 @@ def test_registration_of_a_broker_is_logged_again_if_it_was_lost():
     server.from_broker(RegisterSession(nonce="x.1"))
     assert server.node.log.last.index == 4
     batch = make_batch(2, epoch(2, "c"), [entry(Noop(), lamport=9)], server.node.log.chain_at(1))
-    other = Append(epoch=epoch(2, "c"), prev=position(1, 1, "b"), batches=(batch,), commit=2, published=0, nonce=1)
+    other = Append(epoch=epoch(2, "c"), prev=position(1, 1, "b"), batches=(batch,), commit=2, published=0, seq=1)
     server.hear(from_peer("c", other))
-    server.hear(from_peer("c", HandoverNow(epoch=epoch(2, "c"))))
+    server.hear(from_peer("c", TimeoutNow(epoch=epoch(2, "c"))))
     server.hear(promise(server, "a"))
     acknowledge(server, "a")
     server.from_broker(RegisterSession(nonce="x.1"))
@@ -126,7 +126,7 @@ def test_coordinator_without_a_majority_replies_no_quorum_and_logs_nothing(b):
 def test_outcome_of_a_logged_write_is_unknown_if_the_coordinator_steps_down(b):
     """Scenario S6: never success and never a definite failure."""
     b.work(1, LOGIN, key(1))
-    b.hear(from_peer("c", Refuse(promised=epoch(9, "c"))))
+    b.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
     assert codes(b) == [(1, "unknown")]
 
 
@@ -246,7 +246,7 @@ def test_write_waits_for_an_election_if_a_majority_has_accepted_the_servers_hell
     server = Server("b", VOTERS, rank=2, greeted=False)
     server.wait(3 * DEFAULTS.suspect_high)
     life = server.said(Hello)[-1][1].nonce
-    server.hear(from_peer("a", HelloAnswer(life=life, known=True, promised=epoch(0), match=0)))
+    server.hear(from_peer("a", HelloReply(nonce=life, accepted=True, promised=epoch(0), match=0)))
     server.work(1, LOGIN, key(1))
     assert server.answers() == []
 
@@ -302,7 +302,7 @@ def test_only_one_write_has_an_unknown_outcome_if_the_broker_key_was_removed(b):
 
 def test_write_that_expires_when_its_coordinator_steps_down_gets_exactly_one_answer(b):
     b.node.on_backend(b.frame(WorkItem(1, key(1), 0, 0, read(LOGIN))), b.time.now)
-    b.hear(from_peer("c", Refuse(promised=epoch(9, "c"))))
+    b.hear(from_peer("c", StaleEpoch(promised=epoch(9, "c"))))
     assert codes(b) == [(1, "unknown")]
 
 

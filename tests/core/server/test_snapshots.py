@@ -9,7 +9,7 @@ from coreto.core.server import snapshot_receiver, snapshot_sender
 from coreto.core.settings import DEFAULTS
 from coreto.journal.events import SnapshotChanged
 from coreto.views.why import why_down
-from coreto.wire.peer import SnapshotAsk, SnapshotPart, SnapshotRefused
+from coreto.wire.peer import SnapshotPart, SnapshotRefused, SnapshotRequest
 from tests.support.machines import Server, Time, from_peer, request
 
 SETTINGS = msgspec.structs.replace(DEFAULTS, snapshot_behind=20, snapshot_part_bytes=200, flush_entries=3)
@@ -182,6 +182,6 @@ def test_receiver_that_is_too_slow_for_the_changes_is_forgotten(monkeypatch):
 def test_sender_serves_a_limited_number_of_servers():
     sender = Pair().a
     names = [f"n{number}" for number in range(snapshot_sender.TRANSFERS_MAX + 1)]
-    sender.hear(*(from_peer(name, SnapshotAsk(transfer=(1, 1), number=0)) for name in names))
+    sender.hear(*(from_peer(name, SnapshotRequest(transfer=(1, 1), number=0)) for name in names))
     assert [name for name, _part in sender.said(SnapshotPart)] == names[:-1]
     assert [name for name, _refusal in sender.said(SnapshotRefused)] == names[-1:]

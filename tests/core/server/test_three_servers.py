@@ -36,7 +36,7 @@ def test_acknowledged_write_reaches_all_servers():
     chains = {server.node.log.chain for server in group.servers.values()}
     digests = {server.node.chat.digest for server in group.servers.values()}
     assert len(chains) == len(digests) == 1
-    assert {server.node.replica.commit for server in group.servers.values()} == {3}
+    assert {server.node.replica.commit_index for server in group.servers.values()} == {3}
 
 
 def test_follower_forwards_a_write_and_answers_the_client():

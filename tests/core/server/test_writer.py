@@ -7,7 +7,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.consensus.outbox import Outbox, ServerIdentity
 from coreto.core.consensus.peer_memory import PeerMemory
 from coreto.core.consensus.replica import Replica
@@ -19,7 +19,7 @@ from coreto.core.settings import DEFAULTS
 from coreto.simulator.disk import Disk
 from coreto.texts import Catalogue
 from coreto.wire.log import EPOCH_ZERO, Noop
-from coreto.wire.peer import Ack
+from coreto.wire.peer import AppendAccepted
 from tests.support.machines import Middle, config_of, entry, epoch
 
 MANY, LONGEST = DEFAULTS.flush_entries, DEFAULTS.flush_after
@@ -35,7 +35,7 @@ class Desk:
         identity, lamport, clock = ServerIdentity("a", "r-a", "c1", 1), Lamport(), ApplicationClock(0.0)
         self.outbox = Outbox(identity, lamport, clock)
         self.chat = Chat(Tables(disk, 0, 0))
-        log = MachineLog(disk, config_of("a"))
+        log = ReplicatedLog(disk, config_of("a"))
         context = Context(identity, DEFAULTS, Catalogue("en"), log, lamport, clock, self.outbox)
         replica = Replica(context, Election(context, Middle()), EPOCH_ZERO, 0, 0.0)
         self.writer = DiskWriter(
@@ -51,7 +51,7 @@ class Desk:
     def write(self, now, *, dirty=False):
         """Return the requested write, if there is one."""
         if dirty:
-            self.outbox.remember("rank", (1,))
+            self.outbox.set_persistent("rank", (1,))
         self.writer.write(now, self.chat.applied, self.chat.applied)
         found = [effect for effect in self.outbox.take(now) if isinstance(effect, Persist)]
         return found[0] if found else None
@@ -114,10 +114,10 @@ def test_entries_from_a_stream_are_written_to_disk_earlier_if_a_message_waits_fo
     desk = Desk(is_streamed=True)
     assert desk.write(0.0, dirty=True) is None
     assert desk.writer.deadline() == LONGEST
-    desk.outbox.send_after_persist("r-b", Ack(epoch=epoch(1), match=1, nonce=1))
+    desk.outbox.send_after_persist("r-b", AppendAccepted(epoch=epoch(1), match=1, seq=1))
     first = desk.write(0.1)
     assert dict(first.meta)["rank"] == (1,)
-    desk.outbox.close_turn(dirty=False)
+    desk.outbox.end_iteration(has_unwritten_changes=False)
     desk.writer.persisted(first.number)
     assert desk.write(0.2, dirty=True) is None
     assert desk.write(0.2 + LONGEST) is not None

@@ -114,7 +114,7 @@ def test_each_lesson_has_terms_whose_code_the_page_serves_and_no_other_file(tmp_
         for lesson in (*lessons(PAGES, "en"), *lessons(PAGES, "pt")):
             assert len(lesson.terms) >= 3
             assert {site.ask(f"/code?file={term.code}").status for term in lesson.terms} == {200}
-        assert b"class Tenure" in site.ask("/code?file=core/consensus/tenure.py").body
+        assert b"class CoordinatorState" in site.ask("/code?file=core/consensus/replication.py").body
         for path in ("", "machines/nothing.py", "page/web/access_keys.py", "machines/../page/keys.py"):
             assert site.ask(f"/code?file={path}").status == 404
     finally:

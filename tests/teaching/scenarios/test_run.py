@@ -11,7 +11,7 @@ import pytest
 from coreto.client.inbox import InboxWorker
 from coreto.core.chat.chat import Chat
 from coreto.core.clocks.clock_follower import ClockFollower
-from coreto.core.consensus.tenure import Tenure
+from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.lamport import Lamport
 from coreto.journal.events import FirstAcknowledged
 from coreto.launcher.supervision.runner import StartError
@@ -81,9 +81,9 @@ def test_messages_lost_by_commits_without_a_majority_are_reported(monkeypatch, s
     """C1: an entry is committed when a majority has it; here one disk is enough."""
 
     def count(self):
-        self.commit = max(self.commit, self._log.durable)
+        self.commit_index = max(self.commit_index, self._log.durable_index)
 
-    monkeypatch.setattr(Tenure, "count", count)
+    monkeypatch.setattr(CoordinatorState, "advance_commit_index", count)
     finding = assert_broken(run(split_and_killed()), "stored")
     assert finding.message not in ("", "-")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coreto.core.chat.chat import Chat
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import (
     ChannelCommand,
     Command,
@@ -29,7 +29,7 @@ from coreto.wire.services import (
 )
 
 
-def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: MachineLog) -> Command:
+def command_for(incoming: Incoming, key: RequestKey, chat: Chat, log: ReplicatedLog) -> Command:
     request, request_id = incoming.request, incoming.id
     by_teacher = incoming.source == TEACHER
     machine = "" if by_teacher else incoming.source
@@ -73,7 +73,7 @@ def _channel_change(request: ChangeChannel, key: RequestKey, incoming: Incoming,
     )
 
 
-def _decision(request: Moderate, key: RequestKey, incoming: Incoming, log: MachineLog) -> ModerateCommand:
+def _decision(request: Moderate, key: RequestKey, incoming: Incoming, log: ReplicatedLog) -> ModerateCommand:
     action, number = request.action, request.number
     user, text = request.user, incoming.code_hash if action == "code" else ""
     if action == "mute_author":
@@ -88,9 +88,9 @@ def _former_channel(user: str, chat: Chat) -> str:
     return user if chat.tables.get("channels", (user,)) is not None else ""
 
 
-def _author_at(index: int, log: MachineLog) -> tuple[str, str]:
+def _author_at(index: int, log: ReplicatedLog) -> tuple[str, str]:
     """Return the user and the computer of the message at a log index; empty strings if there is none."""
-    command = log.neighbours(index)[index].body if index <= log.last.index else None
+    command = log.entries_in_batch_of(index)[index].body if index <= log.last.index else None
     if not isinstance(command, Command) or command.kind not in ("publish", "message"):
         return "", ""
     return command.user, command.machine if isinstance(command, SourcedCommand) else ""

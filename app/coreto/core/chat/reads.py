@@ -15,7 +15,7 @@ from coreto.core.chat.moderation import is_muted, is_withheld, listed_until, mac
 from coreto.core.chat.replies import error_data, is_readable, message_bytes, message_row
 from coreto.core.chat.search import search
 from coreto.core.chat.word_index import Indexer
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
 from coreto.texts import Catalogue
 from coreto.wire.limits import ANSWER_BYTES_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, UNREAD_MAX
@@ -39,7 +39,7 @@ AFFECTED_MAX = 50
 
 
 def answer_read(
-    incoming: Incoming, chat: Chat, log: MachineLog, indexer: Indexer, catalogue: Catalogue
+    incoming: Incoming, chat: Chat, log: ReplicatedLog, indexer: Indexer, catalogue: Catalogue
 ) -> dict[str, Any]:
     """Return the data of the reply to a read."""
     try:
@@ -174,7 +174,7 @@ def _name_now(request: History, chat: Chat) -> str:
 
 
 def _channel_history(
-    request: History, chat: Chat, log: MachineLog, catalogue: Catalogue, *, is_current: bool
+    request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue, *, is_current: bool
 ) -> dict[str, Any]:
     """`is_current`: whether no other server can have newer messages."""
     name = _name_now(request, chat)
@@ -195,14 +195,14 @@ def _channel_history(
     return answer | {"created": int(topic[1])} | {key: text for key, text in news.items() if text}
 
 
-def _renamer(request: History, chat: Chat, log: MachineLog) -> dict[str, str]:
+def _renamer(request: History, chat: Chat, log: ReplicatedLog) -> dict[str, str]:
     """Return the `author` of the latest renaming or of the removal of a channel, if it is known."""
     index = identity_of(chat.tables, request.created, request.channel).renamed
-    command = log.neighbours(index)[index].body if index else None
+    command = log.entries_in_batch_of(index)[index].body if index else None
     return {"author": command.user} if isinstance(command, Command) else {}
 
 
-def history(request: History, chat: Chat, log: MachineLog, catalogue: Catalogue) -> dict[str, Any]:
+def history(request: History, chat: Chat, log: ReplicatedLog, catalogue: Catalogue) -> dict[str, Any]:
     """Return one page of stored messages, and whether there are `more`."""
     if request.peer:
         found = _page(request, chat, "conversations", tuple(sorted((request.user, request.peer))))
@@ -239,12 +239,12 @@ def _page(request: History, chat: Chat, table: str, prefix: Key) -> list[tuple[K
     return rows[::-1] if backwards else rows
 
 
-def _messages(places: Iterable[tuple[int, int]], log: MachineLog) -> Iterator[dict[str, Any]]:
+def _messages(places: Iterable[tuple[int, int]], log: ReplicatedLog) -> Iterator[dict[str, Any]]:
     """Yield the stored messages with these values of seq and log index, including texts that nobody may see."""
     entries: dict[int, Entry] = {}
     for seq, index in places:
         if index not in entries:
-            entries = log.neighbours(index)  # so each batch is decoded only once
+            entries = log.entries_in_batch_of(index)  # so each batch is decoded only once
         yield message_row(seq, index, entries[index])
 
 
@@ -252,7 +252,7 @@ def _author(row: dict[str, Any]) -> str:
     return str(row.get("src") or row["user"])
 
 
-def places(request: Places, chat: Chat, log: MachineLog) -> dict[str, Any]:
+def places(request: Places, chat: Chat, log: ReplicatedLog) -> dict[str, Any]:
     """Return a user's conversations, most recently joined first, and the active users.
 
     Each conversation includes the number of its unread messages. If `after` is set, return only the conversations that
@@ -289,7 +289,7 @@ def _mentions(row: dict[str, Any], user: str, chat: Chat) -> bool:
     return mentions(row["message"], user) and not is_withheld(chat.tables, row["index"], row["user"], row["message"])
 
 
-def _unread(request: Places, topic: str, read: int, chat: Chat, log: MachineLog) -> list[dict[str, Any]]:
+def _unread(request: Places, topic: str, read: int, chat: Chat, log: ReplicatedLog) -> list[dict[str, Any]]:
     """Return the unread messages in a topic: those of other users after the log index `read`."""
     rows = chat.tables.scan("messages", (chat.messages_key(topic),), limit=UNREAD_MAX, reverse=True)
     places = [(int(key[1]), int(value[0])) for key, value in reversed(rows) if int(value[0]) > read]
@@ -298,7 +298,7 @@ def _unread(request: Places, topic: str, read: int, chat: Chat, log: MachineLog)
     return [row for row in of_others if is_readable(row, request.user, chat.owners)]
 
 
-def _active(user: str, chat: Chat, log: MachineLog) -> list[dict[str, Any]]:
+def _active(user: str, chat: Chat, log: ReplicatedLog) -> list[dict[str, Any]]:
     """Return the other users who were active recently, latest first."""
     entries = [entry for _, entry in log.entries(max(1, chat.applied - ACTIVE_ENTRIES + 1), chat.applied)]
     times: dict[str, float] = {}

@@ -7,7 +7,7 @@ request without `warn` sends the message. That message ends the warnings, until 
 from __future__ import annotations
 
 from coreto.core.chat.chat import Chat
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.log import MarkedCommand
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import TEACHER, DirectText
@@ -16,14 +16,14 @@ INSPECTED_MAX = 100
 """Maximum messages of a conversation among which the sender's last one is looked for."""
 
 
-def warn_about_receiver(request: DirectText, source: str, chat: Chat, log: MachineLog) -> None:
+def warn_about_receiver(request: DirectText, source: str, chat: Chat, log: ReplicatedLog) -> None:
     """Raise `RefusalError` if the sender, at the computer `source`, has not been warned yet."""
     owners, dst = chat.owners, request.dst
     is_admitted = owners.is_admitted(dst)
     if dst == request.src or not (is_admitted or owners.was_freed(dst)):
         return
     index = _last_message(request, chat)
-    last = log.neighbours(index)[index].body if index else None
+    last = log.entries_in_batch_of(index)[index].body if index else None
     if not owners.is_protected(dst):
         if isinstance(last, MarkedCommand) and last.is_private:
             raise RefusalError("receiver_changed", user=dst)

@@ -22,7 +22,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.chat.moderation import hidden_until, is_hidden
 from coreto.core.chat.replies import is_readable, message_bytes, message_row
 from coreto.core.chat.word_index import Indexer, Segment, searchable_text
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.wire.limits import ANSWER_BYTES_MAX, LIST_ROWS_MAX
 from coreto.wire.log import Entry
 from coreto.wire.names import comparable
@@ -39,7 +39,7 @@ _WORK_OF_ENTRY, _WORK_OF_MATCH, _WORK_OF_LOOKUP = 3_000, 30_000, 100_000
 channel."""
 
 
-def search(request: Search, chat: Chat, log: MachineLog, indexer: Indexer) -> dict[str, Any]:
+def search(request: Search, chat: Chat, log: ReplicatedLog, indexer: Indexer) -> dict[str, Any]:
     """Return the newest matches, the oldest of them first. If there is `more` to search, `before` says where."""
     run = _Search(request, chat, log, indexer)
     messages: list[dict[str, Any]] = []
@@ -55,7 +55,7 @@ def search(request: Search, chat: Chat, log: MachineLog, indexer: Indexer) -> di
 class _Search:
     """The work for one request."""
 
-    def __init__(self, request: Search, chat: Chat, log: MachineLog, indexer: Indexer) -> None:
+    def __init__(self, request: Search, chat: Chat, log: ReplicatedLog, indexer: Indexer) -> None:
         self._indexer = indexer
         self._chat = chat
         self._tables = chat.tables
@@ -109,7 +109,7 @@ class _Search:
             found ^= 1 << place
             index = segment.first + place
             if index not in self._batch:
-                self._batch = self._log.neighbours(index)
+                self._batch = self._log.entries_in_batch_of(index)
                 self._work += _WORK_OF_MATCH + _WORK_OF_ENTRY * len(self._batch) // 4
             self._work += _WORK_OF_ENTRY
             yield index, self._batch[index]

@@ -30,7 +30,7 @@ import msgspec
 
 from coreto.core.chat.chat import Chat
 from coreto.core.chat.tables import Tables
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import Key, Value
 from coreto.wire.log import ERASED, Command, Entry
 from coreto.wire.names import comparable
@@ -293,7 +293,7 @@ def _set_of(places: bytes | bytearray) -> int:
 class Indexer:
     """Adds entries to the index while none arrive or are applied."""
 
-    def __init__(self, chat: Chat, log: MachineLog, segment_entries: int) -> None:
+    def __init__(self, chat: Chat, log: ReplicatedLog, segment_entries: int) -> None:
         self._chat = chat
         self._log = log
         self._segment_entries = segment_entries

@@ -36,7 +36,7 @@ from coreto.core.effects import Route
 from coreto.journal.events import ClockJumped, ClockReading, ClockRound, ClockSet
 from coreto.wire.log import Epoch
 from coreto.wire.names import printable
-from coreto.wire.peer import ClockAdjust, ClockAsk, ClockTell
+from coreto.wire.peer import ClockAdjust, ClockReply, ClockRequest
 from coreto.wire.services import Clock, ListServers, read_address
 from coreto.wire.timestamps import as_clock, as_seconds
 
@@ -71,7 +71,7 @@ class Berkeley:
 
     def handlers(self) -> dict[type, Callable[[Any, float], None]]:
         """Return the handlers for clock messages between servers."""
-        return {ClockAsk: self._follower.on_ask, ClockTell: self.on_tell, ClockAdjust: self._follower.on_adjust}
+        return {ClockRequest: self._follower.on_ask, ClockReply: self.on_tell, ClockAdjust: self._follower.on_adjust}
 
     def status(self, now: float) -> dict[str, Any]:
         """Return the state of the application clock and the Lamport clock, for the reply to a `status` request."""
@@ -186,10 +186,10 @@ class Berkeley:
             self._questions[self._question] = asked
             self._outbox.ask_server(asked.to, self._question, Clock())
         else:
-            question = ClockAsk(epoch=current.epoch, round=current.number, attempt=asked.attempt)
+            question = ClockRequest(epoch=current.epoch, round=current.number, attempt=asked.attempt)
             self._outbox.send(asked.to, question)
 
-    def on_tell(self, message: ClockTell, now: float) -> None:
+    def on_tell(self, message: ClockReply, now: float) -> None:
         """Handle the time that one of Coreto's servers has sent."""
         current = self._round
         if current is None or (message.epoch, message.round) != (current.epoch, current.number):

@@ -16,7 +16,7 @@ from coreto.core.consensus.context import Context
 from coreto.core.consensus.replica import Replica
 from coreto.journal.events import ClockCorrected
 from coreto.wire.log import EPOCH_ZERO, Epoch
-from coreto.wire.peer import ClockAdjust, ClockAsk, ClockTell
+from coreto.wire.peer import ClockAdjust, ClockReply, ClockRequest
 
 DRIFT_ROUNDS = 12
 """Number of corrections from which the drift is computed."""
@@ -41,7 +41,7 @@ class ClockFollower:
         self._how: CorrectionKind | None = None
         self._round_trip = self._error = 0.0
 
-    def on_ask(self, message: ClockAsk, now: float) -> None:
+    def on_ask(self, message: ClockRequest, now: float) -> None:
         """Send our time to the coordinator. Ignore requests from earlier rounds or epochs (replication.md §11)."""
         tag = (message.epoch, message.round)
         if message.epoch < self._replica.epoch or tag < self._last_answered or tag <= self._last_corrected:
@@ -49,7 +49,7 @@ class ClockFollower:
         self._last_answered = tag
         self._outbox.send(
             message.sender,
-            ClockTell(
+            ClockReply(
                 epoch=message.epoch, round=message.round, attempt=message.attempt, time=self._clock.read_corrected(now)
             ),
         )

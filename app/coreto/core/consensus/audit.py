@@ -15,13 +15,13 @@ from __future__ import annotations
 from collections import Counter
 
 from coreto.wire.log import Config
-from coreto.wire.peer import Mark
+from coreto.wire.peer import IndexedStateHash
 
 HASH_INTERVAL = 1_000
 """Number of entries between two marks."""
 HASHES_MAX = 16
 """Maximum marks that a server keeps."""
-NO_STATE_HASH: Mark = (0, 0)
+NO_STATE_HASH: IndexedStateHash = (0, 0)
 
 
 class StateHashes:
@@ -32,12 +32,12 @@ class StateHashes:
         self.is_disputed = False
         """Whether two voters have different hashes at an index after `agreed`."""
         self._own: dict[int, int] = {}
-        self.latest: Mark = NO_STATE_HASH
-        self._received: dict[str, tuple[Mark, bool]] = {}
+        self.latest: IndexedStateHash = NO_STATE_HASH
+        self._received: dict[str, tuple[IndexedStateHash, bool]] = {}
         """The latest mark of each peer, and whether the peer is a copy."""
         self._counted: Config | None = None
         """The configuration in the latest call of `count`, or None if a mark has changed since then."""
-        self.agreed: Mark = NO_STATE_HASH
+        self.agreed: IndexedStateHash = NO_STATE_HASH
         """The latest mark that a majority agrees on."""
 
     def record(self, index: int, digest: int) -> None:
@@ -49,7 +49,7 @@ class StateHashes:
             if len(self._own) > HASHES_MAX:
                 del self._own[min(self._own)]
 
-    def record_peer(self, peer: str, mark: Mark, *, is_copy: bool = False) -> None:
+    def record_peer(self, peer: str, mark: IndexedStateHash, *, is_copy: bool = False) -> None:
         if self._received.get(peer) != (mark, is_copy):
             self._received[peer] = mark, is_copy
             self._counted = None
@@ -70,12 +70,12 @@ class StateHashes:
         undecided = [index for index, _digest in holders if index > self.agreed[0]]
         self.is_disputed = len(set(undecided)) < len(undecided)
 
-    def confirm(self, agreed: Mark) -> bool:
+    def confirm(self, agreed: IndexedStateHash) -> bool:
         """Stop being a copy if we have the agreed mark; return whether we have it."""
         if self._own.get(agreed[0]) == agreed[1]:
             self.is_copy, self._counted = False, None
         return not self.is_copy
 
-    def contradicts(self, mark: Mark) -> bool:
+    def contradicts(self, mark: IndexedStateHash) -> bool:
         """Whether we have a different hash at the index of `mark`."""
         return self._own.get(mark[0], mark[1]) != mark[1]

@@ -14,8 +14,8 @@ time.
 from __future__ import annotations
 
 from coreto.core.consensus.context import Context
-from coreto.core.consensus.log import MachineLog, TruncationError
-from coreto.wire.log import Batch, Config, Epoch, Position, majority
+from coreto.core.consensus.log import ReplicatedLog, TruncationError
+from coreto.wire.log import Batch, Config, Epoch, Position, is_majority
 from coreto.wire.peer import Entries, Fetch, Prepare, Promise
 
 
@@ -90,7 +90,7 @@ class Candidacy:
             return
         if message.prev.index != self._equal_upto:
             return
-        if not message.batches or not self._log.holds(message.prev):
+        if not message.batches or not self._log.matches(message.prev):
             self.gave_up = True
             return
         for batch in message.batches:
@@ -104,7 +104,7 @@ class Candidacy:
     # Counting.
 
     def _own(self) -> Promise:
-        index, config = self._log.config_above(self._commit)
+        index, config = self._log.config_after(self._commit)
         return Promise(
             sender=self._me, epoch=self.epoch, last=self._log.last, commit=self._commit, config=config,
             config_index=index,
@@ -114,7 +114,7 @@ class Candidacy:
         if self._lender is not None:
             return self._lender
         best = self._largest()
-        return best if majority({*self._promises, self._me}, self._config_of(best)) else None
+        return best if is_majority({*self._promises, self._me}, self._config_of(best)) else None
 
     def _largest(self) -> Promise:
         best = self._own()
@@ -163,7 +163,7 @@ class Candidacy:
         return max(self._commit, min(self._log.last.index, theirs.index))
 
 
-def adopt_batch(log: MachineLog, batch: Batch, commit: int) -> int:
+def adopt_batch(log: ReplicatedLog, batch: Batch, commit: int) -> int:
     """Put `batch` into `log` (A4) and return the batch's last index.
 
     Skip entries that the log already contains, and truncate the log at the first entry that differs.

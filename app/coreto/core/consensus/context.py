@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 
 from coreto.core.application_clock import ApplicationClock
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.consensus.outbox import Outbox, ServerIdentity
-from coreto.core.consensus.timeouts import Timeouts
+from coreto.core.consensus.timeouts import TimeoutBackoff
 from coreto.core.interfaces import Random
 from coreto.core.lamport import Lamport
 from coreto.core.settings import Settings
@@ -38,8 +38,8 @@ class Context(msgspec.Struct, frozen=True, eq=False):
     identity: ServerIdentity
     settings: Settings
     catalogue: Catalogue
-    log: MachineLog
+    log: ReplicatedLog
     lamport: Lamport
     clock: ApplicationClock
     outbox: Outbox
-    timeouts: Timeouts = msgspec.field(default_factory=Timeouts)
+    timeouts: TimeoutBackoff = msgspec.field(default_factory=TimeoutBackoff)

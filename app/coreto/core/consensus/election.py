@@ -28,8 +28,8 @@ from coreto.core.consensus.context import Context
 from coreto.core.consensus.reports import Reports
 from coreto.core.interfaces import Random
 from coreto.core.settings import COUNTER_AHEAD_MAX
-from coreto.wire.log import majority
-from coreto.wire.peer import Call, CallAnswer
+from coreto.wire.log import is_majority
+from coreto.wire.peer import PreVote, PreVoteReply
 
 YIELDS_MAX = 2
 """Number of times that a server yields to one of higher rank before it becomes a candidate anyway (E3)."""
@@ -61,7 +61,7 @@ class Election:
         self._reports = Reports(context)
         self.rank = 0
         """Our rank, or 0 until it is known from the reference or from the disk."""
-        self.counter_seen = 0
+        self.max_epoch_counter = 0
         """The greatest epoch counter in any message so far."""
         self.wants_candidacy = False
         self.ranks: dict[str, int] = {}
@@ -78,8 +78,8 @@ class Election:
         self._calling = False
         self._is_unreached = False
         """Whether the latest round ended without a majority. Late replies still count."""
-        self._answers: dict[str, CallAnswer] = {}
-        self.denied = False
+        self._answers: dict[str, PreVoteReply] = {}
+        self.was_rejected = False
         """Whether a voter answered in the latest round that it hears from a coordinator."""
         self._yields = 0
         self._reached: deque[bool] = deque(maxlen=2)
@@ -95,7 +95,7 @@ class Election:
     # State.
 
     @property
-    def calling(self) -> bool:
+    def is_pre_voting(self) -> bool:
         """Whether an election round that we called is under way."""
         return self._calling
 
@@ -155,7 +155,7 @@ class Election:
         self._next_call = now + self._patience
         self._next_look = now + self._settings.suspect_high
         self._calling = self._is_unreached = False
-        self.denied = False
+        self.was_rejected = False
         self._yields = 0
         self._reached.clear()
 
@@ -178,7 +178,7 @@ class Election:
             self._next_call += gap
             self._next_look += gap
 
-    def stop_calling(self) -> None:
+    def stop_pre_voting(self) -> None:
         """Stop calling elections, because we are now a candidate or the coordinator."""
         self._calling = self._is_unreached = False
         self._next_call = float("inf")
@@ -198,40 +198,40 @@ class Election:
             if self._may_call():
                 self._start_round(now, "silence")
 
-    def on_call(self, message: Call, now: float, *, live: bool, eligible: bool) -> None:
+    def on_pre_vote(self, message: PreVote, now: float, *, live: bool, eligible: bool) -> None:
         """Answer a server that has called an election. If its rank is lower than ours, call an election too (bully)."""
-        self._learn(message.sender, message.rank, message.counter_seen)
+        self._learn(message.sender, message.rank, message.max_epoch_counter)
         self._outbox.send(
             message.sender,
-            CallAnswer(
+            PreVoteReply(
                 round=message.round,
                 rank=self.rank,
                 eligible=eligible and self.rank > 0,
-                live_coordinator=live,
-                counter_seen=self.counter_seen,
+                coordinator_is_alive=live,
+                max_epoch_counter=self.max_epoch_counter,
             ),
         )
         answer = self._answers.get(message.sender)
         if answer is not None and self._calling:
             # The sender has noticed the failure shortly after it answered us.
-            self._answers[message.sender] = msgspec.structs.replace(answer, live_coordinator=False)
+            self._answers[message.sender] = msgspec.structs.replace(answer, coordinator_is_alive=False)
         lower = (message.rank, message.sender) < (self.rank, self._identity.replica)
         if lower and eligible and not live:
-            self.call_now(now, "lower_rank")
+            self.start_pre_vote_now(now, "lower_rank")
 
-    def call_now(self, now: float, reason: str) -> None:
+    def start_pre_vote_now(self, now: float, reason: str) -> None:
         """Call an election now, if that is allowed. `reason` is a code for the journal."""
         recently = now < self._round_started + self._settings.call_round
         if self.rank and self._may_call() and not self._calling and not recently and self._next_call < float("inf"):
             self._start_round(now, reason)
 
-    def on_answer(self, message: CallAnswer, now: float) -> None:
+    def on_pre_vote_reply(self, message: PreVoteReply, now: float) -> None:
         """Store a reply, and end the round once every voter has replied.
 
         If a reply completes a majority only after the round has timed out, the round is resumed, so that the remaining
         voters can reply too.
         """
-        self._learn(message.sender, message.rank, message.counter_seen)
+        self._learn(message.sender, message.rank, message.max_epoch_counter)
         self._notice_late(message, now)
         if message.round != self._round or not (self._calling or self._is_unreached):
             return
@@ -242,7 +242,7 @@ class Election:
         elif self._is_unreached and self._reached_majority():
             self._calling, self._is_unreached, self._round_started = True, False, now
 
-    def _notice_late(self, answer: CallAnswer, now: float) -> None:
+    def _notice_late(self, answer: PreVoteReply, now: float) -> None:
         """Use longer time-outs if this answer shows that its sender is slow (E7).
 
         It is not enough that we hear a suspected coordinator again, because a healed cut looks the same. But a cut
@@ -250,15 +250,15 @@ class Election:
         """
         suspicion, rounds_ago = self._suspicion, self._round - answer.round
         if suspicion is not None and (answer.sender, answer.round) == (suspicion.coordinator, suspicion.round):
-            if answer.live_coordinator or now > suspicion.since + self._settings.call_round:
+            if answer.coordinator_is_alive or now > suspicion.since + self._settings.call_round:
                 self._end_suspicion(suspicion, now)
         elif rounds_ago > 0 and (self._calling or self._is_unreached):
             called_at = self._round_starts[-min(rounds_ago + 1, len(self._round_starts))]
-            self._timeouts.was_too_short(called_at + self._settings.call_round, now)
+            self._timeouts.on_late_reply(called_at + self._settings.call_round, now)
 
     def _end_suspicion(self, suspicion: Suspicion, now: float) -> None:
         self._suspicion = None
-        self._timeouts.was_too_short(suspicion.since, now)
+        self._timeouts.on_late_reply(suspicion.since, now)
         self._patience = self._draw_patience(now)
 
     # A round.
@@ -269,10 +269,10 @@ class Election:
         self._round_started = now
         self._round_starts.append(now)
         self._answers = {}
-        self._reports.call_started(self._round, reason)
+        self._reports.pre_vote_started(self._round, reason)
         for voter in self._log.config.voters:
             if voter.replica != self._identity.replica:
-                call = Call(round=self._round, rank=self.rank, counter_seen=self.counter_seen)
+                call = PreVote(round=self._round, rank=self.rank, max_epoch_counter=self.max_epoch_counter)
                 self._outbox.send(voter.replica, call)
         if len(self._log.config.voters) == 1:
             self._end_round(now)
@@ -285,10 +285,10 @@ class Election:
         me = self._identity.replica
         self._is_unreached = not self._reached_majority()
         self._reached.append(not self._is_unreached)
-        deaf = {sender for sender, answer in self._answers.items() if not answer.live_coordinator}
-        self.denied = any(answer.live_coordinator for answer in self._answers.values())
-        if not majority(deaf | {me}, self._log.config):
-            self._report_end("denied" if self.denied else "unreached")
+        deaf = {sender for sender, answer in self._answers.items() if not answer.coordinator_is_alive}
+        self.was_rejected = any(answer.coordinator_is_alive for answer in self._answers.values())
+        if not is_majority(deaf | {me}, self._log.config):
+            self._report_end("denied" if self.was_rejected else "unreached")
             self._next_call = now + self._draw_patience(now)
         elif self._higher() and self._yields < YIELDS_MAX:
             self._report_end("yielded")
@@ -308,20 +308,20 @@ class Election:
         return not {self._identity.replica, *ranked}.issuperset(self._log.voters)
 
     def _reached_majority(self) -> bool:
-        return majority({*self._answers, self._identity.replica}, self._log.config)
+        return is_majority({*self._answers, self._identity.replica}, self._log.config)
 
     def _higher(self) -> list[str]:
         own = (self.rank, self._identity.replica)
         return [sender for sender, a in self._answers.items() if a.eligible and (a.rank, sender) > own]
 
     def _report_end(self, outcome: str) -> None:
-        denied = [sender for sender, answer in self._answers.items() if answer.live_coordinator]
-        self._reports.call_ended(self._round, outcome, list(self._answers), denied, self._higher())
+        denied = [sender for sender, answer in self._answers.items() if answer.coordinator_is_alive]
+        self._reports.pre_vote_ended(self._round, outcome, list(self._answers), denied, self._higher())
 
     def _learn(self, sender: str, rank: int, counter: int) -> None:
         self.ranks[sender] = rank
-        if counter <= self.counter_seen + COUNTER_AHEAD_MAX:
-            self.counter_seen = max(self.counter_seen, counter)
+        if counter <= self.max_epoch_counter + COUNTER_AHEAD_MAX:
+            self.max_epoch_counter = max(self.max_epoch_counter, counter)
 
     def _may_call(self) -> bool:
         return self.introduced and self._identity.replica in self._log.voters

@@ -26,7 +26,7 @@ STABLE_MAX = 300.0
 """Maximum waiting time before a server asks for a handover, in seconds."""
 
 
-class Asker:
+class HandoverTarget:
     """The returning server's side of a handover."""
 
     def __init__(self, settings: Settings, stable: float) -> None:
@@ -92,7 +92,7 @@ class Asker:
         self.stable = min(self.stable * 2, STABLE_MAX)
 
 
-class Giver:
+class HandoverSource:
     """The coordinator's side of a handover."""
 
     def __init__(self, settings: Settings, since: float) -> None:

@@ -35,7 +35,7 @@ class TruncationError(RuntimeError):
         self.commit = commit
 
 
-class MachineLog:
+class ReplicatedLog:
     """The log of a server: appends, reads and removes entries."""
 
     def __init__(self, view: LogView, initial_config: Config, settings: Settings = DEFAULTS) -> None:
@@ -51,7 +51,7 @@ class MachineLog:
         last = view.last_batch()
         self.last: Position = last.position if last else POSITION_ZERO
         self.chain = last.chain if last else 0
-        self.durable = self.last.index
+        self.durable_index = self.last.index
         """This log is on disk up to this index."""
         self._window: list[Batch] = []
         self._size = 0
@@ -81,7 +81,7 @@ class MachineLog:
             raise TruncationError(index, commit)
         before = index - 1
         self.last, self.chain = self.position_at(before), self.chain_at(before)
-        self.durable = min(self.durable, before)
+        self.durable_index = min(self.durable_index, before)
         # The disk writes under way no longer make the removed entries durable (S25).
         self._in_flight = [(number, min(last, before)) for number, last in self._in_flight]
         self._writes.append(index)
@@ -103,7 +103,7 @@ class MachineLog:
     def persisted(self, number: int) -> None:
         """Record that all disk writes up to `number` are done."""
         while self._in_flight and self._in_flight[0][0] <= number:
-            self.durable = self._in_flight.pop(0)[1]
+            self.durable_index = self._in_flight.pop(0)[1]
         self._trim_window()
 
     @property
@@ -128,7 +128,7 @@ class MachineLog:
         found = [config for at, config in self._configs if at <= index]
         return found[-1] if found else self.initial_config
 
-    def config_above(self, index: int) -> tuple[int, Config | None]:
+    def config_after(self, index: int) -> tuple[int, Config | None]:
         """Find the latest configuration after `index`. Return its log index and the configuration, or (0, None) if
         there is none."""
         if self._configs and self._configs[-1][0] > index:
@@ -156,7 +156,7 @@ class MachineLog:
             return 0
         return batch.chain if index == batch.last else chain_at(batch, index, self.chain_at(batch.first - 1))
 
-    def holds(self, position: Position) -> bool:
+    def matches(self, position: Position) -> bool:
         """Whether the log contains an entry with this epoch and this index."""
         return position.index <= self.last.index and self.position_at(position.index) == position
 
@@ -164,7 +164,7 @@ class MachineLog:
         batch = self._batch_at(index)
         return batch.entries()[index - batch.first] if batch else None
 
-    def neighbours(self, index: int) -> dict[int, Entry]:
+    def entries_in_batch_of(self, index: int) -> dict[int, Entry]:
         """Return the entries of the batch that contains `index`, as a dict from index to entry."""
         batch = self._batch_at(index)
         return dict(enumerate(batch.entries(), batch.first)) if batch else {}
@@ -202,11 +202,11 @@ class MachineLog:
         if self._firsts and index >= self._firsts[0]:
             batch = self._window[bisect_right(self._firsts, index) - 1]
             return batch if index <= batch.last else None
-        if not 0 < index <= self.durable:
+        if not 0 < index <= self.durable_index:
             return None
         stored = self._view.batch_at(index)
-        if stored is not None and stored.last > self.durable:
-            return slice_batch(stored, stored.first, self.durable, self.chain_at(stored.first - 1))
+        if stored is not None and stored.last > self.durable_index:
+            return slice_batch(stored, stored.first, self.durable_index, self.chain_at(stored.first - 1))
         return stored
 
     def _push(self, batch: Batch) -> None:
@@ -235,7 +235,7 @@ class MachineLog:
         most, most_bytes = self._settings.window_batches, self._settings.window_bytes
         if len(self._window) <= most * 5 // 4 and self._size <= most_bytes * 5 // 4:
             return
-        disk_holds = bisect_right(self._firsts, self.durable) - 1
+        disk_holds = bisect_right(self._firsts, self.durable_index) - 1
         drop = 0
         while drop < disk_holds and (len(self._window) - drop > most or self._size > most_bytes):
             self._size -= len(self._window[drop].body)

@@ -31,11 +31,11 @@ from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.handover import LAG_MAX
 from coreto.core.consensus.replica import Replica, Role
-from coreto.core.consensus.tenure import Tenure
+from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.effects import Connect
 from coreto.journal.events import MembersChanged, VoterMissing
 from coreto.wire.log import APPLY_VERSION, Config, Voter
-from coreto.wire.peer import Join, JoinElsewhere, JoinRefused, Leave
+from coreto.wire.peer import Join, JoinRedirect, JoinRefused, Leave
 from coreto.wire.refusal import RefusalError
 
 LEARNERS_MAX = 64
@@ -112,13 +112,13 @@ class Membership:
     @property
     def is_committed_voter(self) -> bool:
         """Whether we are a voter in the committed configuration, and no former replica of ours is."""
-        voters = self._log.config_at(self._replica.commit).voters
+        voters = self._log.config_at(self._replica.commit_index).voters
         return [voter.replica for voter in voters if voter.name == self._identity.name] == [self._identity.replica]
 
     @property
     def is_replacing(self) -> bool:
         """Whether the committed voters include both the old and the new replica of a server."""
-        voters = self._log.config_at(self._replica.commit).voters
+        voters = self._log.config_at(self._replica.commit_index).voters
         return len({voter.name for voter in voters}) < len(voters)
 
     def lost_disks(self) -> list[str]:
@@ -142,24 +142,24 @@ class Membership:
         """Send JOIN if it is due. On the coordinator, update the members."""
         if self._is_outside and now >= self._next_join:
             self._ask_to_join(now)
-        if self._superseded and self._replica.is_live(now):
+        if self._superseded and self._replica.has_live_coordinator(now):
             self._superseded.clear()
-        tenure = self._replica.tenure
-        if tenure is None:
+        coordinator_state = self._replica.coordinator_state
+        if coordinator_state is None:
             self._learners.clear()
             self._first_join_at.clear()
             self._reported_missing.clear()
         elif now >= self._next_check_at:
             self._next_check_at = now + CHECK_INTERVAL
-            self._check_members(tenure, now)
+            self._check_members(coordinator_state, now)
 
-    def _check_members(self, tenure: Tenure, now: float) -> None:
+    def _check_members(self, coordinator_state: CoordinatorState, now: float) -> None:
         for replica in self._unresponsive_learners(now):
             del self._learners[replica], self._first_join_at[replica]
         self._forget_refused(now)
-        self._report_missing(tenure, now)
+        self._report_missing(coordinator_state, now)
         voters = {voter.replica for voter in self._log.config.voters}
-        tenure.learners = tuple(replica for replica in self._learners if replica not in voters)
+        coordinator_state.learners = tuple(replica for replica in self._learners if replica not in voters)
         config = self._automatic_change(now) if self._may_change else None
         if config is not None:
             self._propose(config, now)
@@ -180,9 +180,9 @@ class Membership:
         if message.sender == self._replica.coordinator or not self._replica.coordinator:
             self.refused_by = message.rule
 
-    def on_elsewhere(self, message: JoinElsewhere, now: float) -> None:
+    def on_elsewhere(self, message: JoinRedirect, now: float) -> None:
         """Send JOIN to the coordinator whose address a follower sent us."""
-        heard = self._replica.coordinator if self._replica.is_live(now) else message.replica
+        heard = self._replica.coordinator if self._replica.has_live_coordinator(now) else message.replica
         if self._is_outside and message.replica == heard:
             self._connect(message.replica, message.name, message.address)
             self._outbox.send(message.replica, self._join)
@@ -201,7 +201,7 @@ class Membership:
     def _is_outside(self) -> bool:
         """Whether we must send JOIN, because we are not a voter or may have been removed while we were down."""
         counted = self._identity.replica in self._log.voters
-        return not counted or not self._knows_coordinator or self._election.denied or self._election.cut_off
+        return not counted or not self._knows_coordinator or self._election.was_rejected or self._election.cut_off
 
     @property
     def _knows_coordinator(self) -> bool:
@@ -212,7 +212,7 @@ class Membership:
         """Send JOIN to the coordinator. If we do not hear from a coordinator, send JOIN to every server that we
         know."""
         coordinator = self._replica.coordinator
-        hears = self._replica.is_live(now) and coordinator
+        hears = self._replica.has_live_coordinator(now) and coordinator
         self._next_join = now + (JOIN_INTERVAL if hears else JOIN_RETRY_INTERVAL)
         others = [] if hears and self._knows_coordinator else [v.replica for v in self._log.config.voters]
         for peer in dict.fromkeys([*others, *([coordinator] if hears else [])]):
@@ -228,10 +228,10 @@ class Membership:
 
     def on_join(self, message: Join, now: float) -> None:
         """Accept a learner. A follower answers with the coordinator's address instead."""
-        if self._replica.tenure is None:
+        if self._replica.coordinator_state is None:
             self._redirect_join(message, now)
             return
-        if self._replica.tenure.is_voter(message.sender):
+        if self._replica.coordinator_state.is_voter(message.sender):
             return
         known = self._learners.get(message.sender)
         if known is None and len(self._first_join_at) >= LEARNERS_MAX:
@@ -266,7 +266,7 @@ class Membership:
         self._outbox.emit(Connect(replica, name, address))
 
     def _redirect_join(self, message: Join, now: float) -> None:
-        coordinator, is_live = self._replica.coordinator, self._replica.is_live(now)
+        coordinator, is_live = self._replica.coordinator, self._replica.has_live_coordinator(now)
         if not is_live and message.sender not in self._log.voters:
             # The sender may have become a voter while we were down, and need our answers to win an election.
             self._connect(message.sender, message.name, message.address)
@@ -276,7 +276,7 @@ class Membership:
             if voter.replica == coordinator:
                 address = self._addresses.get(coordinator) or voter.address
                 self._connect(message.sender, message.name, message.address)
-                self._outbox.send(message.sender, JoinElsewhere(replica=coordinator, name=voter.name, address=address))
+                self._outbox.send(message.sender, JoinRedirect(replica=coordinator, name=voter.name, address=address))
 
     def promote(self, name: str, now: float) -> int:
         """Propose to make the learner `name` a voter, and return the log index of the change.
@@ -319,7 +319,7 @@ class Membership:
     @property
     def _may_change(self) -> bool:
         """Whether the latest membership change and the first entry of our epoch are committed (M2)."""
-        return self._replica.role is Role.COORDINATOR and not self._log.config_above(self._replica.commit)[0]
+        return self._replica.role is Role.COORDINATOR and not self._log.config_after(self._replica.commit_index)[0]
 
     def _voters_named(self, name: str) -> list[str]:
         """Return the replica id of the voter `name`, if there is one. Raise `RefusalError` while there are two."""
@@ -330,8 +330,8 @@ class Membership:
 
     def _uncommitted_change_index(self, name: str) -> int:
         """Return the log index of an uncommitted change that adds or removes `name`, or 0 if there is none."""
-        commit = self._replica.commit
-        index, config = self._log.config_above(commit)
+        commit = self._replica.commit_index
+        index, config = self._log.config_after(commit)
         return (
             index
             if config and _has_voter_named(config, name) != _has_voter_named(self._log.config_at(commit), name)
@@ -390,10 +390,14 @@ class Membership:
         For a few seconds after a disk is replaced, two learners have the same name. In that case, return the one that
         answered most recently.
         """
-        tenure = self._replica.tenure
+        coordinator_state = self._replica.coordinator_state
         found = [replica for replica in self._active_peers(now) if replica in self._learners]
         named = [replica for replica in found if self._learners[replica].name == name]
-        return max(named, key=lambda replica: (tenure.answered_at(replica), replica), default="") if tenure else ""
+        return (
+            max(named, key=lambda replica: (coordinator_state.last_reply_at(replica), replica), default="")
+            if coordinator_state
+            else ""
+        )
 
     def _has_caught_up(self, replica: str) -> bool:
         """Whether the learner has nearly the whole log on disk."""
@@ -402,13 +406,17 @@ class Membership:
         return behind <= LAG_MAX and behind < self._log.last.index
 
     def _entries_behind(self, replica: str) -> int:
-        tenure = self._replica.tenure
-        return self._log.last.index - (tenure.match_of(replica) if tenure else 0)
+        coordinator_state = self._replica.coordinator_state
+        return self._log.last.index - (coordinator_state.match_index(replica) if coordinator_state else 0)
 
     def _long_dead_voter(self, now: float) -> str:
-        tenure = self._replica.tenure
-        assert tenure is not None
-        dead = (v.replica for v in self._log.config.voters if now > tenure.answered_at(v.replica) + REPLACE_AFTER)
+        coordinator_state = self._replica.coordinator_state
+        assert coordinator_state is not None
+        dead = (
+            v.replica
+            for v in self._log.config.voters
+            if now > coordinator_state.last_reply_at(v.replica) + REPLACE_AFTER
+        )
         return next(dead, "")
 
     def _unresponsive_learners(self, now: float) -> list[str]:
@@ -416,8 +424,8 @@ class Membership:
         late = (replica for replica, learner in self._learners.items() if now > learner.last_join_at + LEARNER_TIMEOUT)
         return [replica for replica in late if replica not in heard]
 
-    def _report_missing(self, tenure: Tenure, now: float) -> None:
-        answering = tenure.heard_within(MISSING_AFTER, now) | {self._identity.replica}
+    def _report_missing(self, coordinator_state: CoordinatorState, now: float) -> None:
+        answering = coordinator_state.active_within(MISSING_AFTER, now) | {self._identity.replica}
         voters = self._log.config.voters
         missing = [voter for voter in voters if voter.replica not in answering]
         for voter in missing if self._replica.role is Role.COORDINATOR else ():
@@ -435,11 +443,11 @@ class Membership:
 
     def _is_name_taken(self, message: Join, first_join_at: float) -> bool:
         """Whether another live server has the learner's name. `first_join_at`: the time of the learner's first JOIN."""
-        tenure = self._replica.tenure
-        assert tenure is not None
+        coordinator_state = self._replica.coordinator_state
+        assert coordinator_state is not None
         for voter in self._log.config.voters:
             if voter.name == message.name and voter.replica != message.sender:
-                replied_at = tenure.answered_at(voter.replica)
+                replied_at = coordinator_state.last_reply_at(voter.replica)
                 return voter.replica == self._identity.replica or first_join_at + NAME_GRACE < replied_at < float("inf")
         return any(
             learner.name == message.name
@@ -449,15 +457,17 @@ class Membership:
         )
 
     def _active_peers(self, now: float) -> set[str]:
-        tenure = self._replica.tenure
-        return tenure.heard(now) if tenure else set()
+        coordinator_state = self._replica.coordinator_state
+        return coordinator_state.recently_active(now) if coordinator_state else set()
 
     def _answering_peers(self, now: float) -> set[str]:
         """Like `_active_peers`, but without the benefit of the doubt: the coordinator before us is usually down. Until our noop
         is committed, no answer is due, and no change is possible."""
-        tenure = self._replica.tenure
+        coordinator_state = self._replica.coordinator_state
         return {
-            peer for peer in self._active_peers(now) if tenure and (tenure.has_answered(peer) or not tenure.established)
+            peer
+            for peer in self._active_peers(now)
+            if coordinator_state and (coordinator_state.has_replied(peer) or not coordinator_state.is_established)
         }
 
     def _config_with(self, replica: str) -> Config:

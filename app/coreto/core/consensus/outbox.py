@@ -35,13 +35,13 @@ from coreto.journal.events import Event
 from coreto.wire.broker_messages import AnswerItem, Answers, BackendMessage
 from coreto.wire.envelope import write
 from coreto.wire.message_ids import peer_message_id
-from coreto.wire.peer import Join, MendAsk, PeerMessage, Result
+from coreto.wire.peer import ForwardReply, Join, PeerMessage, RepairRequest
 from coreto.wire.publication import Publication, write_announcement, write_publication
 from coreto.wire.services import Incoming, Request
 
 PEER_NAMES_MAX = 1024
 """Maximum names that are remembered; far more than any real cluster has."""
-_FOR_ANY_REPLICA = (Join, MendAsk)
+_FOR_ANY_REPLICA = (Join, RepairRequest)
 """Messages whose sender does not know which replica runs at the address."""
 
 
@@ -167,12 +167,12 @@ class Outbox:
         """Send a message when all changes made so far are on disk."""
         self._later.append(partial(self._stamp, to, message))
 
-    def remember(self, key: str, value: Value) -> None:
+    def set_persistent(self, key: str, value: Value) -> None:
         """Store a value of the server's persistent state with the next disk write."""
         self._meta[key] = value
 
     @property
-    def next_number(self) -> int:
+    def next_write_number(self) -> int:
         """The number of the next disk write."""
         return self._number + 1
 
@@ -182,30 +182,30 @@ class Outbox:
         return bool(self._later)
 
     @property
-    def has_meta(self) -> bool:
+    def has_persistent_values(self) -> bool:
         """Whether `remember` has stored a value for the next disk write."""
         return bool(self._meta)
 
     def persist(self, persist: Persist) -> None:
         """Add the next disk write to the effects, including the values from `remember`."""
-        assert persist.number == self.next_number, persist.number
+        assert persist.number == self.next_write_number, persist.number
         self._number = persist.number
         meta = tuple(self._meta.items())
         self._meta = {}
         self._now.append(msgspec.structs.replace(persist, meta=persist.meta + meta))
 
-    def close_answers(self) -> None:
+    def flush_answers(self) -> None:
         for broker, answers in self._answers.items():
             self._now.append(self._make_answers(broker, answers))
         self._answers = {}
 
-    def close_turn(self, *, dirty: bool) -> None:
+    def end_iteration(self, *, has_unwritten_changes: bool) -> None:
         """End a loop iteration. The waiting messages are sent when all changes are on disk.
 
-        `dirty`: whether some changes are not part of a disk write yet.
+        `has_unwritten_changes`: whether some changes are not part of a disk write yet.
         """
-        self.close_answers()
-        if not self._later or dirty:
+        self.flush_answers()
+        if not self._later or has_unwritten_changes:
             return
         if self._number > self._done:
             self._held.append((self._number, self._later))
@@ -248,7 +248,7 @@ class Outbox:
         self, origin: PeerOrigin, incoming: Incoming, data: dict[str, Any] | bytes, code: str, index: int, now: float
     ) -> Effect:
         body = self._write(incoming, data, self._clock.read(now))
-        return self._stamp(origin.peer, Result(number=origin.number, code=code, index=index, body=body), now)
+        return self._stamp(origin.peer, ForwardReply(number=origin.number, code=code, index=index, body=body), now)
 
     def _write(self, incoming: Incoming, data: dict[str, Any] | bytes, time: float) -> bytes:
         if isinstance(data, bytes):

@@ -27,8 +27,8 @@ import msgspec
 from coreto.core.consensus.context import Context
 from coreto.core.interfaces import Value
 from coreto.journal.events import ClusterRefused
-from coreto.wire.log import EPOCH_ZERO, POSITION_ZERO, Config, Epoch, Position, majority
-from coreto.wire.peer import Hello, HelloAnswer, PeerMessage
+from coreto.wire.log import EPOCH_ZERO, POSITION_ZERO, Config, Epoch, Position, is_majority
+from coreto.wire.peer import Hello, HelloReply, PeerMessage
 
 HELLO_RETRY_INTERVAL = 1.0
 """Seconds between HELLOs to a voter that does not answer, once a majority has accepted ours."""
@@ -75,7 +75,7 @@ class PeerMemory:
             remembered.promised, remembered.match = promised, match
             self._changed_peers.add(peer)
 
-    def check_hello(self, hello: Hello) -> HelloAnswer:
+    def check_hello(self, hello: Hello) -> HelloReply:
         """Answer a peer's HELLO. The field `remembered` of the answer is False if the state on the peer's disk is older than
         the one that we remember."""
         remembered = self._peers.get(hello.sender) or PeerDiskState()
@@ -85,7 +85,7 @@ class PeerMemory:
             remembered.incarnation, remembered.nonce = hello.incarnation, hello.nonce
             self._peers[hello.sender] = remembered
             self._changed_peers.add(hello.sender)
-        return HelloAnswer(life=hello.nonce, known=accepted, promised=remembered.promised, match=remembered.match)
+        return HelloReply(nonce=hello.nonce, accepted=accepted, promised=remembered.promised, match=remembered.match)
 
     def take_changes(self) -> list[tuple[str, Value]]:
         """Return the changed rows, for the next disk write."""
@@ -125,14 +125,16 @@ class HelloHandshake:
         self._best: tuple[Position, Config | None] = POSITION_ZERO, None
         """The end and the voters of the best log in any answer."""
         self._next = float("-inf")
-        self.contradiction: HelloAnswer | None = None
+        self.contradiction: HelloReply | None = None
         """The answer from a peer that remembers more than our disk has; this server must halt."""
 
     @property
     def done(self) -> bool:
         """Whether a majority of the voters has accepted our HELLO, in our log or in a better one."""
         newer = self._newer_config
-        return majority(self._known_by, self._log.config) or (newer is not None and majority(self._known_by, newer))
+        return is_majority(self._known_by, self._log.config) or (
+            newer is not None and is_majority(self._known_by, newer)
+        )
 
     @property
     def _newer_config(self) -> Config | None:
@@ -171,13 +173,13 @@ class HelloHandshake:
         """Send HELLO to a candidate whom we may not promise yet. Its answer shows whether the voters have changed."""
         self._outbox.send(candidate, self._hello)
 
-    def on_answer(self, message: HelloAnswer) -> None:
+    def on_answer(self, message: HelloReply) -> None:
         """Handle a voter's answer to our HELLO."""
-        if message.life != self._hello.nonce:
+        if message.nonce != self._hello.nonce:
             return
         if message.last > self._best[0]:
             self._best = message.last, message.config
-        if message.known:
+        if message.accepted:
             self._known_by.add(message.sender)
         else:
             self.contradiction = message

@@ -34,7 +34,7 @@ from coreto.core.effects import Connect, Effect, Persist, RepairWrite
 from coreto.core.interfaces import DamagedRange, LogView
 from coreto.journal.events import LogDamaged, LogMended
 from coreto.wire.log import Batch, Epoch, Voter, is_intact
-from coreto.wire.peer import Join, MendAsk, MendGive, PeerMessage
+from coreto.wire.peer import Join, PeerMessage, RepairReply, RepairRequest
 from coreto.wire.services import ListServers, read_address
 
 RETRY_INTERVAL = 0.2
@@ -91,7 +91,7 @@ class Repair:
 
     def on_peer(self, message: PeerMessage, now: float) -> None:
         """Accept entries from a peer if they are provably correct."""
-        if message.cluster != self._identity.cluster or not isinstance(message, MendGive):
+        if message.cluster != self._identity.cluster or not isinstance(message, RepairReply):
             return
         if self._damaged_ranges and not self._awaited_write and self._accept_batches(message.batches, message.commit):
             self._next_request_at = now
@@ -118,7 +118,7 @@ class Repair:
 
     def take(self, now: float) -> Iterator[Effect]:
         """Return all effects in order."""
-        self._outbox.close_turn(dirty=False)
+        self._outbox.end_iteration(has_unwritten_changes=False)
         return self._outbox.take(now)
 
     # One range.
@@ -135,7 +135,7 @@ class Repair:
             self._outbox.ask_reference(ListServers())
         for voter in self._peers:
             self._outbox.send(
-                voter.replica, MendAsk(after=self._next_index + self._unverified_count - 1, upto=damage.last)
+                voter.replica, RepairRequest(after=self._next_index + self._unverified_count - 1, upto=damage.last)
             )
             self._outbox.send(voter.replica, self._join)
 
@@ -215,8 +215,8 @@ class Repair:
         """On disk, replace our entries up to `last` with the received ones. If `cut` is true, also remove all entries
         after `last`."""
         if cut:
-            self._outbox.remember("promised", (self._promised.counter, self._promised.replica + "\0"))
-        self._awaited_write = number = self._outbox.next_number
+            self._outbox.set_persistent("promised", (self._promised.counter, self._promised.replica + "\0"))
+        self._awaited_write = number = self._outbox.next_write_number
         mend = RepairWrite(self._next_index, last, tuple(self._unverified_batches))
         self._outbox.persist(Persist(number, (last + 1,) if cut else (), repairs=(mend,)))
 

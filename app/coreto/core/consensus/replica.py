@@ -6,8 +6,8 @@ server rejects every message from a lower epoch. A server is in one of these sta
 
     FOLLOWER      copies the log of the coordinator
     CANDIDATE     collects promises for a new epoch and adopts the best log (`Candidacy`)
-    ESTABLISHING  has adopted that log and replicates its noop (`Tenure`)
-    COORDINATOR   its noop is committed, so it answers requests and publishes messages (`Tenure`)
+    ESTABLISHING  has adopted that log and replicates its noop (`CoordinatorState`)
+    COORDINATOR   its noop is committed, so it answers requests and publishes messages (`CoordinatorState`)
 
 Every change that a message causes is on disk before the message is answered (`Outbox.send_after_persist`). A committed
 entry is never truncated: if a message would truncate one, the server halts.
@@ -22,24 +22,24 @@ from coreto.core.consensus.audit import NO_STATE_HASH
 from coreto.core.consensus.candidacy import Candidacy, adopt_batch
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
-from coreto.core.consensus.handover import Asker, Giver
+from coreto.core.consensus.handover import HandoverSource, HandoverTarget
+from coreto.core.consensus.replication import CoordinatorState
 from coreto.core.consensus.reports import Reports
-from coreto.core.consensus.tenure import Tenure
 from coreto.core.settings import COUNTER_AHEAD_MAX
 from coreto.wire.log import EPOCH_ZERO, Command, Config, Entry, Epoch, Noop, Position
 from coreto.wire.peer import (
-    Ack,
     Append,
+    AppendAccepted,
+    AppendRejected,
     Entries,
     Fetch,
-    HandoverAsk,
-    HandoverNow,
-    MendAsk,
-    MendGive,
-    Mismatch,
+    HandoverRequest,
     Prepare,
     Promise,
-    Refuse,
+    RepairReply,
+    RepairRequest,
+    StaleEpoch,
+    TimeoutNow,
 )
 
 
@@ -57,7 +57,7 @@ class Replica:
 
     is_streamed = False
     """Whether the log is in a stream (see `core.consensus.stream`)."""
-    tenure_type = Tenure
+    coordinator_state_type = CoordinatorState
 
     def __init__(self, context: Context, election: Election, promised: Epoch, commit: int, stable: float) -> None:
         """`stable`: seconds to wait before we ask for a handover, as loaded from disk, or 0 for the default."""
@@ -73,18 +73,18 @@ class Replica:
         self._settings = context.settings
         self.promised = promised
         """The newest epoch that this server has promised."""
-        self.commit = commit
-        self.published = 0
+        self.commit_index = commit
+        self.published_index = 0
         """All messages up to this index have been published."""
-        self.coordinator_commit = commit
+        self.coordinator_commit_index = commit
         """The commit index of the coordinator."""
         self.awaits_snapshot = False
         """Whether our state is far behind our log. Then we do not ask to take over."""
         self.is_rebuilding = False
         """Whether we derive discarded tables again (D9). Meanwhile we vote, but leave coordinating to others."""
-        self.mark = NO_STATE_HASH
+        self.state_hash = NO_STATE_HASH
         """Our latest mark (see `core.consensus.audit`), sent with every ACK."""
-        self.is_copy = False
+        self.is_unverified = False
         """Whether that mark rests on an unconfirmed snapshot."""
         self.role = Role.FOLLOWER
         self.coordinator = ""
@@ -92,38 +92,38 @@ class Replica:
         self.epoch = EPOCH_ZERO
         """The epoch of the coordinator."""
         self.candidacy: Candidacy | None = None
-        self.tenure: Tenure | None = None
+        self.coordinator_state: CoordinatorState | None = None
         self._given_up = EPOCH_ZERO
         """The latest epoch in which we gave up waiting for answers from a majority."""
         self._given_up_at = 0.0
-        self._asker = Asker(self._settings, stable)
-        self._giver: Giver | None = None
+        self._asker = HandoverTarget(self._settings, stable)
+        self._giver: HandoverSource | None = None
         self._last_lamport = self._lamport_of_last()
         self._lamport.value = max(self._lamport.value, self._last_lamport)
 
     # State.
 
-    def is_live(self, now: float) -> bool:
+    def has_live_coordinator(self, now: float) -> bool:
         """Whether this server is the coordinator, or has recently heard from one."""
         return self.role is Role.COORDINATOR or self._election.hears(now)
 
     def lacks_quorum(self, now: float) -> bool:
         """Whether we cannot reach a majority."""
-        return self._election.cut_off if self.tenure is None else not self.tenure.has_quorum(now)
+        return self._election.cut_off if self.coordinator_state is None else not self.coordinator_state.has_quorum(now)
 
     def unresponsive_voters(self, now: float) -> list[str]:
         """As coordinator or candidate, return the voters that do not answer us. Otherwise return an empty list."""
-        if self.tenure is not None:
-            heard = self.tenure.heard(now)
+        if self.coordinator_state is not None:
+            heard = self.coordinator_state.recently_active(now)
             return [peer for peer in self.log.voters if peer not in heard and peer != self._me]
         if self.candidacy is not None:
             return [v.replica for v in self.candidacy.config.voters if v.replica not in self.candidacy.promisers]
         return []
 
     @property
-    def missing(self) -> int:
+    def missing_entries(self) -> int:
         """How many committed entries our log lacks."""
-        return max(0, self.coordinator_commit - self.log.last.index)
+        return max(0, self.coordinator_commit_index - self.log.last.index)
 
     @property
     def is_voter(self) -> bool:
@@ -136,9 +136,9 @@ class Replica:
         return self.is_voter and not self.is_rebuilding
 
     @property
-    def coordinates(self) -> bool:
+    def is_coordinating(self) -> bool:
         """Whether this server is the coordinator, or will be once its noop is committed."""
-        return self.tenure is not None
+        return self.coordinator_state is not None
 
     @property
     def is_established(self) -> bool:
@@ -146,33 +146,33 @@ class Replica:
         return self.role is Role.COORDINATOR
 
     @property
-    def own_noop(self) -> Position:
+    def noop_position(self) -> Position:
         """The first entry of this coordinator's epoch. It inherited all entries before this one."""
-        assert self.tenure is not None
-        return self.tenure.first
+        assert self.coordinator_state is not None
+        return self.coordinator_state.noop_position
 
     @property
-    def takes_commands(self) -> bool:
+    def accepts_commands(self) -> bool:
         """Whether this server accepts new commands. Only the coordinator does, and not during a handover."""
-        return self.tenure is not None and (self._giver is None or not self._giver.successor)
+        return self.coordinator_state is not None and (self._giver is None or not self._giver.successor)
 
     def deadline(self) -> float:
         if self.candidacy is not None:
             return min(self.candidacy.next_ask(), self.candidacy.expires)
-        if self.tenure is not None:
-            return self.tenure.next_heartbeat()
+        if self.coordinator_state is not None:
+            return self.coordinator_state.next_send_at()
         return self._asker.deadline() if self._outranks_coordinator() else float("inf")
 
     # Changes of state.
 
     def become_candidate(self, now: float, *, handover: bool = False) -> None:
         """Start a candidacy for a new epoch (P1)."""
-        counter = max(self._election.counter_seen, self.promised.counter) + 1
+        counter = max(self._election.max_epoch_counter, self.promised.counter) + 1
         self._promise(Epoch(counter, self._me))
         self.coordinator = ""
         self._change(Role.CANDIDATE, self.promised, "handover" if handover else "unopposed")
-        self._election.stop_calling()
-        self.candidacy = Candidacy(self._context, self.promised, now, self.commit, handover=handover)
+        self._election.stop_pre_voting()
+        self.candidacy = Candidacy(self._context, self.promised, now, self.commit_index, handover=handover)
         self._advance_candidacy(now)
 
     def _become_establishing(self, now: float) -> None:
@@ -182,8 +182,8 @@ class Replica:
         self._change(Role.ESTABLISHING, epoch, "promised", backers=backers, index=self.log.last.index + 1)
         self._last_lamport = self._lamport_of_last()
         self._append(epoch, now, [Noop()])
-        self.tenure = self.tenure_type(self._context, epoch, now, self.commit)
-        self._advance_tenure(now)
+        self.coordinator_state = self.coordinator_state_type(self._context, epoch, now, self.commit_index)
+        self._follow_coordinator_state(now)
 
     def become_follower(self, now: float, reason: str) -> None:
         """Stop being a candidate or the coordinator; `reason` is a code for the journal."""
@@ -194,7 +194,7 @@ class Replica:
             self._remember_stable()
         self._giver = None
         self.candidacy = None
-        self.tenure = None
+        self.coordinator_state = None
         self.coordinator = ""
         self._change(Role.FOLLOWER, self.promised, reason)
         self._election.forget_coordinator(now, at_once=False)
@@ -212,7 +212,7 @@ class Replica:
     def _promise(self, epoch: Epoch) -> None:
         assert epoch > self.promised, (epoch, self.promised)
         self.promised = epoch
-        self._outbox.remember("promised", tuple(epoch))
+        self._outbox.set_persistent("promised", tuple(epoch))
 
     def _change(
         self,
@@ -235,13 +235,13 @@ class Replica:
         """Promise an epoch to a candidate, or refuse it (P2)."""
         if message.epoch < self.promised:
             self.reports.promise_refused(message, "older_epoch")
-            self._outbox.send_after_persist(message.sender, Refuse(promised=self.promised))
+            self._outbox.send_after_persist(message.sender, StaleEpoch(promised=self.promised))
             return
         if message.epoch > self.promised:
             if not self._believable(message.epoch):
                 self.reports.promise_refused(message, "not_believable")
                 return
-            if not message.handover and self.is_live(now):
+            if not message.handover and self.has_live_coordinator(now):
                 self.reports.promise_refused(message, "hears_coordinator")
                 return
             self._promise(message.epoch)
@@ -251,33 +251,41 @@ class Replica:
                 self._election.forget_coordinator(now, at_once=False)
             else:
                 self.become_follower(now, "newer_promise")
-        index, config = self.log.config_above(message.commit)
+        index, config = self.log.config_after(message.commit)
         self._outbox.send_after_persist(
             message.sender,
-            Promise(epoch=message.epoch, last=self.log.last, commit=self.commit, config=config, config_index=index),
+            Promise(
+                epoch=message.epoch, last=self.log.last, commit=self.commit_index, config=config, config_index=index
+            ),
         )
 
     def on_append(self, message: Append, now: float) -> None:
         """Append the entries that the coordinator sends (A2 to A6)."""
         if message.epoch < self.promised:
-            self._outbox.send_after_persist(message.sender, Refuse(promised=self.promised))
+            self._outbox.send_after_persist(message.sender, StaleEpoch(promised=self.promised))
             return
         if message.epoch > self.promised:
             if not self._believable(message.epoch):
                 return
             self._promise(message.epoch)
         self._follow(message, now)
-        self.coordinator_commit = message.commit
-        if not self.log.holds(message.prev):
+        self.coordinator_commit_index = message.commit
+        if not self.log.matches(message.prev):
             self._mismatch(message)
             return
         match = message.prev.index
         for batch in message.batches:
-            match = adopt_batch(self.log, batch, self.commit)
-        ack = Ack(epoch=message.epoch, match=match, nonce=message.nonce, mark=self.mark, is_copy=self.is_copy)
+            match = adopt_batch(self.log, batch, self.commit_index)
+        ack = AppendAccepted(
+            epoch=message.epoch,
+            match=match,
+            seq=message.seq,
+            state_hash=self.state_hash,
+            is_unverified=self.is_unverified,
+        )
         self._outbox.send_after_persist(message.sender, ack)
-        self.commit = max(self.commit, min(message.commit, match))
-        self.published = max(self.published, message.published)
+        self.commit_index = max(self.commit_index, min(message.commit, match))
+        self.published_index = max(self.published_index, message.published)
         self._asker.heard(now, equal=self.log.last.index >= message.commit and not self.awaits_snapshot)
         if self._settings.preempt and self._outranks_coordinator() and self._asker.begins_to_wait():
             step = "waits_longer" if self._asker.stable > self._settings.stable else "waits"
@@ -289,13 +297,13 @@ class Replica:
         The reply contains the last index up to which the two logs may be equal (`hint`).
         """
         short = message.prev.index > self.log.last.index
-        hint = self.log.last.index if short else max(self.commit, self.log.batch_start(message.prev.index) - 1)
-        self._outbox.send_after_persist(message.sender, Mismatch(epoch=message.epoch, hint=hint, nonce=message.nonce))
+        hint = self.log.last.index if short else max(self.commit_index, self.log.batch_start(message.prev.index) - 1)
+        self._outbox.send_after_persist(message.sender, AppendRejected(epoch=message.epoch, hint=hint, seq=message.seq))
 
     def on_fetch(self, message: Fetch, now: float) -> None:
         """Send a range of our log to the candidate whose epoch we promised; refuse all other candidates."""
         if message.epoch != self.promised:
-            self._outbox.send_after_persist(message.sender, Refuse(promised=self.promised))
+            self._outbox.send_after_persist(message.sender, StaleEpoch(promised=self.promised))
             return
         self._election.wait_for_candidate(now)
         after = min(message.after, self.log.last.index)
@@ -304,11 +312,11 @@ class Replica:
             message.sender, Entries(epoch=message.epoch, prev=self.log.position_at(after), batches=batches)
         )
 
-    def on_mend_ask(self, message: MendAsk, now: float) -> None:
+    def on_repair_request(self, message: RepairRequest, now: float) -> None:
         """Send entries of our log, and our commit index, to a server that is repairing its log."""
         upto = min(message.upto, self.log.last.index)
         batches = self.log.read_range(max(0, message.after), upto)
-        self._outbox.send(message.sender, MendGive(batches=batches, commit=self.commit))
+        self._outbox.send(message.sender, RepairReply(batches=batches, commit=self.commit_index))
 
     # As a candidate and as the coordinator.
 
@@ -325,99 +333,101 @@ class Replica:
             self.candidacy.on_entries(message, now)
             self._advance_candidacy(now)
 
-    def on_refuse(self, message: Refuse, now: float) -> None:
+    def on_stale_epoch(self, message: StaleEpoch, now: float) -> None:
         """Step down, because a voter promised a newer epoch (C4)."""
         if self._believable(message.promised):
-            self._election.counter_seen = max(self._election.counter_seen, message.promised.counter)
+            self._election.max_epoch_counter = max(self._election.max_epoch_counter, message.promised.counter)
         if self.role is not Role.FOLLOWER and message.promised > self.promised:
             self.become_follower(now, "voter_promised_newer")
 
-    def on_ack(self, message: Ack, now: float) -> None:
+    def on_append_accepted(self, message: AppendAccepted, now: float) -> None:
         """Count an answer to one of our APPENDs."""
         self._notice_late(message.epoch, now)
-        if self.tenure is not None and message.epoch == self.tenure.epoch:
-            self.tenure.on_ack(message, now)
-            self._advance_tenure(now)
+        if self.coordinator_state is not None and message.epoch == self.coordinator_state.epoch:
+            self.coordinator_state.on_append_accepted(message, now)
+            self._follow_coordinator_state(now)
 
-    def on_mismatch(self, message: Mismatch, now: float) -> None:
+    def on_append_rejected(self, message: AppendRejected, now: float) -> None:
         """Send earlier entries to a peer whose log differs from ours."""
-        if self.tenure is not None and message.epoch == self.tenure.epoch:
-            self.tenure.on_mismatch(message, now)
+        if self.coordinator_state is not None and message.epoch == self.coordinator_state.epoch:
+            self.coordinator_state.on_append_rejected(message, now)
 
-    def on_handover_ask(self, message: HandoverAsk, now: float) -> None:
+    def on_handover_request(self, message: HandoverRequest, now: float) -> None:
         """Start a handover to a follower of higher rank, if the rules allow it (H2)."""
-        if self._giver is None or self.tenure is None or message.epoch != self.tenure.epoch:
+        if self._giver is None or self.coordinator_state is None or message.epoch != self.coordinator_state.epoch:
             return
-        if self.tenure.is_voter(message.sender):
-            behind = self.log.last.index - self.tenure.match_of(message.sender)
+        if self.coordinator_state.is_voter(message.sender):
+            behind = self.log.last.index - self.coordinator_state.match_index(message.sender)
             if self._giver.start_if_allowed(message.sender, behind, now):
                 self.reports.handover(message.sender, message.epoch, "agreed")
 
-    def on_handover_now(self, message: HandoverNow, now: float) -> None:
+    def on_timeout_now(self, message: TimeoutNow, now: float) -> None:
         """Become a candidate, because our coordinator is handing over to us (H3)."""
         if self.role is Role.FOLLOWER and message.epoch == self.epoch and message.sender == self.coordinator:
             self.become_candidate(now, handover=True)
 
     def propose(self, now: float, commands: list[Command]) -> int:
         """Append commands to the log; return the index of the first one."""
-        assert self.tenure is not None
+        assert self.coordinator_state is not None
         first = self.log.last.index + 1
-        self._append(self.tenure.epoch, now, commands)
+        self._append(self.coordinator_state.epoch, now, commands)
         return first
 
-    def ask_majority(self, now: float) -> int:
+    def start_read_index(self, now: float) -> int:
         """Ask all peers whether we are still the coordinator (ReadIndex). Return a number to pass to `is_confirmed`."""
-        assert self.tenure is not None
-        before = self.tenure.nonce
-        self.tenure.heartbeat(now)
+        assert self.coordinator_state is not None
+        before = self.coordinator_state.seq
+        self.coordinator_state.broadcast_heartbeat(now)
         return before
 
-    def is_confirmed(self, question: int) -> bool:
+    def is_read_confirmed(self, question: int) -> bool:
         """Whether a majority has confirmed that we are still the coordinator. `question`: the number that
         `ask_majority` returned."""
-        return self.tenure is not None and (not self.tenure.has_peers or self.tenure.confirmed > question)
+        return self.coordinator_state is not None and (
+            not self.coordinator_state.has_peers or self.coordinator_state.quorum_acked_seq > question
+        )
 
     def propose_config(self, now: float, config: Config) -> int:
         """Append a membership change to the log; return its index."""
-        assert self.tenure is not None
-        self._append(self.tenure.epoch, now, [config])
+        assert self.coordinator_state is not None
+        self._append(self.coordinator_state.epoch, now, [config])
         return self.log.last.index
 
     def tick(self, now: float) -> None:
         """Run the timers of a follower, candidate or coordinator (P6, C3)."""
-        if self.tenure is None and not self._election.heard_coordinator:
+        if self.coordinator_state is None and not self._election.heard_coordinator:
             self.coordinator = ""
         if self.candidacy is not None:
             if self.candidacy.gave_up or now >= self.candidacy.expires:
                 self._give_up(now, "no_promises")
             else:
                 self.candidacy.tick(now)
-        elif self.tenure is not None:
-            if self.tenure.is_late(now) or not self.tenure.has_quorum(now):
+        elif self.coordinator_state is not None:
+            if self.coordinator_state.is_stalled(now) or not self.coordinator_state.has_quorum(now):
                 self._give_up(now, "no_majority")
             elif self._giver is not None:
                 if successor := self._giver.tick(now):
-                    self.reports.handover(successor, self.tenure.epoch, "in_vain")
+                    self.reports.handover(successor, self.coordinator_state.epoch, "in_vain")
                 if self._asker.has_lasted(now):
                     self._remember_stable()
         elif self._outranks_coordinator() and self._asker.wants(now):
             self.reports.handover(self._me, self.epoch, "asked")
-            self._outbox.send(self.coordinator, HandoverAsk(epoch=self.epoch, last=self.log.last))
+            self._outbox.send(self.coordinator, HandoverRequest(epoch=self.epoch, last=self.log.last))
 
     def flush(self, now: float) -> None:
         """Send the followers the entries that they lack. Call this at the end of each iteration of the driver's
         loop."""
-        if self.tenure is not None:
+        if self.coordinator_state is not None:
             self._hand_over_if_due()
-            self.tenure.rank = self._election.rank
-            self.tenure.published = self.published
-            self.tenure.flush(now)
+            self.coordinator_state.rank = self._election.rank
+            self.coordinator_state.published_index = self.published_index
+            self.coordinator_state.flush(now)
 
     def persisted(self, now: float) -> None:
         """After a disk write, count this server among those that have the written entries on disk."""
-        if self.tenure is not None:
-            self.tenure.count()
-            self._advance_tenure(now)
+        if self.coordinator_state is not None:
+            self.coordinator_state.advance_commit_index()
+            self._follow_coordinator_state(now)
         self._advance_candidacy(now)
 
     # Helpers.
@@ -430,41 +440,47 @@ class Replica:
         """Use longer time-outs if an answer arrives after we gave up waiting for it (E7)."""
         if epoch == self._given_up:
             self._given_up = EPOCH_ZERO
-            self._context.timeouts.was_too_short(self._given_up_at, now)
+            self._context.timeouts.on_late_reply(self._given_up_at, now)
 
     def _advance_candidacy(self, now: float) -> None:
         if self.candidacy is not None and not self.candidacy.gave_up and self.candidacy.is_complete:
             self._become_establishing(now)
 
     def _hand_over_if_due(self) -> None:
-        giver, tenure = self._giver, self.tenure
-        if giver is None or tenure is None or not giver.successor:
+        giver, coordinator_state = self._giver, self.coordinator_state
+        if giver is None or coordinator_state is None or not giver.successor:
             return
-        if giver.is_due(tenure.match_of(giver.successor), self.log.last.index):
-            self.reports.handover(giver.successor, tenure.epoch, "told")
-            self._outbox.send(giver.successor, HandoverNow(epoch=tenure.epoch))
+        if giver.is_due(coordinator_state.match_index(giver.successor), self.log.last.index):
+            self.reports.handover(giver.successor, coordinator_state.epoch, "told")
+            self._outbox.send(giver.successor, TimeoutNow(epoch=coordinator_state.epoch))
 
     def _outranks_coordinator(self) -> bool:
-        if not self.coordinator or self.tenure is not None or not self.is_eligible:
+        if not self.coordinator or self.coordinator_state is not None or not self.is_eligible:
             return False
         return (self._election.rank, self._me) > (self._election.ranks.get(self.coordinator, 0), self.coordinator)
 
-    def _advance_tenure(self, now: float) -> None:
-        tenure = self.tenure
-        assert tenure is not None
-        self.commit = max(self.commit, tenure.commit)
-        if not self.is_voter and not self.log.config_above(self.commit)[0]:
-            self._outbox.send(tenure.closest(), HandoverNow(epoch=tenure.epoch))
+    def _follow_coordinator_state(self, now: float) -> None:
+        coordinator_state = self.coordinator_state
+        assert coordinator_state is not None
+        self.commit_index = max(self.commit_index, coordinator_state.commit_index)
+        if not self.is_voter and not self.log.config_after(self.commit_index)[0]:
+            self._outbox.send(coordinator_state.most_up_to_date_voter(), TimeoutNow(epoch=coordinator_state.epoch))
             self.become_follower(now, "not_counted")
-        elif self.role is Role.ESTABLISHING and tenure.established:
-            self.coordinator, self.epoch = self._me, tenure.epoch
+        elif self.role is Role.ESTABLISHING and coordinator_state.is_established:
+            self.coordinator, self.epoch = self._me, coordinator_state.epoch
             self._asker.established(now)
             self._remember_stable()
-            self._giver = Giver(self._settings, now)
-            self._change(Role.COORDINATOR, tenure.epoch, "established", coordinator=self._me, index=tenure.noop)
+            self._giver = HandoverSource(self._settings, now)
+            self._change(
+                Role.COORDINATOR,
+                coordinator_state.epoch,
+                "established",
+                coordinator=self._me,
+                index=coordinator_state.noop_index,
+            )
 
     def _remember_stable(self) -> None:
-        self._outbox.remember("stable", (self._asker.stable,))
+        self._outbox.set_persistent("stable", (self._asker.stable,))
 
     def _append(self, epoch: Epoch, now: float, bodies: Sequence[Noop | Command | Config]) -> None:
         """Append entries. They share one timestamp, but each has its own Lamport value (replication.md §11)."""
@@ -483,4 +499,4 @@ class Replica:
         return last.lamport if last else 0
 
     def _believable(self, epoch: Epoch) -> bool:
-        return epoch.counter <= max(self.promised.counter, self._election.counter_seen) + COUNTER_AHEAD_MAX
+        return epoch.counter <= max(self.promised.counter, self._election.max_epoch_counter) + COUNTER_AHEAD_MAX

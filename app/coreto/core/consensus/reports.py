@@ -32,9 +32,9 @@ class Reports:
         self._acknowledged = EPOCH_ZERO
         """The latest epoch for which `acknowledged` reported a write."""
         self._waiting: FirstAcknowledged | None = None
-        self.detailed = False
+        self.is_detailed = False
         """Whether to report every applied entry."""
-        self.is_live = False
+        self.is_watched = False
         """Whether somebody may be watching. If so, a busy follower does not put off applying entries."""
         self._first = 0
         self._entries: list[AppliedEntry] = []
@@ -46,10 +46,12 @@ class Reports:
     def suspected(self, replica: str, reason: str, seconds: float = 0.0) -> None:
         self._report(Suspected, suspect=self._log.name_of(replica), reason=reason, seconds=seconds)
 
-    def call_started(self, number: int, reason: str) -> None:
+    def pre_vote_started(self, number: int, reason: str) -> None:
         self._report(CallStarted, round=number, reason=reason)
 
-    def call_ended(self, number: int, outcome: str, answered: list[str], denied: list[str], higher: list[str]) -> None:
+    def pre_vote_ended(
+        self, number: int, outcome: str, answered: list[str], denied: list[str], higher: list[str]
+    ) -> None:
         """Report the end of our election round. Voters are identified by replica id."""
         voters = {"answered": answered, "denied": denied, "higher": higher}
         named = {sort: tuple(map(self._log.name_of, replicas)) for sort, replicas in voters.items()}
@@ -100,7 +102,7 @@ class Reports:
         kind, topic = (body.kind, body.target) if isinstance(body, Command) else (_kind(entry), "")
         self._entries.append(AppliedEntry(digest, entry.lamport, kind, topic))
 
-    def turn_applied(self) -> None:
+    def flush(self) -> None:
         if self._waiting is not None:
             self._outbox.report(self._waiting)
             self._waiting = None

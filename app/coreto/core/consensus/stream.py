@@ -33,7 +33,7 @@ import msgspec
 from coreto.core.consensus.context import Context
 from coreto.core.consensus.election import Election
 from coreto.core.consensus.replica import Replica, Role
-from coreto.core.consensus.tenure import Progress, Tenure
+from coreto.core.consensus.replication import CoordinatorState, Progress
 from coreto.core.effects import AppendStream, Report
 from coreto.journal.events import StreamTrouble
 from coreto.texts import Sentence
@@ -72,7 +72,7 @@ class StreamError(RuntimeError):
         self.place = place
 
 
-class StreamTenure(Tenure):
+class StreamCoordinatorState(CoordinatorState):
     """Appends the entries of one epoch to the stream; peers get only heartbeats."""
 
     def __init__(self, context: Context, epoch: Epoch, now: float, commit: int) -> None:
@@ -86,10 +86,10 @@ class StreamTenure(Tenure):
         self._asked_since = self._asked_at = -inf
         """The times of our first and our latest attempt to append entries after that message."""
 
-    def count(self) -> None:
+    def advance_commit_index(self) -> None:
         """Do nothing: an entry is committed when we have read it from the stream."""
 
-    def is_late(self, now: float) -> bool:
+    def is_stalled(self, now: float) -> bool:
         """Whether our entries should have been in the stream by now."""
         return self._is_waiting and now >= self._asked_since + STREAM_PATIENCE
 
@@ -102,24 +102,24 @@ class StreamTenure(Tenure):
         super().flush(now)
         if self.place != self._asked_after:
             self._asked_since, self._asked_at = now, -inf
-        if self._log.last.index > self.commit and now >= self._asked_at + APPEND_AGAIN:
+        if self._log.last.index > self.commit_index and now >= self._asked_at + APPEND_AGAIN:
             self._asked_after, self._asked_at = self.place, now
             if not self.is_behind:
                 self._outbox.emit(AppendStream(self.place, self._next_message()))
 
-    def next_heartbeat(self) -> float:
+    def next_send_at(self) -> float:
         """Return the time at which `flush` must be called next."""
-        return min(super().next_heartbeat(), self._asked_at + APPEND_AGAIN if self._is_waiting else inf)
+        return min(super().next_send_at(), self._asked_at + APPEND_AGAIN if self._is_waiting else inf)
 
     @property
     def _is_waiting(self) -> bool:
         """Whether entries are on their way to the stream."""
-        return self._log.last.index > self.commit and self.place == self._asked_after
+        return self._log.last.index > self.commit_index and self.place == self._asked_after
 
     def _next_message(self) -> tuple[Batch, ...]:
-        batches = self._log.read_range(self.commit, self._log.last.index)
+        batches = self._log.read_range(self.commit_index, self._log.last.index)
         if sum(len(batch.body) for batch in batches) > MESSAGE_BYTES:
-            batches = self._log.read_range(self.commit, self.commit + ENTRIES_FIT)
+            batches = self._log.read_range(self.commit_index, self.commit_index + ENTRIES_FIT)
         return batches
 
     def _due(self, peer: str, progress: Progress) -> float:
@@ -137,7 +137,7 @@ class StreamReplica(Replica):
     """A server that reads the log from the stream. As coordinator, it also appends entries there."""
 
     is_streamed = True
-    tenure_type = StreamTenure
+    coordinator_state_type = StreamCoordinatorState
 
     def __init__(
         self, context: Context, election: Election, promised: Epoch, stable: float, read: tuple[int, int]
@@ -154,16 +154,16 @@ class StreamReplica(Replica):
         self._remember_place()
 
     @property
-    def takes_commands(self) -> bool:
+    def accepts_commands(self) -> bool:
         """Whether this server accepts new commands.
 
         It accepts none until its noop is in the stream, because the previous coordinator may append entries until then.
         """
-        return self.is_established and super().takes_commands
+        return self.is_established and super().accepts_commands
 
     @property
     def bookmark(self) -> Bookmark:
-        return Bookmark(self.place, self.log.chain_at(self.commit))
+        return Bookmark(self.place, self.log.chain_at(self.commit_index))
 
     @property
     def is_eligible(self) -> bool:
@@ -171,7 +171,7 @@ class StreamReplica(Replica):
 
     def become_candidate(self, now: float, *, handover: bool = False) -> None:
         if self._is_unreadable:
-            self._election.stop_calling()
+            self._election.stop_pre_voting()
             return
         self._others_read = 0
         super().become_candidate(now, handover=handover)
@@ -179,18 +179,18 @@ class StreamReplica(Replica):
     def become_follower(self, now: float, reason: str) -> None:
         """Stop being a candidate or the coordinator. Drop the log entries that we have not read from the stream."""
         super().become_follower(now, reason)
-        if self.log.last.index > self.commit:
-            self.log.truncate(self.commit + 1, self.commit)
+        if self.log.last.index > self.commit_index:
+            self.log.truncate(self.commit_index + 1, self.commit_index)
 
     def tick(self, now: float) -> None:
-        if self.tenure is not None and self.tenure.is_late(now):
+        if self.coordinator_state is not None and self.coordinator_state.is_stalled(now):
             self.become_follower(now, "stream_stalled")
         super().tick(now)
 
     def flush(self, now: float) -> None:
-        if isinstance(self.tenure, StreamTenure):
-            self.tenure.place = self.place
-            self.tenure.is_behind = self.commit < self._others_read or self._is_unreadable
+        if isinstance(self.coordinator_state, StreamCoordinatorState):
+            self.coordinator_state.place = self.place
+            self.coordinator_state.is_behind = self.commit_index < self._others_read or self._is_unreadable
         super().flush(now)
 
     def on_promise(self, message: Promise, now: float) -> None:
@@ -199,16 +199,21 @@ class StreamReplica(Replica):
             self._others_read = max(self._others_read, message.commit)
         super().on_promise(msgspec.structs.replace(message, last=POSITION_ZERO), now)
 
-    def on_trouble(self, trouble: Sentence | None, now: float) -> None:
+    def on_stream_problem(self, trouble: Sentence | None, now: float) -> None:
         """Report a problem with the stream that is not in `FATAL`, or with None that the problem is over."""
         was_unreadable = self._is_unreadable
         self._is_unreadable = trouble is not None and trouble.code in UNREADABLE
-        if was_unreadable and not self._is_unreadable and self.role is Role.FOLLOWER and not self.is_live(now):
+        if (
+            was_unreadable
+            and not self._is_unreadable
+            and self.role is Role.FOLLOWER
+            and not self.has_live_coordinator(now)
+        ):
             self._election.forget_coordinator(now, at_once=True)
         why, name = trouble or Sentence(""), self._context.identity.name
         self._outbox.emit(Report(StreamTrouble(role="server", name=name, reason=why.code, fields=why.fields)))
 
-    def on_stream(self, place: int, batches: Sequence[Batch], now: float) -> None:
+    def on_stream_message(self, place: int, batches: Sequence[Batch], now: float) -> None:
         """Handle the next message in the stream. Raise `StreamError` if the message does not continue our log after the
         last committed entry."""
         if place <= self.place:
@@ -217,21 +222,21 @@ class StreamReplica(Replica):
             raise StreamError(place)
         is_ours = True
         for batch in batches:
-            if batch.first != self.commit + 1 or not is_intact(batch, self.log.chain_at(self.commit)):
+            if batch.first != self.commit_index + 1 or not is_intact(batch, self.log.chain_at(self.commit_index)):
                 raise StreamError(place)
             is_ours &= self._adopt(batch)
-            self.commit = batch.last
+            self.commit_index = batch.last
         self.place = place
         self._remember_place()
         self._lamport.receive(batches[-1].stamp)
         newest = batches[-1].epoch
-        self._election.counter_seen = max(self._election.counter_seen, newest.counter)
-        if self.tenure is None:
+        self._election.max_epoch_counter = max(self._election.max_epoch_counter, newest.counter)
+        if self.coordinator_state is None:
             return
         if is_ours:
-            self.tenure.commit = self.commit
-            self._advance_tenure(now)
-        elif self.role is Role.ESTABLISHING and newest < self.tenure.epoch:
+            self.coordinator_state.commit_index = self.commit_index
+            self._follow_coordinator_state(now)
+        elif self.role is Role.ESTABLISHING and newest < self.coordinator_state.epoch:
             self._become_establishing(now)  # the last entries of our predecessor: our noop goes behind them
         else:
             self.become_follower(now, "newer_coordinator")
@@ -241,9 +246,9 @@ class StreamReplica(Replica):
         if self.log.last.index >= batch.last and self.log.chain_at(batch.last) == batch.chain:
             return True
         if self.log.last.index >= batch.first:
-            self.log.truncate(batch.first, self.commit)
+            self.log.truncate(batch.first, self.commit_index)
         self.log.append_batch(batch)
         return False
 
     def _remember_place(self) -> None:
-        self._outbox.remember("stream", (self.place, self.commit))
+        self._outbox.set_persistent("stream", (self.place, self.commit_index))

@@ -18,7 +18,7 @@ OVERDUE_MAX = 4.0
 """An answer that misses its time-out by more seconds than this ends an outage: no time-out would be long enough."""
 
 
-class Timeouts:
+class TimeoutBackoff:
     """Lengthens the time-outs of elections, candidacies and coordinators while servers are slow."""
 
     def __init__(self) -> None:
@@ -26,7 +26,7 @@ class Timeouts:
         self._late_at = 0.0
         self._outage_until = float("-inf")
 
-    def was_too_short(self, expired_at: float, now: float) -> None:
+    def on_late_reply(self, expired_at: float, now: float) -> None:
         """Lengthen the next time-outs, because an answer arrives now whose time-out ended at `expired_at`."""
         if now - expired_at > OVERDUE_MAX:
             self._outage_until = now

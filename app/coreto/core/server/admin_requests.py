@@ -95,10 +95,10 @@ class AdminRequests:
             return
         waiting, self._pending_changes = self._pending_changes, []
         for change in waiting:
-            held = self._log.holds(change.entry)
-            if held and self._replica.commit >= change.entry.index and not self._membership.is_replacing:
+            held = self._log.matches(change.entry)
+            if held and self._replica.commit_index >= change.entry.index and not self._membership.is_replacing:
                 self._answer(change.origin, change.incoming, {"status": "OK", **self.members()})
-            elif not held or not self._replica.coordinates:
+            elif not held or not self._replica.is_coordinating:
                 self._answer(change.origin, change.incoming, error_data("unknown", "unknown", self._catalogue))
             else:
                 self._pending_changes.append(change)
@@ -136,13 +136,13 @@ class AdminRequests:
             "epoch_id": replica.epoch.replica,
             "promised": replica.promised.counter,
             "last": self._log.last.index,
-            "commit": replica.commit,
+            "commit": replica.commit_index,
             "applied": self._chat.applied,
             "lag": self._log.last.index - self._chat.applied,
             "digest": self._chat.digest,
             "voters": members["voters"],
             "learners": members["learners"],
-            "quorum": replica.is_live(now),
+            "quorum": replica.has_live_coordinator(now),
             "no_quorum": replica.lacks_quorum(now),
             "uptime": now - self.started_at,
             "moderation": current_decisions(self._chat.tables, for_teacher=for_teacher),
@@ -174,13 +174,13 @@ class AdminRequests:
         """Return the name of every other voter, the number of entries that it lacks, and the seconds since its last
         answer. `silences` has those seconds for the learners too. Return nothing unless this server is the
         coordinator."""
-        tenure = self._replica.tenure
-        if tenure is None or not tenure.established:
+        coordinator_state = self._replica.coordinator_state
+        if coordinator_state is None or not coordinator_state.is_established:
             return {}
-        copies = tenure.copies(now).items()
+        copies = coordinator_state.voter_lags(now).items()
         return {
             "copies": [[self._log.name_of(peer), behind, silent] for peer, (behind, silent) in copies],
-            "silences": [now - tenure.answered_at(peer) for peer in tenure.matches()],
+            "silences": [now - coordinator_state.last_reply_at(peer) for peer in coordinator_state.match_indexes()],
         }
 
     # Kinds of requests.
@@ -215,8 +215,8 @@ class AdminRequests:
 
     def _election_data(self, origin: Origin, source: str, now: float) -> dict[str, Any]:
         may_call = isinstance(origin, DirectOrigin) and not self._silencing_rule(origin, source)
-        if may_call and not self._replica.is_live(now):
-            self._election.call_now(now, "asked")
+        if may_call and not self._replica.has_live_coordinator(now):
+            self._election.start_pre_vote_now(now, "asked")
         return {"election": "OK", "coordinator": self.coordinator_name(), "epoch": self._replica.epoch.counter}
 
     def _needs_forwarding(self, origin: Origin, incoming: Incoming) -> bool:
@@ -224,7 +224,7 @@ class AdminRequests:
         would not recognise the teacher, so it is no use sending the teacher there."""
         is_at_open_port = isinstance(origin, DirectOrigin) and not origin.trusted
         is_from_teacher = incoming.source == TEACHER and incoming.level == "linear"
-        return is_at_open_port and is_from_teacher and not self._replica.coordinates
+        return is_at_open_port and is_from_teacher and not self._replica.is_coordinating
 
     def _start_change(self, origin: Origin, incoming: Incoming, request: Promote | Remove, now: float) -> None:
         try:
@@ -242,7 +242,7 @@ class AdminRequests:
     def _propose_change(self, source: str, request: Promote | Remove, now: float) -> int:
         if source != TEACHER:
             raise RefusalError("teacher_only")
-        if not self._replica.coordinates:
+        if not self._replica.is_coordinating:
             raise RefusalError("not_coordinator", name=self.coordinator_name() or "?")
         if len(self._pending_changes) >= CHANGES_MAX:
             raise RefusalError("overloaded")

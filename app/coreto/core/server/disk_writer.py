@@ -47,23 +47,23 @@ class DiskWriter:
         """Write the changes to disk, unless a disk write is under way. Return whether changes are left for another disk
         write."""
         waiting = max(1, self._chat.applied - self._tables.checkpoint) if self._tables.has_changes else 0
-        dirty = self._log.has_writes or self._outbox.has_meta or self._snapshot.write is not None
+        dirty = self._log.has_writes or self._outbox.has_persistent_values or self._snapshot.write is not None
         self._oldest_change_at = min(self._oldest_change_at, now) if waiting or dirty else inf
         is_late = now >= self._oldest_change_at + self._flush_after
         is_urgent = dirty and (not self._is_streamed or self._outbox.awaits_disk)
         if self._is_writing or not (is_urgent or is_late or waiting >= self._flush_entries * FORCED_FLUSH_FACTOR):
             return dirty
         self._is_writing = True
-        number = self._outbox.next_number
+        number = self._outbox.next_write_number
         writes: tuple[TableWrite, ...] = ()
         if is_late or waiting >= self._flush_entries or not waiting:
             self._oldest_change_at = inf
             writes = self._tables.take_writes(number, self._chat.applied, self._chat.digest)
-            self._outbox.remember("checkpoint", (self._tables.checkpoint, self._tables.digest))
-            self._outbox.remember("commit", (commit,))
-            self._outbox.remember("published", (published,))
+            self._outbox.set_persistent("checkpoint", (self._tables.checkpoint, self._tables.digest))
+            self._outbox.set_persistent("commit", (commit,))
+            self._outbox.set_persistent("published", (published,))
             for key, value in self._peer_memory.take_changes():
-                self._outbox.remember(key, value)
+                self._outbox.set_persistent(key, value)
         snapshot = self._snapshot.take_pending_write(number, now)
         self._outbox.persist(Persist(number, self._log.take_writes(number), tables=writes, snapshot=snapshot))
         return False
@@ -72,7 +72,12 @@ class DiskWriter:
     def has_urgent_changes(self) -> bool:
         """Whether the log or an urgent value has changed since the latest disk write began, or a message waits."""
         outbox = self._outbox
-        return self._log.has_writes or outbox.has_meta or outbox.awaits_disk or self._snapshot.write is not None
+        return (
+            self._log.has_writes
+            or outbox.has_persistent_values
+            or outbox.awaits_disk
+            or self._snapshot.write is not None
+        )
 
     def hurry(self) -> None:
         """Write the rows of derived tables as soon as possible, because they take much memory."""

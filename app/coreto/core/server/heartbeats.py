@@ -83,7 +83,7 @@ class Heartbeats:
         self.is_registered = True
         if rank != self.rank:
             self.rank = rank
-            self._outbox.remember("rank", (rank,))
+            self._outbox.set_persistent("rank", (rank,))
 
     def on_list(self, rows: list[dict[str, Any]], now: float) -> None:
         """Connect to voters whose address in the reference's list is new."""
@@ -193,7 +193,7 @@ class Heartbeats:
             return
         if address and address != self._addresses.get(voter.replica):
             self._addresses[voter.replica] = address
-            self._outbox.remember("addresses", tuple(part for item in self._addresses.items() for part in item))
+            self._outbox.set_persistent("addresses", tuple(part for item in self._addresses.items() for part in item))
         self._outbox.emit(Connect(voter.replica, voter.name, address))
 
     def _is_missing(self) -> bool:
@@ -212,10 +212,10 @@ class Heartbeats:
             incarnation=who.incarnation,
             role=replica.role.value,
             epoch=replica.epoch,
-            commit=replica.commit,
+            commit=replica.commit_index,
             applied=self._chat.applied,
             was_served=self.was_served,
-            is_stranded=not is_voter and not replica.is_live(now),
+            is_stranded=not is_voter and not replica.has_live_coordinator(now),
         )
 
     def _ask_reference(self) -> None:

@@ -23,7 +23,7 @@ from coreto.core.clocks.berkeley import Berkeley
 from coreto.core.consensus.audit import StateHashes
 from coreto.core.consensus.context import Context, Environment
 from coreto.core.consensus.election import Election
-from coreto.core.consensus.log import MachineLog, TruncationError
+from coreto.core.consensus.log import ReplicatedLog, TruncationError
 from coreto.core.consensus.membership import Membership
 from coreto.core.consensus.outbox import BrokerOrigin, DirectOrigin, Origin, Outbox, PeerOrigin, ServerIdentity
 from coreto.core.consensus.peer_memory import DuplicateFilter, HelloHandshake, MessageFilter, PeerMemory
@@ -46,35 +46,35 @@ from coreto.wire.broker_messages import BackendMessage, OtherCluster, RegisterSe
 from coreto.wire.envelope import read
 from coreto.wire.log import APPLY_VERSION, Batch, Command, Config, Epoch, RequestKey
 from coreto.wire.peer import (
-    Ack,
     AnyPeerMessage,
     Append,
-    Call,
-    CallAnswer,
+    AppendAccepted,
+    AppendRejected,
     Entries,
     Fetch,
     Forward,
-    HandoverAsk,
-    HandoverNow,
+    ForwardReply,
+    HandoverRequest,
     Hello,
-    HelloAnswer,
+    HelloReply,
+    IndexedStateHash,
     Join,
-    JoinElsewhere,
+    JoinRedirect,
     JoinRefused,
     Leave,
-    Mark,
-    MendAsk,
-    MendGive,
-    Mismatch,
     PeerMessage,
     Prepare,
+    PreVote,
+    PreVoteReply,
     Promise,
-    Refuse,
-    Result,
-    SnapshotAsk,
+    RepairReply,
+    RepairRequest,
     SnapshotPart,
     SnapshotRefused,
+    SnapshotRequest,
     SnapshotSent,
+    StaleEpoch,
+    TimeoutNow,
 )
 from coreto.wire.publication import Announcement
 from coreto.wire.server_list import write_server_list
@@ -128,14 +128,14 @@ class Node:
         self.clock = clock
         self.lamport = environment.lamport
         self._outbox = Outbox(identity, self.lamport, clock)
-        self.log = MachineLog(log, stored.initial_config, settings)
+        self.log = ReplicatedLog(log, stored.initial_config, settings)
         derived = Tables(tables, stored.checkpoint, stored.digest)
         self._scrub = TableScrub(derived, identity.name)
         self.chat = Chat(derived)
         context = Context(identity, settings, catalogue, self.log, self.lamport, clock, self._outbox)
         self.election = Election(context, environment.random)
         self.replica = _make_replica(context, self.election, stored, is_streamed=environment.is_streamed)
-        self.replica.published = stored.published
+        self.replica.published_index = stored.published
         self.replica.is_rebuilding = stored.checkpoint < stored.rebuilds_to
         self._indexer = Indexer(self.chat, self.log, settings.search_segment)
         self.requests = RequestTable(context, self.replica, self.chat, self._indexer)
@@ -204,8 +204,8 @@ class Node:
         self._last_turn = now
         if gap > self.settings.suspect_min / 4:
             self.election.extend_timers(gap)
-            if self.replica.tenure is not None:
-                self.replica.tenure.extend_timers(gap)
+            if self.replica.coordinator_state is not None:
+                self.replica.coordinator_state.extend_timers(gap)
 
     def on_peer(self, message: PeerMessage, now: float) -> bool:
         """Handle a message from another server; return False if it was ignored."""
@@ -220,7 +220,12 @@ class Node:
         except TruncationError as error:
             self._halt("committed_truncated", index=error.index, commit=error.commit)
         self._outbox.cause = None
-        if kind in (Append, Ack) and before == (replica.role, replica.coordinator, replica.promised, self.log.config):
+        if kind in (Append, AppendAccepted) and before == (
+            replica.role,
+            replica.coordinator,
+            replica.promised,
+            self.log.config,
+        ):
             self._pause.on_routine(now)
         else:
             self._pause.end()
@@ -240,14 +245,14 @@ class Node:
             self._halted = True
             self._outbox.emit(Halt(trouble))
         else:
-            self.replica.on_trouble(trouble, now)
+            self.replica.on_stream_problem(trouble, now)
 
     def on_stream(self, place: int, batches: Sequence[Batch], now: float) -> None:
         """Handle message number `place` in the stream that holds the log."""
         self._pause.end()
         assert isinstance(self.replica, StreamReplica)
         try:
-            self.replica.on_stream(place, batches, now)
+            self.replica.on_stream_message(place, batches, now)
         except StreamError as error:
             self._halt("stream_differs", place=error.place)
 
@@ -266,7 +271,7 @@ class Node:
             for item in message.items if meant and self._duplicates.admits(message.broker, message.number) else ():
                 origin = BrokerOrigin(message.broker, item.number, item.copy)
                 self._take(origin, item.incoming, item.key, item.left_ms / 1000, item.min_index, now)
-        elif isinstance(message, RegisterSession) and self.replica.takes_commands:
+        elif isinstance(message, RegisterSession) and self.replica.accepts_commands:
             if message.nonce in self._opening.values():
                 return
             command = Command("open", RequestKey(0, 0, 0), text=message.nonce)
@@ -326,7 +331,7 @@ class Node:
     def on_disconnected(self, peer: str, now: float) -> None:
         """Handle a broken connection to a peer. If the peer was the coordinator, call an election (E5)."""
         self._pause.end()
-        if peer == self.replica.coordinator and not self.replica.coordinates:
+        if peer == self.replica.coordinator and not self.replica.is_coordinating:
             self.replica.coordinator = ""
             self.replica.reports.suspected(peer, "link_broken")
             self.election.forget_coordinator(now, at_once=True)
@@ -379,21 +384,21 @@ class Node:
         self.unfinished = False
         if self._halted:
             return
-        if self._opening and not self.replica.coordinates:
+        if self._opening and not self.replica.is_coordinating:
             # Another coordinator may replace these entries; the broker repeats its request.
             self._opening.clear()
         self._start_wanted_candidacy(now)
         self.requests.resume(now)
         self.requests.propose(now)
         if self._may_apply_later:
-            self._outbox.close_turn(dirty=self._write(now))
+            self._outbox.end_iteration(has_unwritten_changes=self._write(now))
             return
-        if self.replica.reports.detailed:
+        if self.replica.reports.is_detailed:
             self._state_reports.report(now)
         if self.log.has_writes and self.is_applying and not self._apply_next:
             self._apply_next = self.unfinished = True
             self.replica.flush(now)
-            self._outbox.close_turn(dirty=self.replica.coordinates or self._write(now))
+            self._outbox.end_iteration(has_unwritten_changes=self.replica.is_coordinating or self._write(now))
             return
         self._apply_next = False
         self._apply(now)
@@ -404,14 +409,18 @@ class Node:
             self._contact.report_change(now)
         self._compare_states()
         self.replica.flush(now)
-        self._outbox.close_answers()
-        self._outbox.close_turn(dirty=self._write(now))
+        self._outbox.flush_answers()
+        self._outbox.end_iteration(has_unwritten_changes=self._write(now))
 
     @property
     def _may_apply_later(self) -> bool:
         """Whether we are a busy follower whose state nobody waits for. It applies entries when its timers run."""
         replica = self.replica
-        return self._pause.is_on and replica.tenure is None and not (self.requests.are_open or replica.reports.is_live)
+        return (
+            self._pause.is_on
+            and replica.coordinator_state is None
+            and not (self.requests.are_open or replica.reports.is_watched)
+        )
 
     def persisted(self, number: int, now: float) -> None:
         self._writer.persisted(number)
@@ -424,20 +433,24 @@ class Node:
         if self.replica.role is not role:
             self._pause.end()
         must_apply = self.is_applying and not self._may_apply_later
-        is_idle = not (must_apply or self._writer.has_urgent_changes or self.replica.reports.is_live)
+        is_idle = not (must_apply or self._writer.has_urgent_changes or self.replica.reports.is_watched)
         self.unfinished |= not (self._pause.is_on and is_idle)
 
     @property
     def is_applying(self) -> bool:
         """Whether some committed entries have not been applied yet, and no snapshot will do that."""
-        return self.chat.applied < self.replica.commit and not self.snapshot.is_active
+        return self.chat.applied < self.replica.commit_index and not self.snapshot.is_active
 
     def deadline(self) -> float:
         if self.is_applying and not self._may_apply_later:
             return self._last_turn
         if self._pause.is_on:
-            tenure = self.replica.tenure
-            return self._pause.until if tenure is None else min(self._pause.until, tenure.next_heartbeat())
+            coordinator_state = self.replica.coordinator_state
+            return (
+                self._pause.until
+                if coordinator_state is None
+                else min(self._pause.until, coordinator_state.next_send_at())
+            )
         return min(
             self.replica.deadline(),
             self.election.deadline(),
@@ -464,31 +477,31 @@ class Node:
     def _peer_handlers(self) -> dict[type, Callable[[Any, float], None]]:
         handlers: dict[type, Callable[[Any, float], None]] = {
             Hello: self._on_hello,
-            HelloAnswer: self._on_hello_answer,
+            HelloReply: self._on_hello_answer,
             Join: self.membership.on_join,
-            JoinElsewhere: self.membership.on_elsewhere,
+            JoinRedirect: self.membership.on_elsewhere,
             JoinRefused: lambda message, _: self.membership.on_refused(message),
             Leave: lambda message, _: self.membership.on_leave(message),
             Append: self._on_append,
-            Ack: self._on_ack,
-            Mismatch: self.replica.on_mismatch,
-            Call: self._on_call,
-            CallAnswer: self.election.on_answer,
+            AppendAccepted: self._on_ack,
+            AppendRejected: self.replica.on_append_rejected,
+            PreVote: self._on_call,
+            PreVoteReply: self.election.on_pre_vote_reply,
             Prepare: self._on_prepare,
             Promise: self._on_promise,
-            Refuse: self.replica.on_refuse,
-            MendAsk: self.replica.on_mend_ask,
-            MendGive: lambda _message, _now: None,
-            SnapshotAsk: self._snapshot_sender.on_request,
+            StaleEpoch: self.replica.on_stale_epoch,
+            RepairRequest: self.replica.on_repair_request,
+            RepairReply: lambda _message, _now: None,
+            SnapshotRequest: self._snapshot_sender.on_request,
             SnapshotSent: self.snapshot.on_sent,
             SnapshotPart: self.snapshot.on_part,
             SnapshotRefused: self.snapshot.on_refused,
             Fetch: self.replica.on_fetch,
             Entries: self.replica.on_entries,
-            HandoverAsk: self.replica.on_handover_ask,
-            HandoverNow: self.replica.on_handover_now,
+            HandoverRequest: self.replica.on_handover_request,
+            TimeoutNow: self.replica.on_timeout_now,
             Forward: self._on_forward,
-            Result: self.requests.on_result,
+            ForwardReply: self.requests.on_result,
             **self.berkeley.handlers(),
         }
         assert handlers.keys() == set(get_args(AnyPeerMessage)), "a kind of peer message has no handler"
@@ -500,7 +513,7 @@ class Node:
         ours = {"last": self.log.last, "config": self.log.config, "address": self._contact.address}
         self._outbox.send(message.sender, msgspec.structs.replace(answer, **ours))
 
-    def _on_hello_answer(self, message: HelloAnswer, now: float) -> None:
+    def _on_hello_answer(self, message: HelloReply, now: float) -> None:
         if message.apply != APPLY_VERSION:
             if not self._introduction.done:  # otherwise a majority has our version, and the sender halts
                 self._halt("other_version")
@@ -515,14 +528,14 @@ class Node:
         self._join_elections(now)
 
     def _on_append(self, message: Append, now: float) -> None:
-        if self._check_state(message.mark, is_disputed=message.is_disputed):
+        if self._check_state(message.state_hash, is_disputed=message.is_disputed):
             self.replica.on_append(message, now)
             self.snapshot.begin_if_behind(now)
 
-    def _on_ack(self, message: Ack, now: float) -> None:
+    def _on_ack(self, message: AppendAccepted, now: float) -> None:
         self._memory.record(message.sender, message.incarnation, message.epoch, message.match)
-        self._audit.record_peer(message.sender, message.mark, is_copy=message.is_copy)
-        self.replica.on_ack(message, now)
+        self._audit.record_peer(message.sender, message.state_hash, is_copy=message.is_unverified)
+        self.replica.on_append_accepted(message, now)
 
     def _on_prepare(self, message: Prepare, now: float) -> None:
         if self._introduction.done:
@@ -534,9 +547,9 @@ class Node:
         self._memory.record(message.sender, message.incarnation, message.epoch, 0)
         self.replica.on_promise(message, now)
 
-    def _on_call(self, message: Call, now: float) -> None:
-        live = self.replica.is_live(now)
-        self.election.on_call(message, now, live=live, eligible=self.replica.is_eligible)
+    def _on_call(self, message: PreVote, now: float) -> None:
+        live = self.replica.has_live_coordinator(now)
+        self.election.on_pre_vote(message, now, live=live, eligible=self.replica.is_eligible)
 
     def _on_forward(self, message: Forward, now: float) -> None:
         if message.epoch > self._promised_before and self._duplicates.admits(message.sender, message.number):
@@ -555,19 +568,19 @@ class Node:
                 self.replica.become_candidate(now)
 
     def _compare_states(self) -> None:
-        audit, tenure = self._audit, self.replica.tenure
-        self.replica.mark, self.replica.is_copy = audit.latest, audit.is_copy
-        if tenure is not None:
+        audit, coordinator_state = self._audit, self.replica.coordinator_state
+        self.replica.state_hash, self.replica.is_unverified = audit.latest, audit.is_copy
+        if coordinator_state is not None:
             audit.count(self.identity.replica, self.log.config)
-            tenure.mark, tenure.is_disputed = audit.agreed, audit.is_disputed
+            coordinator_state.agreed_state_hash, coordinator_state.is_disputed = audit.agreed, audit.is_disputed
         self._check_state(audit.agreed, is_disputed=audit.is_disputed)
 
-    def _check_state(self, agreed: Mark, *, is_disputed: bool) -> bool:
+    def _check_state(self, agreed: IndexedStateHash, *, is_disputed: bool) -> bool:
         """Halt and return False if our state is not the agreed one. A copy is not to blame, and starts anew (N6)."""
         differs = self._audit.contradicts(agreed)
         if self._audit.is_copy:
             if self._audit.confirm(agreed):
-                self._outbox.remember("is_copy", (0,))
+                self._outbox.set_persistent("is_copy", (0,))
             elif differs or is_disputed:
                 raise WrongTablesError("disputed")
         elif differs:
@@ -598,11 +611,11 @@ class Node:
 
     def _apply(self, now: float) -> None:
         replica = self.replica
-        executed = self._execute(min(replica.commit, self.chat.applied + APPLY_MAX)) if self.is_applying else []
+        executed = self._execute(min(replica.commit_index, self.chat.applied + APPLY_MAX)) if self.is_applying else []
         if replica.is_rebuilding and not self.is_applying:
             replica.is_rebuilding = False
         if executed:
-            if replica.coordinates:
+            if replica.is_coordinating:
                 if acknowledged := self.requests.answer(executed):
                     replica.reports.acknowledged(replica.epoch, acknowledged)
                 if self._opening:
@@ -611,9 +624,9 @@ class Node:
         elif self._pause.is_on:
             return
         self._announce_if_new(now)
-        replica.reports.turn_applied()
+        replica.reports.flush()
         if len(executed) > 1:
-            self._outbox.close_answers()  # the clients can send their next requests while we publish
+            self._outbox.flush_answers()  # the clients can send their next requests while we publish
         self._publisher.publish(executed)
 
     def _execute(self, last: int) -> list[AppliedEntry]:
@@ -623,7 +636,7 @@ class Node:
         for index, entry in self.log.entries(chat.applied + 1, last):
             executed.append((index, entry, chat.apply(index, entry)))
             self._audit.record(index, chat.digest)
-            if reports.detailed:
+            if reports.is_detailed:
                 reports.applied(index, chat.digest, entry)
         return executed
 
@@ -641,7 +654,7 @@ class Node:
         self._contact.schedule_heartbeat(now)
 
     def _write(self, now: float) -> bool:
-        return self._writer.write(now, self.replica.commit, self.replica.published)
+        return self._writer.write(now, self.replica.commit_index, self.replica.published_index)
 
 
 def _make_replica(context: Context, election: Election, stored: StoredState, *, is_streamed: bool) -> Replica:

@@ -44,9 +44,13 @@ class Publisher:
         """Publish all stored messages that have not been published yet. `executed`: the entries that were just
         applied."""
         consensus, applied = self._consensus, self._chat.applied
-        if not consensus.is_established or consensus.published >= applied or applied < consensus.own_noop.index:
+        if (
+            not consensus.is_established
+            or consensus.published_index >= applied
+            or applied < consensus.noop_position.index
+        ):
             return
-        first = max(consensus.published, applied - REPUBLISH_MAX) + 1
+        first = max(consensus.published_index, applied - REPUBLISH_MAX) + 1
         if first <= applied - len(executed):
             for index, seq, topic, entry in sorted(self._inherited_messages(first, applied)):
                 self._publish_message(index, seq, topic, entry)
@@ -55,7 +59,7 @@ class Publisher:
                 # A retry has the outcome of the first attempt.
                 if outcome and outcome.position == index >= first and outcome.code == "ok":
                     self._publish_entry(index, outcome.seq, entry)
-        consensus.published = applied
+        consensus.published_index = applied
 
     def _publish_entry(self, index: int, seq: int, entry: Entry) -> None:
         command = entry.body

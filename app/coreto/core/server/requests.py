@@ -32,7 +32,7 @@ from coreto.core.server.teacher_decisions import DECISION_KINDS, TeacherDecision
 from coreto.core.server.uncertain_writes import UncertainWrites
 from coreto.core.settings import BATCH_ENTRIES_MAX, REQUESTS_HELD_MAX
 from coreto.wire.log import EPOCH_ZERO, Command, Epoch, ModerateCommand, RequestKey
-from coreto.wire.peer import Forward, Result
+from coreto.wire.peer import Forward, ForwardReply
 from coreto.wire.refusal import RefusalError
 from coreto.wire.services import TEACHER, DirectText, Incoming, Moderate, Refused
 
@@ -84,7 +84,7 @@ class PendingRequest(msgspec.Struct, eq=False):
     due: float = 0.0
     """When the timer of the request expires."""
     question: int = 0
-    """For a linear read or a forbidden write: the number that `SharedLog.ask_majority` returned."""
+    """For a linear read or a forbidden write: the number that `SharedLog.start_read_index` returned."""
     asked_in: Epoch = EPOCH_ZERO
     """For a forbidden write: the epoch in which the majority was asked."""
 
@@ -143,7 +143,7 @@ class RequestTable:
             self._open[item.number] = item
             self._read(item, now)
 
-    def on_result(self, message: Result, now: float) -> None:
+    def on_result(self, message: ForwardReply, now: float) -> None:
         """Handle the coordinator's answer to a FORWARD."""
         item = self._forwarded.get(message.number)
         if item is None or item.sent_to != message.sender:
@@ -183,7 +183,7 @@ class RequestTable:
         return first
 
     def _command_at(self, index: int) -> Command:
-        command = self._log.neighbours(index)[index].body
+        command = self._log.entries_in_batch_of(index)[index].body
         assert isinstance(command, Command), index
         return command
 
@@ -198,9 +198,9 @@ class RequestTable:
 
     def resume(self, now: float) -> None:
         """Continue the requests that are waiting for a coordinator, for a majority, or for entries to be applied."""
-        if (self._proposed or self._to_propose or self._own_start) and not self._shared.coordinates:
+        if (self._proposed or self._to_propose or self._own_start) and not self._shared.is_coordinating:
             self._lose_proposals()
-        if self._held and (self._shared.takes_commands or self._coordinator()):
+        if self._held and (self._shared.accepts_commands or self._coordinator()):
             for item in [item for item in self._held.values() if self._may_move_on(item)]:
                 self._write(item, now)
         if self._held and self._shared.lacks_quorum(now):
@@ -254,12 +254,12 @@ class RequestTable:
 
     def _write(self, item: PendingRequest, now: float) -> None:
         self._held.pop(item.number, None)
-        if self._shared.takes_commands:
+        if self._shared.accepts_commands:
             if self._shared.lacks_quorum(now):
                 self._give_up(item, "no_quorum")
             else:
                 self._admit(item, now)
-        elif self._shared.coordinates:
+        elif self._shared.is_coordinating:
             self._hold(item, now)
         elif isinstance(item.origin, PeerOrigin):
             self._fail(item, "no_coordinator")
@@ -306,8 +306,8 @@ class RequestTable:
             return False
         if item.asked_in != self._shared.epoch:
             item.asked_in, item.min_index = self._shared.epoch, self._log.last.index
-            item.question = self._shared.ask_majority(now)
-        if self._chat.applied < item.min_index or not self._shared.is_confirmed(item.question):
+            item.question = self._shared.start_read_index(now)
+        if self._chat.applied < item.min_index or not self._shared.is_read_confirmed(item.question):
             return False
         return _identify(item) not in map(_identify, (*self._proposed.values(), *self._to_propose))
 
@@ -425,8 +425,8 @@ class RequestTable:
         if not self._shared.is_established:
             self._forward_read(item, now)
             return False
-        item.min_index = max(item.min_index, self._shared.commit)
-        item.question = self._shared.ask_majority(now)
+        item.min_index = max(item.min_index, self._shared.commit_index)
+        item.question = self._shared.start_read_index(now)
         return True
 
     def _try_read(self, item: PendingRequest) -> None:
@@ -436,7 +436,7 @@ class RequestTable:
             if not self._shared.is_established:
                 self._give_up(item, "no_coordinator")
                 return
-            if not self._shared.is_confirmed(item.question):
+            if not self._shared.is_read_confirmed(item.question):
                 return
         data = answer_read(item.incoming, self._chat, self._log, self._indexer, self._catalogue)
         self._finish(item, "ok", {**data, "index": self._chat.applied}, self._chat.applied)
@@ -460,7 +460,7 @@ class RequestTable:
 
     def _may_move_on(self, item: PendingRequest) -> bool:
         """Whether there is a coordinator, possibly this server, that has not refused this request."""
-        if self._shared.takes_commands:
+        if self._shared.accepts_commands:
             return True
         return item.refused_by != (self._coordinator(), self._shared.epoch)
 
@@ -468,7 +468,7 @@ class RequestTable:
 
     def _coordinator(self) -> str:
         """Return the replica id of the coordinator that we follow, or an empty string if we follow none."""
-        return "" if self._shared.coordinates else self._shared.coordinator
+        return "" if self._shared.is_coordinating else self._shared.coordinator
 
     def _give_up(self, item: PendingRequest, code: str) -> None:
         self._fail(item, "unknown" if item.doubtful else code)

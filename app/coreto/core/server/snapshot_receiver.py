@@ -26,7 +26,7 @@ from coreto.core.consensus.context import Context
 from coreto.core.consensus.replica import Replica, Role
 from coreto.core.effects import SnapshotWrite
 from coreto.journal.events import SnapshotChanged
-from coreto.wire.peer import SnapshotAsk, SnapshotPart, SnapshotRefused, SnapshotSent
+from coreto.wire.peer import SnapshotPart, SnapshotRefused, SnapshotRequest, SnapshotSent
 from coreto.wire.snapshot import SnapshotEnd, TableRows, TransferId, read_page
 
 APPLY_COST = 8
@@ -103,7 +103,7 @@ class SnapshotReceiver:
     def begin_if_behind(self, now: float) -> None:
         """Ask the coordinator for a snapshot if that is cheaper than applying the log (N1)."""
         replica = self._replica
-        behind = replica.coordinator_commit - self._chat.applied
+        behind = replica.coordinator_commit_index - self._chat.applied
         if (
             behind < self._behind_min
             or self._download
@@ -114,18 +114,18 @@ class SnapshotReceiver:
         if (
             replica.role is not Role.FOLLOWER
             or not replica.coordinator
-            or behind * APPLY_COST < replica.coordinator_commit
+            or behind * APPLY_COST < replica.coordinator_commit_index
         ):
             return
         self.is_active = replica.awaits_snapshot = True
-        if not self._is_local and replica.commit - self._chat.applied < self._behind_min:
+        if not self._is_local and replica.commit_index - self._chat.applied < self._behind_min:
             self._probe_until = min(self._probe_until, now + PROBE_SECONDS)
             return
         self._probe_until = inf
         self._attempts += 1
         self._download = Download(replica.coordinator, (self._identity.incarnation, self._attempts), now)
         self.write = SnapshotWrite(clear=True)
-        self._report("begun", index=replica.coordinator_commit)
+        self._report("begun", index=replica.coordinator_commit_index)
 
     def on_part(self, part: SnapshotPart, now: float) -> None:
         """Verify the next part, and have its page stored once that is complete."""
@@ -177,12 +177,15 @@ class SnapshotReceiver:
             self._fall_back_to_log(now)
         if download is None or self._install_write_number or (self.write is not None and self.write.install):
             return
-        if download.end is not None and self._log.durable > download.log_length:
-            download.log_length, download.progress_at = self._log.durable, now
+        if download.end is not None and self._log.durable_index > download.log_length:
+            download.log_length, download.progress_at = self._log.durable_index, now
         may_be_gone = download.end is None and download.source != replica.coordinator
         if replica.role is not Role.FOLLOWER:
             self._give_up("candidate", now)
-        elif download.end is not None and min(self._log.durable, replica.commit) >= download.end.position.index:
+        elif (
+            download.end is not None
+            and min(self._log.durable_index, replica.commit_index) >= download.end.position.index
+        ):
             self._install(download.end, now)
         elif now > download.progress_at + (FORMER_COORDINATOR_TIMEOUT if may_be_gone else PROGRESS_TIMEOUT):
             self._give_up("silence", now)
@@ -190,14 +193,14 @@ class SnapshotReceiver:
             self._request_part_if_due(download, now)
             if now >= download.reported_at + REPORT_SECONDS:
                 download.reported_at = now
-                self._report("progress", index=self._log.durable)
+                self._report("progress", index=self._log.durable_index)
 
     def take_pending_write(self, number: int, now: float) -> SnapshotWrite | None:
         """Return what disk write `number` must include. The next part can travel while that is written."""
         write, self.write = self.write, None
         if write is not None and write.install:
             self._install_write_number = number
-            self._outbox.remember("is_copy", (1,))
+            self._outbox.set_persistent("is_copy", (1,))
         elif write is not None and self._download is not None:
             self._request_part_if_due(self._download, now)
         return write
@@ -214,13 +217,13 @@ class SnapshotReceiver:
     def _request_part_if_due(self, download: Download, now: float) -> None:
         if now >= self.deadline():
             download.next_request_at = now + download.resend_interval
-            request = SnapshotAsk(transfer=download.transfer, number=download.number, losses=download.losses)
+            request = SnapshotRequest(transfer=download.transfer, number=download.number, losses=download.losses)
             self._outbox.send(download.source, request)
 
     def _install(self, end: SnapshotEnd, now: float) -> None:
         """Have the pages installed, if they were derived from the log that we have (N4)."""
         index = end.position.index
-        if not self._log.holds(end.position) or self._log.chain_at(index) != end.chain:
+        if not self._log.matches(end.position) or self._log.chain_at(index) != end.chain:
             self._give_up("damaged", now)
         elif index <= self._chat.applied:
             self._give_up("refused", now)

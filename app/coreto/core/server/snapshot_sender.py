@@ -20,7 +20,7 @@ from coreto.core.chat.chat import Chat
 from coreto.core.chat.checksums import TableCursor
 from coreto.core.chat.tables import TABLES, Changes
 from coreto.core.consensus.context import Context
-from coreto.wire.peer import SnapshotAsk, SnapshotPart, SnapshotRefused, SnapshotSent
+from coreto.wire.peer import SnapshotPart, SnapshotRefused, SnapshotRequest, SnapshotSent
 from coreto.wire.snapshot import SnapshotEnd, TableRows, TransferId, write_rows
 
 TRANSFERS_MAX = 8
@@ -122,7 +122,7 @@ class SnapshotSender:
         self._transfers: dict[str, Transfer] = {}
         """By the replica id of the receiver."""
 
-    def on_request(self, message: SnapshotAsk, now: float) -> None:
+    def on_request(self, message: SnapshotRequest, now: float) -> None:
         """Send the next part, or a lost one again. Refuse a transfer that we do not know or have no room for."""
         transfer = self._transfers.get(message.sender)
         if transfer is not None and message.transfer < transfer.part.transfer:
@@ -153,7 +153,7 @@ class SnapshotSender:
             ):
                 self._transfers.pop(receiver).close()
 
-    def _begin(self, message: SnapshotAsk) -> Transfer | None:
+    def _begin(self, message: SnapshotRequest) -> Transfer | None:
         if message.sender in self._transfers:
             self._transfers.pop(message.sender).close()
         running = sum(transfer.part.end is None for transfer in self._transfers.values())

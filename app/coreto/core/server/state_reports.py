@@ -39,7 +39,7 @@ class StateReports:
         """Report what has changed since the previous call."""
         self._report_timer(now)
         log = self._log
-        indexes = (log.durable, self._replica.commit)
+        indexes = (log.durable_index, self._replica.commit_index)
         has_grown = log.last != self._last
         if (not has_grown and indexes == self._reported_indexes) or not self._take_token(now):
             return
@@ -49,8 +49,8 @@ class StateReports:
                 role="server",
                 name=self._name,
                 last=log.last.index,
-                durable=log.durable,
-                commit=self._replica.commit,
+                durable=log.durable_index,
+                commit=self._replica.commit_index,
                 entries=self._read_entries() if has_grown else (),
                 voters=tuple(voter.name for voter in log.config.voters) if has_grown else (),
             )
@@ -67,7 +67,7 @@ class StateReports:
     def _read_entries(self) -> tuple[LoggedEntry, ...]:
         log = self._log
         first = max(1, log.last.index - ENTRIES_MAX + 1)
-        if self._last.index >= first and log.holds(self._last):
+        if self._last.index >= first and log.matches(self._last):
             first = self._last.index + 1
         else:
             self._entries.clear()
@@ -97,9 +97,9 @@ class StateReports:
         replica, election = self._replica, self._election
         if replica.candidacy is not None:
             return "promises", replica.candidacy.expires
-        if replica.coordinates or not replica.is_voter or not election.introduced:
+        if replica.is_coordinating or not replica.is_voter or not election.introduced:
             return "", 0.0
-        if election.calling:
+        if election.is_pre_voting:
             return "pre_vote", election.deadline()
         if election.heard_coordinator:
             return "heartbeat", election.patience

@@ -11,7 +11,7 @@ Protecting a name counts as a decision too, because writes are also judged by th
 from __future__ import annotations
 
 from coreto.core.chat.chat import Chat
-from coreto.core.consensus.log import MachineLog
+from coreto.core.consensus.log import ReplicatedLog
 from coreto.core.interfaces import SharedLog
 from coreto.wire.log import POSITION_ZERO, Command
 
@@ -24,7 +24,7 @@ INSPECTED_MAX = 4096
 class TeacherDecisions:
     """Knows the latest decision in the coordinator's log."""
 
-    def __init__(self, shared: SharedLog, log: MachineLog, chat: Chat) -> None:
+    def __init__(self, shared: SharedLog, log: ReplicatedLog, chat: Chat) -> None:
         self._consensus = shared
         self._log = log
         self._chat = chat
@@ -37,8 +37,8 @@ class TeacherDecisions:
 
     def are_applied(self) -> bool:
         """Whether the tables have every decision that a new entry would follow."""
-        if self._inspected_for != self._consensus.own_noop:
-            self._inspected_for, self._last_decision_index = self._consensus.own_noop, self._find_last_unapplied()
+        if self._inspected_for != self._consensus.noop_position:
+            self._inspected_for, self._last_decision_index = self._consensus.noop_position, self._find_last_unapplied()
         return not self.has_queued_decision and self._chat.applied >= self._last_decision_index
 
     def proposed(self, index: int) -> None:

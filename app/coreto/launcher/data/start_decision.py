@@ -31,7 +31,7 @@ from coreto.net.security import is_open
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import LONE_REMEDY, BootstrapRecord
 from coreto.texts import Sentence, _
-from coreto.wire.log import Config, Voter, majority
+from coreto.wire.log import Config, Voter, is_majority
 
 
 class UsableServer(msgspec.Struct, frozen=True):
@@ -122,7 +122,7 @@ class FolderContents(msgspec.Struct, frozen=True):
 
     @property
     def has_majority(self) -> bool:
-        return bool(self.usable) and majority(self.replicas_with_data, self.config)
+        return bool(self.usable) and is_majority(self.replicas_with_data, self.config)
 
 
 class UpFlags(msgspec.Struct, frozen=True):

@@ -29,7 +29,7 @@ from coreto.store.erasure import Selects, write_without
 from coreto.store.files import move, sync_directory, write_whole
 from coreto.store.server import FILE_NAME, BootstrapRecord, inspected
 from coreto.texts import _
-from coreto.wire.log import majority
+from coreto.wire.log import is_majority
 
 _REWRITTEN = "rewritten"
 """The folder of the copy without the texts, inside the folder for new servers."""
@@ -56,7 +56,7 @@ def _refuse_lab(contents: FolderContents) -> None:
     """Raise `FolderError` if voters on other machines may have acknowledged messages without this folder's servers."""
     refuse_blank_lab(contents)
     elsewhere = [voter.name for voter in contents.voters_elsewhere]
-    if not elsewhere or majority({server.replica for server in contents.identities}, contents.config):
+    if not elsewhere or is_majority({server.replica for server in contents.identities}, contents.config):
         return
     promoted = sorted(contents.own_names - {voter.name for voter in contents.config.voters})
     raise FolderError(

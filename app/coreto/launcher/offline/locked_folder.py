@@ -19,7 +19,7 @@ from coreto.store.copies import FileSummary, summarize_file
 from coreto.store.database import DamagedFileError, StoreError
 from coreto.store.server import FILE_NAME
 from coreto.texts import N_, Sentence, _
-from coreto.wire.log import majority
+from coreto.wire.log import is_majority
 
 REFERENCE_LOCK = "reference.lock"
 """The lock file of a reference that was started with `coreto reference`."""
@@ -168,7 +168,7 @@ def refuse_minority(data: Path, found: list[FileSummary], problems: dict[str, st
     if not found:
         raise nothing_usable(data, problems)
     config = found[0].config
-    if not single and not majority({each.bootstrap_record.replica for each in found}, config):
+    if not single and not is_majority({each.bootstrap_record.replica for each in found}, config):
         refusal = _(
             "Only {count} of the {voters} servers in {folder} can be used, so acknowledged messages may be missing: "
             'bring the others back, or go on without them with `coreto recover --new-cluster --data "{folder}"`.',

@@ -30,7 +30,7 @@ from coreto.store.copies import FileSummary, Progress, copy_file, has_wal
 from coreto.store.files import move, sync_directory
 from coreto.store.server import FILE_NAME, BootstrapRecord
 from coreto.texts import _
-from coreto.wire.log import majority
+from coreto.wire.log import is_majority
 
 
 class Survivor(msgspec.Struct, frozen=True):
@@ -49,7 +49,7 @@ def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
     found, problems = surveys(offline)
     for each in found:
         if name in (None, each.bootstrap_record.name):
-            needless = not offline.has_stream and majority(
+            needless = not offline.has_stream and is_majority(
                 {one.bootstrap_record.replica for one in found}, found[0].config
             )
             return Survivor(each, tuple(problems.values()), needless)

@@ -23,7 +23,7 @@ from coreto.store.database import StoreError, delete_database
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
 from coreto.store.server import FILE_NAME, read_bootstrap_record
 from coreto.texts import _
-from coreto.wire.log import majority
+from coreto.wire.log import is_majority
 
 REFERENCE = "reference"
 """The name that stands for the reference in `reset`. No server can have it."""
@@ -91,7 +91,7 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
     here = contents.own_names
     left = {each.bootstrap_record.replica for each in found if each.folder.name not in wiped}
     left |= {voter.replica for voter in config.voters if voter.name not in here}  # on other machines, probably intact
-    if wiped & {voter.name for voter in config.voters} and not majority(left, config):
+    if wiped & {voter.name for voter in config.voters} and not is_majority(left, config):
         raise FolderError(
             _(
                 "Nothing was wiped: without {names}, only {count} of {voters} voters would be left, and the cluster "

@@ -119,8 +119,12 @@ def role_of(node: Node | None) -> str:
     """A server counts as the coordinator once its noop is committed, also if a removed rule lets it act earlier."""
     if node is None:
         return "down"
-    tenure = node.replica.tenure
-    return "establishing" if tenure is not None and tenure.commit < tenure.noop else node.replica.role.value
+    coordinator_state = node.replica.coordinator_state
+    return (
+        "establishing"
+        if coordinator_state is not None and coordinator_state.commit_index < coordinator_state.noop_index
+        else node.replica.role.value
+    )
 
 
 def machine_of(server: Server) -> Machine:
@@ -131,4 +135,6 @@ def machine_of(server: Server) -> Machine:
     stored = {value[0] for _key, value in node.chat.tables.scan("messages", (), limit=CHAT_MAX)}
     chat = tuple(tile.text for tile in log if tile.index in stored)
     replica = node.replica
-    return Machine(server.name, role_of(node), replica.promised.counter, log, node.log.durable, replica.commit, chat)
+    return Machine(
+        server.name, role_of(node), replica.promised.counter, log, node.log.durable_index, replica.commit_index, chat
+    )

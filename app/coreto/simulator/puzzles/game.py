@@ -66,7 +66,7 @@ class PuzzleGame:
             moves |= {f"crash {name}": partial(server.crash, 0)} if server.is_up else {f"restart {name}": server.start}
             if stage.is_writing(server):
                 moves[f"sync {name}"] = partial(stage.finish_writing, server)
-            if server.node and server.node.replica.coordinates and len(stage.writes) < len(TEXTS):
+            if server.node and server.node.replica.is_coordinating and len(stage.writes) < len(TEXTS):
                 moves[f"write {name}"] = partial(stage.write, name)
         for link in combinations(stage.servers, 2):
             moves[" ".join(["heal" if stage.is_cut(*link) else "cut", *link])] = partial(self._toggle, link)
@@ -84,7 +84,11 @@ class PuzzleGame:
         stage.letters.remove(letter)
         letter.arrive()
         node = stage.servers[content.target].node if content.kind == "prepare" else None
-        if node and node.replica.promised.counter < content.epoch and node.replica.is_live(stage.world.now):
+        if (
+            node
+            and node.replica.promised.counter < content.epoch
+            and node.replica.has_live_coordinator(stage.world.now)
+        ):
             stage.notes.append(Note("loyal", content.target))
 
     def _cuts(self) -> tuple[tuple[str, str], ...]:

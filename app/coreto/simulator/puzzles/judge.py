@@ -26,8 +26,8 @@ def _lost_confirmations(stage: PuzzleStage, machines: Sequence[Machine]) -> Iter
         showing = [one.name for one in machines if one.role == "coordinator" and text in one.chat]
         for machine in machines:
             node = stage.servers[machine.name].node
-            tenure = node.replica.tenure if node else None
-            if tenure is None or write.confirmed_in is None or tenure.epoch <= write.confirmed_in:
+            coordinator_state = node.replica.coordinator_state if node else None
+            if coordinator_state is None or write.confirmed_in is None or coordinator_state.epoch <= write.confirmed_in:
                 continue
             if any(tile.text == text for tile in machine.log):
                 continue

@@ -24,7 +24,18 @@ from coreto.simulator.script_stage import FLOW_ROUNDS_MAX, ONE_BATCH, Stage
 from coreto.simulator.script_text import kind_of
 from coreto.wire.envelope import read_reply, write_request
 from coreto.wire.log import Epoch
-from coreto.wire.peer import Ack, Append, Entries, Fetch, Forward, Mismatch, Prepare, Promise, Refuse, Result
+from coreto.wire.peer import (
+    Append,
+    AppendAccepted,
+    AppendRejected,
+    Entries,
+    Fetch,
+    Forward,
+    ForwardReply,
+    Prepare,
+    Promise,
+    StaleEpoch,
+)
 from coreto.wire.publication import SERVERS_TOPIC, read_publication
 
 CLIENT, CHANNEL = "ana", "geral"
@@ -94,7 +105,7 @@ class PuzzleStage(Stage):
             return
         if content := self._content(source, target, message):
             self._post(content, arrive)
-        elif isinstance(message, Mismatch):
+        elif isinstance(message, AppendRejected):
             self.notes.append(Note("mismatch", source, target))
             self._routine.append(arrive)
         elif not any((one.content.source, one.content.target) == (source, target) for one in self.letters):
@@ -106,24 +117,24 @@ class PuzzleStage(Stage):
         match message:
             case Append() | Entries() if message.batches:
                 return content(message.epoch.counter, tiles_in(message.batches))
-            case Ack() if self._is_news(message, self.servers[target]):
+            case AppendAccepted() if self._is_news(message, self.servers[target]):
                 held = tuple(tile for tile in log_of(self.servers[target]) if tile.index <= message.match)
                 return content(message.epoch.counter, held[-1:])
             case Promise():
                 return content(message.epoch.counter, log_of(self.servers[source])[-1:])
             case Prepare() | Fetch():
                 return content(message.epoch.counter)
-            case Refuse():
+            case StaleEpoch():
                 return content(message.promised.counter)
-            case Forward() | Result():
+            case Forward() | ForwardReply():
                 return content()
         return None
 
-    def _is_news(self, ack: Ack, target: Server) -> bool:
-        tenure = target.node.replica.tenure if target.node else None
-        if tenure is None or tenure.epoch != ack.epoch:
+    def _is_news(self, ack: AppendAccepted, target: Server) -> bool:
+        coordinator_state = target.node.replica.coordinator_state if target.node else None
+        if coordinator_state is None or coordinator_state.epoch != ack.epoch:
             return False
-        return ack.match > max(tenure.commit, tenure.match_of(ack.sender))
+        return ack.match > max(coordinator_state.commit_index, coordinator_state.match_index(ack.sender))
 
     def _is_open(self, source: str, target: str) -> bool:
         return not self.is_cut(source, target) and (target == CLIENT or self.servers[target].is_up)
@@ -191,7 +202,7 @@ class PuzzleStage(Stage):
         node = server.node
         if "slow-disks" not in self._flags or node is None or not server.has_unsynced:
             return False
-        return any(tile.text and tile.index > node.log.durable for tile in log_of(server))
+        return any(tile.text and tile.index > node.log.durable_index for tile in log_of(server))
 
     def finish_writing(self, server: Server) -> None:
         while server.has_unsynced:
@@ -242,11 +253,14 @@ class PuzzleStage(Stage):
     def _expects_timeout(self) -> bool:
         """Whether the client will retry, a server may step down, or a majority may hold an election."""
         nodes = {name: server.node for name, server in self.servers.items() if server.node is not None}
-        deaf = [name for name, node in nodes.items() if not node.replica.is_live(self.world.now)]
+        deaf = [name for name, node in nodes.items() if not node.replica.has_live_coordinator(self.world.now)]
         may_elect = any(2 * sum(not self.is_cut(one, other) for other in deaf) > len(self.servers) for one in deaf)
         is_unheard = any(
             node.replica.role.value != "follower"
-            and not (node.replica.tenure and node.replica.tenure.heard_within(CALM_SECONDS / 2, self.world.now))
+            and not (
+                node.replica.coordinator_state
+                and node.replica.coordinator_state.active_within(CALM_SECONDS / 2, self.world.now)
+            )
             for node in nodes.values()
         )
         return may_elect or is_unheard or bool(self._unanswered())

@@ -23,8 +23,8 @@ from operator import attrgetter
 from coreto.core.consensus.audit import NO_STATE_HASH
 from coreto.core.consensus.context import Context
 from coreto.core.settings import IN_FLIGHT_MAX
-from coreto.wire.log import Batch, Config, Epoch, Position, majority
-from coreto.wire.peer import Ack, Append, Mismatch
+from coreto.wire.log import Batch, Config, Epoch, Position, is_majority
+from coreto.wire.peer import Append, AppendAccepted, AppendRejected
 
 _MATCH, _ACKED_NONCE = attrgetter("match"), attrgetter("acked_nonce")
 
@@ -38,7 +38,7 @@ class Progress:
         """The peer has our log on disk up to this index."""
         self.acked_at = now
         """The value of `answered_at`, plus the time for which our own process was suspended (E6)."""
-        self.answered_at = now
+        self.last_reply_at = now
         """When the peer last answered in this epoch."""
         self.is_extended = False
         self.acked_nonce = 0
@@ -51,7 +51,7 @@ class Progress:
         """Whether the latest APPEND could not carry all entries that the peer lacked."""
 
 
-class Tenure:
+class CoordinatorState:
     """Replicates the log in one epoch, and commits its entries."""
 
     def __init__(self, context: Context, epoch: Epoch, now: float, commit: int) -> None:
@@ -61,16 +61,16 @@ class Tenure:
         self._outbox = context.outbox
         self._settings = context.settings
         self._timeouts = context.timeouts
-        self.noop = self._log.last.index
+        self.noop_index = self._log.last.index
         """Index of our noop. When it is committed, we are the coordinator."""
-        self.first = Position(epoch, self.noop)
-        self.commit = commit
+        self.noop_position = Position(epoch, self.noop_index)
+        self.commit_index = commit
         self._committed = commit, now
         """The latest commit index that `flush` has seen, and when it first saw it."""
-        self.published = 0
+        self.published_index = 0
         self.rank = 0
         """Our rank, sent with every APPEND."""
-        self.mark = NO_STATE_HASH
+        self.agreed_state_hash = NO_STATE_HASH
         """The latest mark of a majority (see `core.consensus.audit`), sent with every APPEND."""
         self.is_disputed = False
         """Whether the voters differ at a later mark; sent with it."""
@@ -89,20 +89,20 @@ class Tenure:
         """A configuration, and the time until which the answers so far are a quorum in it."""
         self._built_for: tuple[Config | None, tuple[str, ...]] = (None, ())
         """The configuration and the learners for which `_peers` was built."""
-        self._follow_config(now, self.noop - 1)
+        self._follow_config(now, self.noop_index - 1)
 
     @property
-    def established(self) -> bool:
+    def is_established(self) -> bool:
         """Whether our noop is committed."""
-        return self.commit >= self.noop
+        return self.commit_index >= self.noop_index
 
     @property
-    def nonce(self) -> int:
+    def seq(self) -> int:
         """The nonce of the latest APPEND."""
         return self._nonce
 
     @property
-    def confirmed(self) -> int:
+    def quorum_acked_seq(self) -> int:
         """The nonce of the latest APPEND that a majority has answered. An answer to a later APPEND counts too."""
         return self._confirmed
 
@@ -115,22 +115,22 @@ class Tenure:
         """Whether a peer counts towards a majority."""
         return peer in self._log.voters
 
-    def match_of(self, peer: str) -> int:
+    def match_index(self, peer: str) -> int:
         """Return the last index of our log that a peer is known to have on disk."""
         progress = self._peers.get(peer)
         return progress.match if progress else 0
 
-    def closest(self) -> str:
+    def most_up_to_date_voter(self) -> str:
         """Return the voter that has stored the most entries of our log."""
-        return max((v.replica for v in self._log.config.voters), key=self.match_of, default="")
+        return max((v.replica for v in self._log.config.voters), key=self.match_index, default="")
 
-    def matches(self) -> dict[str, int]:
+    def match_indexes(self) -> dict[str, int]:
         return {peer: progress.match for peer, progress in self._peers.items()}
 
-    def copies(self, now: float) -> dict[str, tuple[int, float]]:
+    def voter_lags(self, now: float) -> dict[str, tuple[int, float]]:
         """Return, for each voter, how many entries it lacks on disk, and the seconds since its last answer."""
         return {
-            peer: (self._log.last.index - progress.match, now - progress.answered_at)
+            peer: (self._log.last.index - progress.match, now - progress.last_reply_at)
             for peer, progress in self._peers.items()
             if self.is_voter(peer)
         }
@@ -140,36 +140,36 @@ class Tenure:
         config, until = self._quorum
         if now < until and config is self._log.config:
             return True
-        heard = self.heard(now)
-        if not majority(heard | {self._me}, self._log.config):
+        heard = self.recently_active(now)
+        if not is_majority(heard | {self._me}, self._log.config):
             return False
         oldest = min((self._peers[peer].acked_at for peer in heard), default=now)
         self._quorum = self._log.config, min(oldest, now) + self._settings.quorum_timeout
         return True
 
-    def is_late(self, now: float) -> bool:
+    def is_stalled(self, now: float) -> bool:
         """Whether our noop is not committed, and the voters make no progress."""
-        return not self.established and now >= self._progress_at + self._quorum_timeout(now)
+        return not self.is_established and now >= self._progress_at + self._quorum_timeout(now)
 
-    def heard(self, now: float) -> set[str]:
+    def recently_active(self, now: float) -> set[str]:
         """Return the peers that have answered in the last `quorum_timeout` seconds."""
-        return self.heard_within(self._quorum_timeout(now), now)
+        return self.active_within(self._quorum_timeout(now), now)
 
-    def has_answered(self, peer: str) -> bool:
+    def has_replied(self, peer: str) -> bool:
         """Whether a peer has answered in this epoch. `heard` gives a new peer some time for its first answer."""
         return peer in self._peers and self._peers[peer].acked_nonce > 0
 
-    def heard_within(self, seconds: float, now: float) -> set[str]:
+    def active_within(self, seconds: float, now: float) -> set[str]:
         """Return the peers that have answered, or were added, in the last `seconds`."""
         return {peer for peer, progress in self._peers.items() if now - progress.acked_at < seconds}
 
     def _quorum_timeout(self, now: float) -> float:
         return self._settings.quorum_timeout * self._timeouts.factor(now)
 
-    def answered_at(self, peer: str) -> float:
+    def last_reply_at(self, peer: str) -> float:
         """Return the time of a server's last answer, or infinity if the server is not our peer."""
         progress = self._peers.get(peer)
-        return progress.answered_at if progress else inf
+        return progress.last_reply_at if progress else inf
 
     def extend_timers(self, gap: float) -> None:
         """Extend the timers by `gap` seconds, because this process was suspended."""
@@ -180,9 +180,9 @@ class Tenure:
 
     # Answers.
 
-    def on_ack(self, message: Ack, now: float) -> None:
+    def on_append_accepted(self, message: AppendAccepted, now: float) -> None:
         """Record that a peer has our log on disk up to the index `match` (A5)."""
-        progress = self._answered(message.sender, message.nonce, now)
+        progress = self._answered(message.sender, message.seq, now)
         if progress is None:
             return
         match = min(message.match, self._log.last.index)
@@ -190,11 +190,11 @@ class Tenure:
             self._progress_at = now
         progress.match = max(progress.match, match)
         progress.next = max(progress.next, progress.match + 1)
-        self.count()
+        self.advance_commit_index()
 
-    def on_mismatch(self, message: Mismatch, now: float) -> None:
+    def on_append_rejected(self, message: AppendRejected, now: float) -> None:
         """Send earlier entries to a peer whose log differs from ours (A3)."""
-        progress = self._answered(message.sender, message.nonce, now)
+        progress = self._answered(message.sender, message.seq, now)
         if progress is None:
             return
         progress.in_flight.clear()
@@ -204,7 +204,7 @@ class Tenure:
         progress = self._peers.get(peer)
         if progress is None:
             return None
-        progress.acked_at = progress.answered_at = now
+        progress.acked_at = progress.last_reply_at = now
         progress.is_extended = False
         progress.acked_nonce = max(progress.acked_nonce, nonce)
         while progress.in_flight and progress.in_flight[0] <= nonce:
@@ -224,13 +224,13 @@ class Tenure:
         values.sort()
         return values[(len(values) - 1) // 2]
 
-    def count(self) -> None:
+    def advance_commit_index(self) -> None:
         """Move the commit index to the last entry of our epoch that a majority has on disk (C1, D2)."""
-        if self.commit >= self._log.last.index:
+        if self.commit_index >= self._log.last.index:
             return
-        held = self._of_majority(self._log.durable, _MATCH)
-        if held >= self.noop and held > self.commit:
-            self.commit = held
+        held = self._of_majority(self._log.durable_index, _MATCH)
+        if held >= self.noop_index and held > self.commit_index:
+            self.commit_index = held
 
     # Sending.
 
@@ -238,20 +238,20 @@ class Tenure:
         """Send every peer the APPENDs that are due."""
         self._follow_config(now, self._log.last.index)
         self._choose_prompt()
-        if self.commit > self._committed[0]:
-            self._committed = self.commit, now
+        if self.commit_index > self._committed[0]:
+            self._committed = self.commit_index, now
         self._next_due = inf
         for peer, progress in self._peers.items():
             while now >= (due := self._due(peer, progress)):
                 self._send(peer, progress, now)
             self._next_due = min(self._next_due, due)
 
-    def heartbeat(self, now: float) -> None:
+    def broadcast_heartbeat(self, now: float) -> None:
         """Send an APPEND to every peer now, so that a read can be confirmed."""
         for peer, progress in self._peers.items():
             self._send(peer, progress, now)
 
-    def next_heartbeat(self) -> float:
+    def next_send_at(self) -> float:
         """Return the time at which the next APPEND is due, as of the latest `flush`."""
         return self._next_due
 
@@ -270,7 +270,7 @@ class Tenure:
             is_spare = peer not in self._prompt and not progress.is_behind
             return progress.sent_at + (self._settings.spare_delay if is_spare else 0.0)
         heartbeat = progress.sent_at + self._settings.heartbeat
-        if self.commit > progress.sent_commit and not progress.in_flight:
+        if self.commit_index > progress.sent_commit and not progress.in_flight:
             return min(heartbeat, self._committed[1] + self._settings.commit_delay)
         return heartbeat
 
@@ -282,11 +282,11 @@ class Tenure:
             epoch=self.epoch,
             prev=self._log.position_at(progress.next - 1),
             batches=batches,
-            commit=self.commit,
-            published=self.published,
-            nonce=self._nonce,
+            commit=self.commit_index,
+            published=self.published_index,
+            seq=self._nonce,
             rank=self.rank,
-            mark=self.mark,
+            state_hash=self.agreed_state_hash,
             is_disputed=self.is_disputed,
         )
         if batches:
@@ -294,7 +294,7 @@ class Tenure:
             progress.in_flight.append(self._nonce)
             progress.is_behind = progress.next <= self._log.last.index
         progress.sent_at = now
-        progress.sent_commit = self.commit
+        progress.sent_commit = self.commit_index
         self._outbox.send(peer, message)
 
     def _next_entries(self, progress: Progress) -> tuple[Batch, ...]:
