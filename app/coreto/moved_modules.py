@@ -1,7 +1,7 @@
 """The modules, classes and functions of earlier releases that have moved, or have another name today.
 
-Importing a former path or name gives the same object as today's, so classes and state exist once. The former names stand
-only here, so that the rest of the code has one name for each thing.
+Importing a former path or name gives the same object as today's, so classes and state exist once. The former names
+stand only here, so that the rest of the code has one name for each thing.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ import lzma
 from pathlib import Path
 
 from coreto.journal.file import read_journal
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.draw import draw_text
 from coreto.views.tapped import changes_of_coordinator, findings_of, hosts_of
 
@@ -15,7 +15,7 @@ def test_journal_of_a_tapped_system_keeps_its_meaning(tmp_path):
     header, events = read_journal(path)
     assert (header.version, hosts_of(events)["alfa"].role) == (2, "server")
     assert [named.coordinator for named in changes_of_coordinator(events)] == ["alfa", "beta"]
-    assert [say(found) for found in findings_of(events)] == [
+    assert [describe_event(found) for found in findings_of(events)] == [
         "ana got no reply from alfa to its request “history”.",
         "bia exited with status 0.",
     ]

@@ -12,7 +12,7 @@ from coreto.faults.roles import Kill, Restart
 from coreto.journal.traffic_events import Received, Sent
 from coreto.launcher.admin.control_client import ControlClient
 from coreto.net.worker import Worker
-from coreto.views.picture.event_selection import heartbeats
+from coreto.views.picture.event_selection import heartbeat_positions
 from tests.support.plain import PlainClient
 from tests.support.running import plan, running
 from tests.support.waiting import wait_until
@@ -72,7 +72,7 @@ def test_roles_that_wait_for_a_dead_one_do_not_spin(killed):
 
 def recorded_heartbeats(cluster):
     events = cluster.ring.events()
-    return [events[place] for place in heartbeats(events)]
+    return [events[place] for place in heartbeat_positions(events)]
 
 
 @pytest.mark.parametrize("reason", ["fault", "look at the messages", "page"])

@@ -17,7 +17,7 @@ from coreto.roles.server import ServerAddresses, ServerRole
 from coreto.store.database import StoreError
 from coreto.store.server import ServerStore
 from coreto.texts import Catalogue
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.wire.envelope import read_reply
 from coreto.wire.log import Epoch
 from coreto.wire.peer import Prepare, write_peer
@@ -207,7 +207,7 @@ def test_server_halts_when_its_disk_fails(monkeypatch, peer, raw, server, ended,
     happened = []
     while not events.empty():
         happened.append(events.get())
-    (reason,) = [say(event) for event in happened if isinstance(event, Halted)]
+    (reason,) = [describe_event(event) for event in happened if isinstance(event, Halted)]
     assert "disk I/O error" in reason
     assert "server.db" in reason
 

@@ -25,7 +25,7 @@ from coreto.journal.events import (
 )
 from coreto.journal.traffic_events import STREAM
 from coreto.texts import activate
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.views.why import why_clock, why_coordinator, why_down, why_order
 from tests.support.waiting import wait_until
 from tests.teaching.conftest import Watched, watched
@@ -82,7 +82,7 @@ def place(chain, kind, **fields):
     for number, event in enumerate(chain):
         if isinstance(event, kind) and all(getattr(event, key) == value for key, value in fields.items()):
             return number
-    raise AssertionError(f"no {kind.__name__} {fields} in {[say(event) for event in chain]}")
+    raise AssertionError(f"no {kind.__name__} {fields} in {[describe_event(event) for event in chain]}")
 
 
 def test_why_command_for_the_coordinator_lists_events_from_the_kill_to_the_first_acknowledgement(story):
@@ -99,7 +99,7 @@ def test_why_command_for_the_coordinator_lists_events_from_the_kill_to_the_first
         place(chain, Announced, name=winner),
         place(chain, FirstAcknowledged, name=winner),
     ]
-    assert steps == sorted(steps), [say(event) for event in chain]
+    assert steps == sorted(steps), [describe_event(event) for event in chain]
     assert steps[0] == 0
     assert winner in sentence
     assert story.violations == []
@@ -139,7 +139,7 @@ def test_why_command_for_the_coordinator_lists_events_from_the_kill_to_the_first
 def test_chain_of_causes_is_written_in_both_languages(story, language, words):
     activate(language)
     _sentence, chain = why_coordinator(story.killed)
-    told = "\n".join(say(event) for event in chain)
+    told = "\n".join(describe_event(event) for event in chain)
     found = [told.find(word) for word in words]
     assert -1 not in found, told
     assert found == sorted(found), told
@@ -236,7 +236,7 @@ def test_why_command_for_the_coordinator_does_not_list_events_if_there_was_no_el
 def test_every_event_in_an_explanation_is_described_in_words(story, language):
     activate(language)
     for event in [*story.restarted, *story.about]:
-        words = say(event)
+        words = describe_event(event)
         assert words
         assert words != event.__struct_config__.tag
         assert "{" not in words
@@ -286,7 +286,7 @@ def test_explanation_of_an_entry_in_a_nats_stream_says_that_only_nats_knows_wher
 def test_why_command_for_the_coordinator_explains_why_a_server_of_higher_rank_waits(step):
     waits = happened(2, HandoverChanged(role="server", name="s4", asker="s4", epoch=1, step=step, seconds=20.0))
     assert why_coordinator([ELECTED, waits])[1] == [ELECTED, waits]
-    assert "s4 has a higher rank" in say(waits)
+    assert "s4 has a higher rank" in describe_event(waits)
 
 
 @pytest.mark.parametrize("is_replaced", [True, False])

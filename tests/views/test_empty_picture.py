@@ -2,9 +2,9 @@
 
 from coreto.journal.events import FaultChanged
 from coreto.views.picture.draw import svg_of
-from coreto.views.picture.event_selection import DiagramFilter, Window, choose
+from coreto.views.picture.event_selection import DiagramFilter, Window, select_events
 
 
 def test_quiet_time_during_a_cut_is_drawn_as_empty():
     cut = FaultChanged(role="cluster", time=100.0, fault="cut", source="s1", target="s2")
-    assert "no events in this period" in svg_of(choose([cut], DiagramFilter(window=Window(200.0, 203.0))))
+    assert "no events in this period" in svg_of(select_events([cut], DiagramFilter(window=Window(200.0, 203.0))))

@@ -19,7 +19,7 @@ from coreto.journal.events import (
 )
 from coreto.texts import activate
 from coreto.views.event_descriptions import SENTENCES as VARIANTS
-from coreto.views.event_descriptions import label_of, say
+from coreto.views.event_descriptions import describe_event, label_of
 from coreto.views.monitor import SENTENCES, describe_violation
 from tests.journal.examples import EXAMPLES
 
@@ -41,7 +41,7 @@ def test_every_kind_of_event_has_an_example():
 
 @pytest.mark.parametrize("event", EXAMPLES, ids=lambda event: type(event).__name__)
 def test_every_event_is_described_in_words(event):
-    words = say(event)
+    words = describe_event(event)
     assert words != event.__struct_config__.tag
     assert "{" not in words
     assert "{" not in "".join(label_of(event))
@@ -49,7 +49,7 @@ def test_every_event_is_described_in_words(event):
 
 @pytest.mark.parametrize(("fault", "on"), [*((fault, True) for fault in BEGUN), *((fault, False) for fault in ENDED)])
 def test_every_fault_is_described_in_words(fault, on):
-    words = say(FaultChanged(role="cluster", fault=fault, target="s2", source="s1", on=on, amount=0.25))
+    words = describe_event(FaultChanged(role="cluster", fault=fault, target="s2", source="s1", on=on, amount=0.25))
     assert "s2" in words
     assert "{" not in words
 
@@ -57,37 +57,39 @@ def test_every_fault_is_described_in_words(fault, on):
 def test_start_and_end_of_a_fault_are_described_differently():
     for fault in ENDED:
         event = FaultChanged(role="cluster", fault=fault, target="s2", amount=1.0)
-        assert say(event) != say(FaultChanged(role="cluster", fault=fault, target="s2", on=False))
+        assert describe_event(event) != describe_event(FaultChanged(role="cluster", fault=fault, target="s2", on=False))
 
 
 def test_description_of_a_fault_for_one_kind_of_message_names_that_kind():
-    assert "append" in say(FaultChanged(role="cluster", fault="drop", target="s2", source="s1", kind="append"))
+    assert "append" in describe_event(
+        FaultChanged(role="cluster", fault="drop", target="s2", source="s1", kind="append")
+    )
 
 
 @pytest.mark.parametrize(("fault", "kind"), [*(("kill", cut) for cut in CUTS), ("restart", "blank_disk")])
 def test_kill_points_and_blank_disks_are_described_in_words(fault, kind):
-    words = say(FaultChanged(role="cluster", fault=fault, target="s2", kind=kind))
+    words = describe_event(FaultChanged(role="cluster", fault=fault, target="s2", kind=kind))
     assert "s2" in words
     assert kind not in words
-    assert words != say(FaultChanged(role="cluster", fault=fault, target="s2"))
+    assert words != describe_event(FaultChanged(role="cluster", fault=fault, target="s2"))
 
 
 @pytest.mark.parametrize("reason", LEFT_OUT_REASONS)
 def test_ignored_clock_is_described_with_the_reason(reason):
     rows = (ClockReading("s1"), ClockReading("s2", left_out=reason))
-    words = say(ClockRound(role="server", name="s1", epoch=2, round=7, agreed=True, clocks=rows))
+    words = describe_event(ClockRound(role="server", name="s1", epoch=2, round=7, agreed=True, clocks=rows))
     assert "s2 (" in words
     assert f"({reason}" not in words
 
 
 @pytest.mark.parametrize("outcome", [code for kind, code in VARIANTS if kind is CallEnded and code != "in_vain"])
 def test_every_outcome_of_a_pre_vote_is_described_in_words(outcome):
-    assert "{" not in say(CallEnded(role="server", name="s1", round=1, outcome=outcome))
+    assert "{" not in describe_event(CallEnded(role="server", name="s1", round=1, outcome=outcome))
 
 
 @pytest.mark.parametrize("step", [code for kind, code in VARIANTS if kind is HandoverChanged])
 def test_every_step_of_a_handover_is_described_in_words(step):
-    assert "s3" in say(HandoverChanged(role="server", name="s1", asker="s3", epoch=2, step=step))
+    assert "s3" in describe_event(HandoverChanged(role="server", name="s1", asker="s3", epoch=2, step=step))
 
 
 @pytest.mark.parametrize("rule", SENTENCES)
@@ -101,4 +103,4 @@ def test_description_of_a_violation_names_the_message_and_the_server(rule):
 
 def test_reason_for_a_halt_is_given_in_the_language_of_the_reader(language):
     reason = {"en": "The other servers run", "pt": "Os outros servidores"}[language]
-    assert reason in say(Halted(role="server", name="s1", reason="other_version"))
+    assert reason in describe_event(Halted(role="server", name="s1", reason="other_version"))

@@ -39,7 +39,7 @@ from coreto.net.sockets import make_context
 from coreto.net.threads import ThreadGroup
 from coreto.texts import _
 from coreto.views.picture.series import axis_for, write_number
-from coreto.views.picture.svg import LARGE, SMALL, Area, Line, Shape, Sheet, Text, write_svg
+from coreto.views.picture.svg import LARGE, SMALL, Line, Rectangle, Shape, Sheet, Text, write_svg
 
 Work = Literal["publish", "fanout", "history", "failover", "startup", "memory"]
 WORKS: tuple[Work, ...] = get_args(Work)
@@ -502,7 +502,7 @@ def _drawn(title: str, unit: str, bars: Sequence[tuple[str, float, Sequence[floa
     step = (WIDTH - LEFT - RIGHT) / max(len(bars), 1)
     for place, (label, median, values) in enumerate(bars):
         middle = LEFT + step * (place + 0.5)
-        yield Area((middle - step * 0.3, y(median), middle + step * 0.3, y(0.0)), "curve0", label)
+        yield Rectangle((middle - step * 0.3, y(median), middle + step * 0.3, y(0.0)), "curve0", label)
         yield Line(((middle, y(min(values))), (middle, y(max(values)))), "ink 1")
         yield Text(middle, HEIGHT - BOTTOM + 18, label, "ink", "middle")
         yield Text(middle, y(max(values)) - 6, write_number(float(f"{median:.3g}")), "ink", "middle")

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, get_args
 
 from coreto.cli import argument_types as types
 from coreto.texts import LANGUAGES, N_
-from coreto.views.picture.panels import PANELS, STORIES
+from coreto.views.picture.panels import DIAGRAM_TOPICS, PANELS
 from coreto.wire.timestamps import TimestampKind
 
 ROLES = frozenset({"up", "reference", "broker", "proxy", "view", "server", "chat", "bot"})
@@ -466,7 +466,7 @@ _WINDOW = (
     value("--to", "TIME", None, N_("end of the period: a time, or +5s for 5 s after the journal begins"), dest="until"),
     [value("--around", "STORY", None,
            N_("only the last election (`coordinator`) or the last crash (`kill`)"),
-           choices=STORIES),
+           choices=DIAGRAM_TOPICS),
      value("--last", "N", types.messages, N_("only the last N events"))],
 )  # fmt: skip
 _CAPTURE = (

@@ -34,7 +34,10 @@ def data_of(result: Result) -> dict[str, Any]:
         case Facts():
             return {"title": result.title, "facts": {fact.key: fact.value for fact in result.facts}}
         case Drawing():
-            return {"title": result.title, "drawing": [f"{line.lanes}  {line.words}".rstrip() for line in result.lines]}
+            return {
+                "title": result.title,
+                "drawing": [f"{line.lanes}  {line.description}".rstrip() for line in result.lines],
+            }
         case Messages():
             messages = [message_data(item) for item in result.messages]
             return {"title": result.title, "messages": messages, **_greeting(result)}

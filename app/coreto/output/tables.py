@@ -52,7 +52,7 @@ def spoken_lines(result: Rows | Facts | Drawing) -> list[str]:
         case Facts():
             return [visible(result.title), *map(_spoken_fact, result.facts)]
         case Drawing():
-            words = [visible(line.words) for line in result.lines if line.words]
+            words = [visible(line.description) for line in result.lines if line.description]
             return [visible(result.title), *words, *map(visible, result.footer)]
 
 
@@ -93,11 +93,11 @@ def drawing_lines(drawing: Drawing, columns: int) -> list[str]:
     """Return a diagram as lines of text, with the descriptions to the right of the lanes."""
     lines: list[str] = []
     for line in drawing.lines:
-        lanes, words = visible(line.lanes), visible(line.words)
+        lanes, words = visible(line.lanes), visible(line.description)
         room = columns - width(lanes) - len(GAP)
         first, *others = folded(words, room) if columns and room >= COLUMNS_MIN else [words]
         lines.append(f"{lanes}{GAP}{first}".rstrip())
-        lines += [f"{visible(line.below)}{GAP}{other}".rstrip() for other in others]
+        lines += [f"{visible(line.continuation)}{GAP}{other}".rstrip() for other in others]
     return lines
 
 

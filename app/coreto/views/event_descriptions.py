@@ -216,60 +216,67 @@ REASONS = {
 """The meaning of the codes in `reason`."""
 
 
-def say(event: Event) -> str:
+def describe_event(event: Event) -> str:
     """Return the sentence for an event, without its lane and time."""
     match event:
         case ev.FaultChanged():
             return fault_of(event).say(event)
         case ev.ClockRound():
-            return _clock_round(event)
+            return _describe_clock_round(event)
         case ev.Explained(title=title, text=text):
             return text or title
         case ev.Found():
             return describe_finding(event)
         case _:
             variant = _variant(event)
-            return _(SENTENCES[variant], **_fields(event)) if variant in SENTENCES else _kind(event)
+            return _(SENTENCES[variant], **_placeholder_values(event)) if variant in SENTENCES else _tag_in_words(event)
 
 
 def label_of(event: Event) -> tuple[str, ...]:
     """Return the label of an event that is not a message."""
     if isinstance(event, ev.ClockRound):
-        return _("Berkeley round {number}", number=event.round), _("agreed") if event.agreed else _("no majority")
-    fields = _fields(event)
+        outcome = _("agreed") if event.agreed else _("no majority")
+        return _("Berkeley round {number}", number=event.round), outcome
+    fields = _placeholder_values(event)
     if "seconds" in fields:
         fields["time"] = write_duration(round(fields["seconds"], 2))
-    return tuple(line and _(line, **fields) for line in LABELS.get(_variant(event), ())) or (_kind(event),)
+    templates = LABELS.get(_variant(event))
+    if not templates:
+        return (_tag_in_words(event),)
+    return tuple(_(template, **fields) if template else "" for template in templates)
 
 
-def cargo_of(message: Message) -> str:
+def message_label(message: Message) -> str:
     """Return the label of a message: its kind and a detail, such as its log entries."""
     if message.pattern:
-        return _tapped_cargo(message)
+        return _tapped_message_label(message)
     if message.kind in ("promise", "prepare", "refuse") and message.epoch:
         return _("{service} · epoch {epoch}", service=message.kind, epoch=message.epoch)
     if message.kind == "announcement":
         return _("{service} · via the proxy", service=message.kind)
     if message.first:
-        return f"{message.kind} {_span(message.first, message.last)}"
+        return f"{message.kind} {_write_range(message.first, message.last)}"
     if message.kind == "ack" and message.last:
         return f"{message.kind} {message.last}"
     return f"{message.kind} x{message.count}" if message.count > 1 else message.kind
 
 
-def _tapped_cargo(message: Message) -> str:
+def _tapped_message_label(message: Message) -> str:
     kind = message.kind
     if message.pattern == "reply" and kind != "reply":
         return _("{service} · reply", service=kind)
     return f"{kind} “{message.topic}”" if message.topic or message.pattern == "subscription" else kind
 
 
-def _kind(event: Event) -> str:
+def _tag_in_words(event: Event) -> str:
     return str(event.__struct_config__.tag).replace("_", " ")
 
 
 def _variant(event: Event) -> Variant:
-    """Return the key under which `SENTENCES` and `LABELS` contain the texts for an event."""
+    """Return the key under which `SENTENCES` and `LABELS` contain the texts for an event.
+
+    The code is the event's own outcome or step. It is `more` for the longer text that names an optional detail.
+    """
     match event:
         case ev.RoleChanged(state="candidate" | "establishing" | "coordinator" as code):
             pass
@@ -314,7 +321,8 @@ def _tapped_variant(event: Event) -> str:
             return ""
 
 
-def _fields(event: Event) -> dict[str, Any]:
+def _placeholder_values(event: Event) -> dict[str, Any]:
+    """Return the values for the placeholders in `SENTENCES` and `LABELS`: the event's fields, and some derived ones."""
     fields: dict[str, Any] = {name: getattr(event, name) for name in event.__struct_fields__}
     for name in ("answered", "denied", "higher", "backers", "voters"):
         if isinstance(fields.get(name), list | tuple):
@@ -324,8 +332,8 @@ def _fields(event: Event) -> dict[str, Any]:
     fields["kilobytes"] = fields.get("bytes", 0) // 1000
     fields["excerpt"] = fields.get("text", "")[:EXCERPT_CHARACTERS]
     match event:
-        case ev.Halted(reason=reason, fields=more) | ev.StreamTrouble(reason=reason, fields=more):
-            fields["why"] = str(Sentence(reason, more)).removesuffix(".")
+        case ev.Halted(reason=reason, fields=details) | ev.StreamTrouble(reason=reason, fields=details):
+            fields["why"] = str(Sentence(reason, details)).removesuffix(".")
         case ev.Violated():
             fields["why"] = describe_violation(event)
         case ev.ClockCorrected(how=how):
@@ -335,44 +343,54 @@ def _fields(event: Event) -> dict[str, Any]:
         case ev.DiskRoom(free=free):
             fields["room"] = free // 1024**2
         case ev.Sent() | ev.Received():
-            fields["cargo"] = _cargo(event)
+            fields["cargo"] = _message_summary(event)
         case _ if type(event) in REASONS:
             fields["why"] = in_words(REASONS[type(event)], fields["reason"])
     if "seconds" in fields:
         seconds = fields["seconds"]
-        fields |= {"time": write_duration(round(seconds, 3)), "shift": write_shift(seconds), "jump": _jump(seconds)}
+        fields["time"] = write_duration(round(seconds, 3))
+        fields["shift"] = write_shift(seconds)
+        fields["jump"] = _write_jump(seconds)
         fields["ms"] = f"{seconds * 1000:+.1f} ms"
     if "first" in fields:
-        fields["span"] = _span(fields["first"], fields["last"])
+        fields["span"] = _write_range(fields["first"], fields["last"])
     return fields
 
 
-def _span(first: int, last: int) -> str:
+def _write_range(first: int, last: int) -> str:
     return f"{first}..{last}" if last > first else f"{first}"
 
 
-def _jump(seconds: float) -> str:
-    return f"{'+' if seconds > 0 else '-'}{write_span(seconds)}" if abs(seconds) >= 1 else write_shift(seconds)
+def _write_jump(seconds: float) -> str:
+    if abs(seconds) < 1:
+        return write_shift(seconds)
+    sign = "+" if seconds > 0 else "-"
+    return sign + write_span(seconds)
 
 
-def _clock_round(event: ev.ClockRound) -> str:
-    out = [f"{row.name} ({in_words(LEFT_OUT_REASONS, row.left_out)})" for row in event.clocks if row.left_out]
-    fields = {"who": event.name, "number": event.round, "count": len(event.clocks), "names": ", ".join(out)}
+def _describe_clock_round(event: ev.ClockRound) -> str:
+    excluded = [f"{row.name} ({in_words(LEFT_OUT_REASONS, row.left_out)})" for row in event.clocks if row.left_out]
+    fields = {"who": event.name, "number": event.round, "count": len(event.clocks), "names": ", ".join(excluded)}
     if not event.agreed:
         return _(
             "{who} compared {count} clocks in round {number}: no majority of them agreed, so none was corrected",
             **fields,
         )
-    if out:
+    if excluded:
         return _("{who} compared {count} clocks in round {number}, and left out {names}", **fields)
     if len(event.clocks) == 1:
         return _("{who} had no other clock to compare in round {number}", **fields)
     return _("{who} compared {count} clocks in round {number}", **fields)
 
 
-def _cargo(event: ev.Sent | ev.Received) -> str:
+def _message_summary(event: ev.Sent | ev.Received) -> str:
     if event.pattern:
-        return f"{_tapped_cargo(event)} {getattr(event, 'payload', '')}".rstrip()
-    entries = f" {event.first}..{event.last}" if event.first else f" ..{event.last}" if event.last else ""
+        return f"{_tapped_message_label(event)} {getattr(event, 'payload', '')}".rstrip()
+    if event.first:
+        entries = f" {event.first}..{event.last}"
+    elif event.last:
+        entries = f" ..{event.last}"
+    else:
+        entries = ""
     times = f" (x{event.count})" if event.count > 1 else ""
     return f"{event.kind}{entries}{times}"

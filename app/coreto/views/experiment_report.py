@@ -49,9 +49,9 @@ class LabReport(msgspec.Struct, frozen=True):
     """File name of the page and of the saved picture, without an extension."""
     title: str
     explanation: str
-    done: Sequence[str]
+    commands: Sequence[str]
     """The commands that were executed."""
-    happened: Sequence[str]
+    event_sentences: Sequence[str]
     questions: Sequence[str]
     answers: Sequence[str]
     picture: str
@@ -60,20 +60,20 @@ class LabReport(msgspec.Struct, frozen=True):
 
 def write_report(report: LabReport, lang: str) -> str:
     """Return a self-contained HTML page."""
-    save = _("Save the picture as PNG")
-    answered = zip(report.questions, report.answers, strict=False)
+    button_label = _("Save the picture as PNG")
+    questions_with_answers = zip(report.questions, report.answers, strict=False)
     parts = [
         f"<p>{escape(report.explanation)}</p>",
         _heading(_("What was done")),
-        *(f"<p><code>{escape(line)}</code></p>" for line in report.done),
+        *(f"<p><code>{escape(line)}</code></p>" for line in report.commands),
         _heading(_("What happened")),
         report.picture[report.picture.index("<svg") :],
-        f"<p><button>{escape(save)}</button></p>",
+        f"<p><button>{escape(button_label)}</button></p>",
         "<ol>",
-        *(f"<li>{escape(sentence)}</li>" for sentence in report.happened),
+        *(f"<li>{escape(sentence)}</li>" for sentence in report.event_sentences),
         "</ol>",
         _heading(_("Questions and answers")),
-        *(f"<p><b>{escape(question)}</b><br>{escape(answer)}</p>" for question, answer in answered),
+        *(f"<p><b>{escape(question)}</b><br>{escape(answer)}</p>" for question, answer in questions_with_answers),
     ]
     body = _BODY.format(title=escape(report.title), name=report.name, parts="\n".join(parts))
     return html_start(report.title, _STYLE, lang=lang) + body

@@ -60,7 +60,7 @@ SENTENCES = {
 }
 
 
-class Rule(Protocol):
+class Invariant(Protocol):
     """One invariant."""
 
     def check(self, event: Event) -> Iterator[Violated]:
@@ -73,34 +73,41 @@ class Monitor:
     def __init__(self, alarm: Callable[[Violated], None]) -> None:
         self._alarm = alarm
         self._lock = threading.Lock()
-        self._rules: tuple[Rule, ...] = (
-            LamportRule(), RisingRule(), EpochRule(), AcknowledgedRule(), OrderRule(), OffsetRule()
-        )  # fmt: skip
-        self._reported: dict[str, int] = {}
+        self._rules: tuple[Invariant, ...] = (
+            LamportRule(),
+            MonotonicClockRule(),
+            EpochRule(),
+            AcknowledgedRule(),
+            OrderRule(),
+            OffsetRule(),
+        )
+        self._violation_counts: dict[str, int] = {}
 
     def record(self, event: Event) -> None:
         """Check one event; may be called from any thread."""
         with self._lock:
-            found = [violation for rule in self._rules for violation in rule.check(event)]
-            news = [violation for violation in found if self._is_news(violation.rule)]
-        for violation in news:
+            violations = [violation for rule in self._rules for violation in rule.check(event)]
+            to_report = [violation for violation in violations if self._count_within_limit(violation.rule)]
+        for violation in to_report:
             self._alarm(msgspec.structs.replace(violation, lane="monitor", time=event.time))
 
-    def _is_news(self, rule: str) -> bool:
-        self._reported[rule] = self._reported.get(rule, 0) + 1
-        return self._reported[rule] <= REPORTED_MAX
+    def _count_within_limit(self, rule: str) -> bool:
+        """Count one violation of a rule, and return whether it may still be reported."""
+        self._violation_counts[rule] = self._violation_counts.get(rule, 0) + 1
+        return self._violation_counts[rule] <= REPORTED_MAX
 
 
 def describe_violation(event: Violated) -> str:
-    who, peer, kind = (*event.names, "", "", "")[:3]
+    name, peer, kind = [*event.names, "", "", ""][:3]  # a rule may give fewer names and values
     if event.rule == SIMULATED:
-        return f"{in_words(INVARIANTS, who)} ({event.message})."
-    first, second = (*(f"{value:.6g}" for value in event.values), "", "")[:2]
-    fields = {"who": who, "peer": peer, "kind": kind, "first": first, "second": second, "message": event.message}
+        return f"{in_words(INVARIANTS, name)} ({event.message})."
+    values = [f"{value:.6g}" for value in event.values]
+    first, second = [*values, "", ""][:2]
+    fields = {"who": name, "peer": peer, "kind": kind, "first": first, "second": second, "message": event.message}
     return in_words(SENTENCES, event.rule, **fields)
 
 
-ANSWERS_MAX = 1_000
+ACKNOWLEDGEMENTS_MAX = 1_000
 """Maximum replies remembered for `AcknowledgedRule`."""
 EPOCHS_MAX = 10_000
 """Maximum epochs whose coordinators are remembered."""
@@ -112,7 +119,7 @@ CLOCK_DRIFT = 0.001
 _Epoch = tuple[int, str]
 
 
-def violated(rule: str, event: Event, message: str, names: list[str], *values: float) -> Violated:
+def make_violation(rule: str, event: Event, message: str, names: list[str], *values: float) -> Violated:
     return Violated(role="monitor", cause=event.id, rule=rule, message=message, names=tuple(names), values=values)
 
 
@@ -129,23 +136,23 @@ class LamportRule:
             return
         if event.clock < event.stamp:
             names = [event.lane, event.peer, event.kind]
-            yield violated("lamport", event, event.message or event.id, names, event.stamp, event.clock)
+            yield make_violation("lamport", event, event.message or event.id, names, event.stamp, event.clock)
 
 
-class RisingRule:
+class MonotonicClockRule:
     """While a role is running, its Lamport clock never decreases."""
 
     def __init__(self) -> None:
-        self._last: dict[str, Event] = {}
+        self._latest_events: dict[str, Event] = {}
         """The latest event of each lane."""
 
     def check(self, event: Event) -> Iterator[Violated]:
         if not event.clock:
             return
-        before = self._last.get(event.lane)
-        self._last[event.lane] = event
-        if before is not None and incarnation_of(before) == incarnation_of(event) and event.clock < before.clock:
-            yield violated("rising", event, event.id, [event.lane], event.clock, before.clock)
+        previous = self._latest_events.get(event.lane)
+        self._latest_events[event.lane] = event
+        if previous is not None and incarnation_of(previous) == incarnation_of(event) and event.clock < previous.clock:
+            yield make_violation("rising", event, event.id, [event.lane], event.clock, previous.clock)
 
 
 class EpochRule:
@@ -157,14 +164,14 @@ class EpochRule:
     def check(self, event: Event) -> Iterator[Violated]:
         if not isinstance(event, RoleChanged) or event.state != "coordinator":
             return
-        first = self._coordinators.setdefault((event.epoch, event.epoch_id), event.name)
-        if first != event.name:
-            yield violated("epoch", event, event.id, [first, event.name], event.epoch)
+        first_coordinator = self._coordinators.setdefault((event.epoch, event.epoch_id), event.name)
+        if first_coordinator != event.name:
+            yield make_violation("epoch", event, event.id, [first_coordinator, event.name], event.epoch)
         if len(self._coordinators) > EPOCHS_MAX:
             del self._coordinators[next(iter(self._coordinators))]
 
 
-class _Answered(msgspec.Struct, frozen=True):
+class _Acknowledgement(msgspec.Struct, frozen=True):
     epoch: _Epoch | None
     """The epoch of the sender, if it was coordinator."""
     lane: str
@@ -180,51 +187,67 @@ class AcknowledgedRule:
     """
 
     def __init__(self) -> None:
-        self._answers: deque[_Answered] = deque(maxlen=ANSWERS_MAX)
-        self._leads: dict[str, _Epoch] = {}
+        self._acknowledgements: deque[_Acknowledgement] = deque(maxlen=ACKNOWLEDGEMENTS_MAX)
+        self._epoch_by_coordinator: dict[str, _Epoch] = {}
         """The epoch of each server that is coordinator."""
         self._epoch: _Epoch = (0, "")
         """The highest epoch with a coordinator."""
-        self._first: RoleChanged | None = None
+        self._latest_election: RoleChanged | None = None
         """The event that established the coordinator of `_epoch`."""
 
     def check(self, event: Event) -> Iterator[Violated]:
         match event:
             case Sent() if is_acknowledgement(event):
-                yield from self._answered(event)
+                yield from self._on_acknowledgement(event)
             case RoleChanged(state="coordinator"):
-                yield from self._established(event)
+                yield from self._on_new_coordinator(event)
             case RoleChanged() | RoleEnded() | LogDamaged() | TablesDiscarded():
-                self._leads.pop(event.name, None)
+                self._epoch_by_coordinator.pop(event.name, None)
 
-    def _answered(self, sent: Sent) -> Iterator[Violated]:
-        epoch, first = self._leads.get(sent.lane), self._first
-        answer = _Answered(epoch, sent.lane, sent.clock, sent.last, sent.message or sent.id)
-        if epoch is not None and first is not None and epoch < self._epoch and 0 < first.index <= answer.last:
-            yield self._lost(answer, first)
+    def _on_acknowledgement(self, sent: Sent) -> Iterator[Violated]:
+        epoch = self._epoch_by_coordinator.get(sent.lane)
+        acknowledgement = _Acknowledgement(epoch, sent.lane, sent.clock, sent.last, sent.message or sent.id)
+        election = self._latest_election
+        is_from_old_coordinator = epoch is not None and epoch < self._epoch
+        if is_from_old_coordinator and election is not None and _is_overwritten(acknowledgement, election):
+            yield self._lost_write(acknowledgement, election)
         else:
-            self._answers.append(answer)
+            self._acknowledgements.append(acknowledgement)
 
-    def _established(self, event: RoleChanged) -> Iterator[Violated]:
-        epoch = self._leads[event.name] = event.epoch, event.epoch_id
+    def _on_new_coordinator(self, event: RoleChanged) -> Iterator[Violated]:
+        epoch = (event.epoch, event.epoch_id)
+        self._epoch_by_coordinator[event.name] = epoch
         if epoch <= self._epoch:
             return  # a newer coordinator has been reported already
-        self._epoch, self._first = epoch, event
-        lost = [
-            answer
-            for answer in self._answers
-            if 0 < event.index <= answer.last and _is_earlier(answer, event.clock, epoch)
+        self._epoch = epoch
+        self._latest_election = event
+        lost_writes = [
+            acknowledgement
+            for acknowledgement in self._acknowledgements
+            if _is_overwritten(acknowledgement, event) and _is_earlier(acknowledgement, event.clock, epoch)
         ]
-        if lost:
-            self._answers.clear()
-            yield self._lost(lost[-1], event)
+        if lost_writes:
+            self._acknowledgements.clear()
+            yield self._lost_write(lost_writes[-1], event)
 
-    def _lost(self, answer: _Answered, first: RoleChanged) -> Violated:
-        return violated("acknowledged", first, answer.message, [answer.lane, first.name], answer.last, first.index)
+    def _lost_write(self, acknowledgement: _Acknowledgement, election: RoleChanged) -> Violated:
+        return make_violation(
+            "acknowledged",
+            election,
+            acknowledgement.message,
+            [acknowledgement.lane, election.name],
+            acknowledgement.last,
+            election.index,
+        )
 
 
-def _is_earlier(answer: _Answered, clock: int, epoch: _Epoch) -> bool:
-    return answer.clock < clock or (answer.epoch is not None and answer.epoch < epoch)
+def _is_overwritten(acknowledgement: _Acknowledgement, election: RoleChanged) -> bool:
+    """Whether the new coordinator put its noop at or before the acknowledged index, so that it lacked the entry."""
+    return 0 < election.index <= acknowledgement.last
+
+
+def _is_earlier(acknowledgement: _Acknowledgement, clock: int, epoch: _Epoch) -> bool:
+    return acknowledgement.clock < clock or (acknowledgement.epoch is not None and acknowledgement.epoch < epoch)
 
 
 class OrderRule:
@@ -239,7 +262,7 @@ class OrderRule:
         for index, entry in enumerate(event.entries, event.first):
             digest, lane = self._digests.first(index, entry.digest, event.lane)
             if digest != entry.digest:
-                yield violated("order", event, event.id, [lane, event.lane, entry.kind], index)
+                yield make_violation("order", event, event.id, [lane, event.lane, entry.kind], index)
                 return
 
 
@@ -248,7 +271,7 @@ class _FinishedRound(msgspec.Struct):
     time: float
     errors: dict[str, float]
     """Error bounds of the clocks that need no correction."""
-    due: dict[str, float]
+    pending_errors: dict[str, float]
     """Error bounds of the clocks whose correction has not been reported yet."""
 
 
@@ -262,14 +285,14 @@ class OffsetRule:
     def __init__(self) -> None:
         self._rounds: dict[tuple[str, int], _FinishedRound] = {}
         """The latest clock round, by coordinator and epoch."""
-        self._corrected: dict[str, tuple[int, int]] = {}
+        self._latest_corrections: dict[str, tuple[int, int]] = {}
         """Epoch and clock round of each server's latest correction. The correction may be reported before the clock
         round."""
         self._changed_at: dict[str, float] = {}
         """When each clock was set; infinite until the server reports an injected jump."""
         self._drifts: dict[str, float] = {}
         """Injected drifts, in parts per million."""
-        self._under_way: dict[str, tuple[str, int]] = {}
+        self._round_in_progress: dict[str, tuple[str, int]] = {}
         """For each clock that was set: the coordinator and epoch of a clock round in which the clock may have been read
         before it was set."""
 
@@ -277,11 +300,12 @@ class OffsetRule:
         """After a clock round, compare the measured offsets with the error bounds from the previous clock round."""
         match event:
             case ClockRound():
-                yield from self._judge(event)
-                self._rounds = {(event.name, event.epoch): _finished_round(event, self._changed_since_read(event))}
+                yield from self._compare_with_bounds(event)
+                finished_round = _finished_round(event, self._changed_since_read(event))
+                self._rounds = {(event.name, event.epoch): finished_round}
                 self._resume_checks(event.epoch, event.round)
             case ClockCorrected(name=name, epoch=epoch, round=number):
-                self._corrected[name] = (epoch, number)
+                self._latest_corrections[name] = (epoch, number)
                 self._resume_checks(epoch, number)
             case FaultChanged(fault="drift", target=name, amount=ppm):
                 self._ignore_clock(name, event.time)
@@ -296,59 +320,68 @@ class OffsetRule:
             ):
                 self._ignore_clock(name, event.time)
 
-    def _judge(self, event: ClockRound) -> Iterator[Violated]:
-        latest = self._rounds.get((event.name, event.epoch))
-        if latest is None or event.name not in latest.errors:
+    def _compare_with_bounds(self, event: ClockRound) -> Iterator[Violated]:
+        previous_round = self._rounds.get((event.name, event.epoch))
+        if previous_round is None or event.name not in previous_round.errors:
             return
-        seconds = max(0.0, event.time - latest.time)
+        seconds = max(0.0, event.time - previous_round.time)
         for reading in event.clocks:
-            before = latest.errors.get(reading.name)
-            if reading.name == event.name or before is None or reading.offset is None or reading.error is None:
+            previous_error = previous_round.errors.get(reading.name)
+            if reading.name == event.name or previous_error is None or reading.offset is None or reading.error is None:
                 continue
             drift = CLOCK_DRIFT + PPM * (self._drifts.get(reading.name, 0.0) + self._drifts.get(event.name, 0.0))
-            bound = before + reading.error + drift * seconds + CLOCK_SLACK
+            bound = previous_error + reading.error + drift * seconds + CLOCK_SLACK
             if abs(reading.offset) > bound:
-                yield violated("offset", event, event.id, [reading.name, event.name], reading.offset, bound)
+                yield make_violation("offset", event, event.id, [reading.name, event.name], reading.offset, bound)
 
-    def _resume_checks(self, epoch: int, number: int) -> None:
+    def _resume_checks(self, epoch: int, round_number: int) -> None:
         """Resume checking the clocks that have applied their corrections from the given clock round."""
-        for (_name, in_epoch), latest in self._rounds.items():
-            if (in_epoch, latest.round) == (epoch, number):
-                for name in [name for name in latest.due if self._corrected.get(name) == (epoch, number)]:
-                    latest.errors[name] = latest.due.pop(name)
+        for (_name, round_epoch), clock_round in self._rounds.items():
+            if round_epoch != epoch or clock_round.round != round_number:
+                continue
+            for name in list(clock_round.pending_errors):
+                if self._latest_corrections.get(name) == (epoch, round_number):
+                    clock_round.errors[name] = clock_round.pending_errors.pop(name)
 
     def _changed_since_read(self, event: ClockRound) -> set[str]:
         """Return the clocks that may have been set since the coordinator read them in the given clock round."""
-        holder = event.name, event.epoch
+        coordinator_and_epoch = event.name, event.epoch
         for name, time in list(self._changed_at.items()):
-            if time < event.time and self._under_way.get(name) == holder:
-                del self._changed_at[name], self._under_way[name]
+            if time < event.time and self._round_in_progress.get(name) == coordinator_and_epoch:
+                del self._changed_at[name], self._round_in_progress[name]
             elif time < event.time:
-                self._under_way[name] = holder
+                self._round_in_progress[name] = coordinator_and_epoch
         return set(self._changed_at)
 
     def _ignore_clock(self, name: str, changed_at: float) -> None:
         self._changed_at[name] = changed_at
-        self._under_way.pop(name, None)
-        for (coordinator, _epoch), latest in self._rounds.items():
+        self._round_in_progress.pop(name, None)
+        for (coordinator, _epoch), clock_round in self._rounds.items():
             if name == coordinator:  # all other clocks are compared with this one
-                latest.errors.clear()
-                latest.due.clear()
-            latest.errors.pop(name, None)
-            latest.due.pop(name, None)
+                clock_round.errors.clear()
+                clock_round.pending_errors.clear()
+            clock_round.errors.pop(name, None)
+            clock_round.pending_errors.pop(name, None)
 
 
 def _finished_round(event: ClockRound, changed: Collection[str]) -> _FinishedRound:
     """Return the error bounds of the clocks after a clock round. Leave out the clocks in `changed`: they may have been
     set since the coordinator read them. Return no bounds if fewer than a majority of the clocks agreed, or if the
     coordinator's clock is in `changed`."""
-    rows = event.clocks if event.agreed and event.name not in changed else ()
-    ours = [row for row in rows if row.adjustment is not None and row.left_out != "foreign" and row.name not in changed]
-    settled = {row.name: _error(row) for row in ours if not row.adjustment}
-    return _FinishedRound(event.round, event.time, settled, {row.name: _error(row) for row in ours if row.adjustment})
+    finished_round = _FinishedRound(event.round, event.time, errors={}, pending_errors={})
+    if not event.agreed or event.name in changed:
+        return finished_round
+    for reading in event.clocks:
+        if reading.adjustment is None or reading.left_out == "foreign" or reading.name in changed:
+            continue
+        if reading.adjustment:
+            finished_round.pending_errors[reading.name] = _error_bound(reading)
+        else:
+            finished_round.errors[reading.name] = _error_bound(reading)
+    return finished_round
 
 
-def _error(row: ClockReading) -> float:
+def _error_bound(row: ClockReading) -> float:
     return row.error or 0.0
 
 
@@ -363,21 +396,23 @@ class Digests:
         # A ring: the position is the index modulo the size, so later entries overwrite older ones. Index 0 is free.
         self._indexes = array("Q", bytes(8 * DIGESTS_MAX))
         self._digests = array("Q", bytes(8 * DIGESTS_MAX))
-        self._lanes = array("H", bytes(2 * DIGESTS_MAX))
-        self._names: list[str] = []
-        """Names of the lanes; `_lanes` contains their positions in this list."""
+        self._lane_numbers = array("H", bytes(2 * DIGESTS_MAX))
+        self._lane_names: list[str] = []
+        """Names of the lanes; `_lane_numbers` contains their positions in this list."""
 
     def first(self, index: int, digest: int, lane: str) -> tuple[int, str]:
         """Return the first hash that was reported for an entry, and the name of the server that reported it."""
-        place = index % DIGESTS_MAX
-        known = self._indexes[place]
-        if known == index:
-            return self._digests[place], self._names[self._lanes[place]]
-        if known < index:
-            self._indexes[place], self._digests[place], self._lanes[place] = index, digest, self._number(lane)
+        slot = index % DIGESTS_MAX
+        index_in_slot = self._indexes[slot]
+        if index_in_slot == index:
+            return self._digests[slot], self._lane_names[self._lane_numbers[slot]]
+        if index_in_slot < index:
+            self._indexes[slot] = index
+            self._digests[slot] = digest
+            self._lane_numbers[slot] = self._lane_number(lane)
         return digest, lane
 
-    def _number(self, lane: str) -> int:
-        if lane not in self._names:
-            self._names.append(lane)
-        return self._names.index(lane)
+    def _lane_number(self, lane: str) -> int:
+        if lane not in self._lane_names:
+            self._lane_names.append(lane)
+        return self._lane_names.index(lane)

@@ -12,11 +12,15 @@ from coreto.journal.tapped_sentences import ROLE_NAMES
 from coreto.journal.traffic_events import Message
 from coreto.texts import _
 
-_SORTS = {
-    "heartbeat": "heartbeats", "election": "election", "announcement": "election", "time": "clocks", "rank": "members",
+_CATEGORY_BY_ACT = {
+    "heartbeat": "heartbeats",
+    "election": "election",
+    "announcement": "election",
+    "time": "clocks",
+    "rank": "members",
     "servers": "members",
-}  # fmt: skip
-_OLDER_SORTS = {
+}
+_CATEGORY_PATTERNS = {
     "heartbeats": re.compile(r"(?i)heart_?beat|batimento|^hb|^ping"),
     "election": re.compile(r"(?i)elect|elei[cç]|coord|leader"),
     "clocks": re.compile(r"(?i)clock|rel[oó]gio|berkeley"),
@@ -25,15 +29,17 @@ _OLDER_SORTS = {
 """For messages without an act, as all are in a journal of version 2."""
 
 
-def sort_of_message(message: Message) -> str:
+def category_of_tapped_message(message: Message) -> str:
     """Return the category of a message. It only colours and filters."""
     if message.pattern == "subscription":
         return "members"
     if message.act:
-        return _SORTS.get(message.act, "other")
-    words = (message.kind, message.topic)
-    found = next((sort for sort, pattern in _OLDER_SORTS.items() if any(map(pattern.search, words))), None)
-    return found or ("election" if message.topic == "servers" else "other")
+        return _CATEGORY_BY_ACT.get(message.act, "other")
+    names = (message.kind, message.topic)
+    for category, pattern in _CATEGORY_PATTERNS.items():
+        if any(pattern.search(name) for name in names):
+            return category
+    return "election" if message.topic == "servers" else "other"
 
 
 def hosts_of(events: Iterable[Event]) -> dict[str, ev.HostSeen]:
@@ -43,8 +49,8 @@ def hosts_of(events: Iterable[Event]) -> dict[str, ev.HostSeen]:
 
 def findings_of(events: Iterable[Event]) -> list[ev.Found]:
     """Return the latest report of each finding that was not withdrawn."""
-    latest = {event.key: event for event in events if isinstance(event, ev.Found)}
-    return [found for found in latest.values() if found.on]
+    latest_by_key = {event.key: event for event in events if isinstance(event, ev.Found)}
+    return [finding for finding in latest_by_key.values() if finding.on]
 
 
 def changes_of_coordinator(events: Iterable[Event]) -> list[ev.CoordinatorNamed]:
@@ -60,16 +66,16 @@ def changes_of_coordinator(events: Iterable[Event]) -> list[ev.CoordinatorNamed]
     return changes
 
 
-def legend(events: Sequence[Event], lanes: Sequence[str]) -> Iterator[str]:
+def inference_legend(events: Sequence[Event], lanes: Sequence[str]) -> Iterator[str]:
     """Yield the sentences that say what in a diagram is inferred."""
     hosts = hosts_of(events)
-    roles: dict[str, list[str]] = {}
+    hosts_by_role: dict[str, list[str]] = {}
     for host in (hosts[lane] for lane in lanes if lane in hosts):
         mark = "" if host.corrected or host.role == "unknown" else "≈ "
-        roles.setdefault(mark + in_words(ROLE_NAMES, host.role), []).append(host.name)
-    if roles:
-        told = "; ".join(f"{', '.join(names)} ({role})" for role, names in roles.items())
-        yield _("Roles, where ≈ means inferred: {roles}.", roles=told)
+        hosts_by_role.setdefault(mark + in_words(ROLE_NAMES, host.role), []).append(host.name)
+    if hosts_by_role:
+        role_list = "; ".join(f"{', '.join(names)} ({role})" for role, names in hosts_by_role.items())
+        yield _("Roles, where ≈ means inferred: {roles}.", roles=role_list)
     fields = [event for event in events if isinstance(event, ev.Inferred) and event.what == "lamport"]
     if fields and fields[-1].value:
         field = fields[-1].value if fields[-1].corrected else f"≈ {fields[-1].value}"

@@ -22,7 +22,7 @@ from coreto.journal.file import read_journal
 from coreto.journal.traffic_events import Message, Traffic
 from coreto.texts import activate
 from coreto.views.picture.draw import draw_svg, plot_svg
-from coreto.views.picture.event_selection import DiagramFilter, around, whole
+from coreto.views.picture.event_selection import DiagramFilter, whole_window, window_around
 from tests.support.cluster import Cluster
 from tests.support.program import COMMAND, environment
 
@@ -48,7 +48,7 @@ PICTURES = (
     Drawn(
         "entry.svg",
         "kill-3.jsonl",
-        lambda events: draw_svg(events, DiagramFilter(window=whole(events), entry=_first(events))),
+        lambda events: draw_svg(events, DiagramFilter(window=whole_window(events), entry=_first(events))),
     ),
     Drawn("plot-kill.svg", "plot-kill.jsonl", plot_svg),
     Drawn("plot-clocks.svg", "plot-clocks.jsonl", lambda events: plot_svg(events, ("clocks",))),
@@ -147,7 +147,7 @@ def _make_journals() -> None:
 
 def _near_election(journal: Path) -> Callable[[Event], bool]:
     _header, events = read_journal(journal)
-    window = around(events, "coordinator")
+    window = window_around(events, "coordinator")
     begin, end = window.since - MARGIN, window.until + MARGIN
     return lambda event: not isinstance(event, Traffic) or begin <= event.time <= end
 

@@ -8,7 +8,7 @@ import pytest
 from coreto.page.hosting.journal_page import write_page
 from coreto.page.timeline.diagrams import KINDS, draw
 from coreto.page.timeline.frames import recorded
-from coreto.views.picture.event_selection import usual, whole
+from coreto.views.picture.event_selection import default_window, whole_window
 from tests.page.hosting.hostile_journal import HTML, hostile
 
 FORMAT = "{who.__class__} {who:>999999999} {0} {"
@@ -32,7 +32,7 @@ def test_exported_page_contains_no_script_from_the_journal():
 @pytest.mark.parametrize("kind", KINDS)
 def test_diagram_of_a_hostile_journal_does_not_contain_injected_html(kind):
     events = [event for event in hostile(HTML) if event.time < 1e15]
-    window = whole(events) if kind == "plots" else usual(events)
+    window = whole_window(events) if kind == "plots" else default_window(events)
     svg = draw(events, kind, window.since, window.until, "en", window.last)
     assert "<img" not in svg
     assert "<script" not in svg

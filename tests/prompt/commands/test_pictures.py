@@ -34,7 +34,7 @@ def test_path_of_the_last_message_is_drawn(session, killed):
     result = execute(session, "/diagram message")
     assert isinstance(result, Drawing)
     assert f"path of entry {entry}" in result.title
-    assert any("applies" in line.words for line in result.lines)
+    assert any("applies" in line.description for line in result.lines)
 
 
 def test_narrow_terminal_wraps_the_labels(session, killed):

@@ -11,7 +11,7 @@ from coreto.tools.capture.files import read_capture
 from coreto.tools.capture.formats.payloads import read_payload, write_payload
 from coreto.tools.capture.formats.protobuf import Protobuf
 from coreto.tools.capture.formats.schema import Schema, SchemaError
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.draw import draw_svg, plot_svg
 from tests.support.captures import SERVERS, System, pcap, pcapng, protobuf, tapped
 from tests.support.repetitions import repetitions
@@ -28,7 +28,7 @@ def check(capture, *, drawn):
     assert msgspec.json.decode(msgspec.json.encode(summary))["messages"] == summary.messages
     assert read_events(msgspec.json.encode(events)) == events
     if drawn and events:
-        assert all(map(say, events))
+        assert all(map(describe_event, events))
         assert draw_svg(events).startswith("<svg")
         assert plot_svg(events).startswith("<svg")
 

@@ -56,8 +56,8 @@ def test_vector_clock_of_a_host_never_decreases(history):
 
 def test_vector_clock_at_the_receiver_includes_that_of_the_sender(history):
     clocks = [clock for _host, clock, _event in parsed(write_shiviz(history))]
-    assert len(history.departure) > EVENTS / 10
-    for arrival, departure in history.departure.items():
+    assert len(history.send_position) > EVENTS / 10
+    for arrival, departure in history.send_position.items():
         assert all(clocks[arrival].get(host, 0) >= count for host, count in clocks[departure].items())
         assert clocks[arrival] != clocks[departure]
 

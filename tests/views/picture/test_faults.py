@@ -1,7 +1,7 @@
 """Faults as bands: simultaneous ones are combined, and each ends at its own time."""
 
 from coreto.journal.events import FaultChanged, RoleEnded, RoleStarted
-from coreto.views.picture.faults import faults_of, words_of
+from coreto.views.picture.faults import describe_group, faults_of
 
 
 def cut(source, target, at, *, on=True):
@@ -17,9 +17,9 @@ def test_partition_in_both_directions_is_drawn_as_one_fault():
     ended = [cut(*way, 20.0 + number / 1000, on=False) for number, way in enumerate(WAYS)]
     (fault,) = faults_of([*begun, *ended])
     assert (fault.begin, fault.end, fault.lane) == (10.0, 20.0, "")
-    assert "s1" in fault.words
-    assert "s2, s3" in fault.words
-    assert "in both directions" in fault.words
+    assert "s1" in fault.description
+    assert "s2, s3" in fault.description
+    assert "in both directions" in fault.description
 
 
 def test_partition_that_has_not_ended_is_drawn_as_one_fault():
@@ -28,12 +28,12 @@ def test_partition_that_has_not_ended_is_drawn_as_one_fault():
 
 
 def test_one_way_cut_is_not_described_as_a_cut_in_both_directions():
-    assert "in both directions" not in words_of([cut("s1", "s2", 1.0), cut("s1", "s3", 1.0)])
+    assert "in both directions" not in describe_group([cut("s1", "s2", 1.0), cut("s1", "s3", 1.0)])
 
 
 def test_fault_that_affects_all_links_equally_is_described_once():
     ways = [(one, other) for one in ("s1", "s2", "s3") for other in ("s1", "s2", "s3") if one != other]
-    words = words_of([cut(*way, 1.0) for way in ways])
+    words = describe_group([cut(*way, 1.0) for way in ways])
     assert "s1, s2, s3 to each other" in words
     assert "in both directions" not in words
 

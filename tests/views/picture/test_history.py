@@ -6,10 +6,10 @@ from hypothesis import strategies as st
 from coreto.journal.events import Suspected
 from coreto.journal.traffic_events import Received, Sent
 from coreto.views.picture.causal_order import (
-    counted_by_the_book,
     make_history,
     subset,
     vector_clocks,
+    with_textbook_clocks,
     without_decreasing_clocks,
 )
 from tests.support.journals import journals, received, sent
@@ -26,7 +26,7 @@ def test_lanes_keep_their_order_and_no_arrow_goes_backwards(events):
     history = make_history(events)
     for lane in {event.lane for event in events}:
         assert [event for event in history.events if event.lane == lane] == [e for e in events if e.lane == lane]
-    for arrival, departure in history.departure.items():
+    for arrival, departure in history.send_position.items():
         assert departure < arrival
         there, here = history.events[departure], history.events[arrival]
         assert isinstance(there, Sent)
@@ -40,7 +40,7 @@ def test_message_arrives_after_it_was_sent_even_if_a_clock_is_wrong():
     after = sent("s2", "s1", "ack", "n", 1.0005)
     history = make_history([early, after, late])
     assert history.events == (late, early, after)
-    assert history.departure == {1: 0}
+    assert history.send_position == {1: 0}
 
 
 def test_received_message_with_a_reused_id_is_matched_with_the_latest_sent_message():
@@ -48,7 +48,7 @@ def test_received_message_with_a_reused_id_is_matched_with_the_latest_sent_messa
     history = make_history(
         [first, received("s2", "s1", "rank", "m", 1.5), second, received("s2", "s1", "rank", "m", 2.5)]
     )
-    assert history.departure == {1: 0, 3: 2}
+    assert history.send_position == {1: 0, 3: 2}
 
 
 @settings(deadline=None, max_examples=40)
@@ -60,7 +60,7 @@ def test_vector_clock_counts_the_events_of_its_lane_and_increases_from_sender_to
     for event, clock in zip(history.events, clocks, strict=True):
         counts[event.lane] = counts.get(event.lane, 0) + 1
         assert clock[event.lane] == counts[event.lane]
-    for arrival, departure in history.departure.items():
+    for arrival, departure in history.send_position.items():
         assert before(clocks[departure], clocks[arrival])
 
 
@@ -71,21 +71,21 @@ def test_part_of_a_history_omits_arrows_that_start_or_end_outside_it(events, dat
     places = sorted(data.draw(st.sets(st.integers(0, len(events) - 1))))
     part = subset(history, places)
     assert part.events == tuple(history.events[place] for place in places)
-    whole = {(places[arrival], places[departure]) for arrival, departure in part.departure.items()}
-    assert whole == {pair for pair in history.departure.items() if set(pair) <= set(places)}
+    whole = {(places[arrival], places[departure]) for arrival, departure in part.send_position.items()}
+    assert whole == {pair for pair in history.send_position.items() if set(pair) <= set(places)}
 
 
 @settings(deadline=None, max_examples=40)
 @given(journals())
 def test_textbook_lamport_clock_increases_with_every_event(events):
     """Lamport 1978, the clock condition: a before b, so C(a) < C(b)."""
-    history = counted_by_the_book(make_history(events))
+    history = with_textbook_clocks(make_history(events))
     last: dict[str, int] = {}
     for event in history.events:
         if event.clock:
             assert event.clock > last.get(event.lane, 0)
             last[event.lane] = event.clock
-    for arrival, departure in history.departure.items():
+    for arrival, departure in history.send_position.items():
         assert history.events[departure].clock < history.events[arrival].clock
 
 

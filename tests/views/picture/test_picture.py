@@ -11,11 +11,11 @@ from hypothesis import strategies as st
 
 from coreto.journal.event import Event
 from coreto.journal.traffic_events import Sent
-from coreto.views.picture.coordinates import place
+from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import draw_svg, draw_text, picture_of
-from coreto.views.picture.event_selection import DiagramFilter, choose, whole
+from coreto.views.picture.event_selection import DiagramFilter, select_events, whole_window
 from coreto.views.picture.layout import lay_out
-from coreto.views.picture.svg import Text, meet, write_svg
+from coreto.views.picture.svg import Text, boxes_overlap, write_svg
 from tests.support.journals import PICTURES, journals, real, received, sent
 
 NAMES = ("s1", "s2", "s3", "broker")
@@ -25,18 +25,18 @@ REAL = ("kill-3.jsonl", "kill-5.jsonl")
 
 def everything(events):
     """The options for a diagram of the whole journal."""
-    return DiagramFilter(window=whole(events), most=10**6)
+    return DiagramFilter(window=whole_window(events), max_events=10**6)
 
 
 def overlaps(sheet):
     """Return the pairs of texts that overlap."""
-    texts = sorted((text.box[1], text.box, text.words) for text in sheet.shapes if isinstance(text, Text))
+    texts = sorted((text.box[1], text.box, text.text) for text in sheet.shapes if isinstance(text, Text))
     found = []
     for number, (_top, box, words) in enumerate(texts):
         for top, other, others in itertools.islice(texts, number + 1, None):
             if top >= box[3]:
                 break
-            if meet(box, other):
+            if boxes_overlap(box, other):
                 found.append((words, others))
     return found
 
@@ -47,7 +47,7 @@ def check(picture):
     places = [(dot.lane, dot.row) for dot in picture.dots]
     assert len(set(places)) == len(places)
     for arrow in picture.arrows:
-        if arrow.fate in ("arrived", "again"):
+        if arrow.delivery in ("arrived", "again"):
             assert arrow.source[1] < arrow.target[1]
             assert {arrow.source, arrow.target} <= set(places)
     notices = {notice.row for notice in picture.notices}
@@ -59,18 +59,18 @@ def check(picture):
 @settings(deadline=None, max_examples=40)
 @given(st.sampled_from((NAMES, LONG)).flatmap(journals))
 def test_labels_of_random_journals_do_not_overlap(events):
-    picture = lay_out(choose(events, everything(events)), "title")
+    picture = lay_out(select_events(events, everything(events)), "title")
     check(picture)
-    assert overlaps(place(picture)) == []
+    assert overlaps(place_diagram(picture)) == []
 
 
 @pytest.mark.parametrize("name", REAL)
 def test_labels_of_a_real_election_do_not_overlap(name):
     picture = picture_of(real(name))
     check(picture)
-    sheet = place(picture)
+    sheet = place_diagram(picture)
     assert overlaps(sheet) == []
-    words = Counter(text.words for text in sheet.shapes if isinstance(text, Text))
+    words = Counter(text.text for text in sheet.shapes if isinstance(text, Text))
     assert Counter(arrow.label for arrow in picture.arrows) <= words
 
 
@@ -81,9 +81,9 @@ def test_rows_move_apart_to_make_room_for_labels():
         at, span = number / 1e4, {"first": 10**9 + number, "last": 2 * 10**9}
         events += [sent(one, other, "append", f"{one}{number}", at, **span) for one, other in ways]
         events += [received(other, one, "append", f"{one}{number}", at, **span) for one, other in ways]
-    picture = lay_out(choose(events, everything(events)), "title")
-    sheet = place(picture)
-    words = [shape.words for shape in sheet.shapes if isinstance(shape, Text)]
+    picture = lay_out(select_events(events, everything(events)), "title")
+    sheet = place_diagram(picture)
+    words = [shape.text for shape in sheet.shapes if isinstance(shape, Text)]
     assert sum(text.startswith("append") for text in words) == len(picture.arrows) == 12
     assert overlaps(sheet) == []
 
@@ -91,18 +91,19 @@ def test_rows_move_apart_to_make_room_for_labels():
 @pytest.mark.parametrize("count", [10, 500])
 def test_labels_of_the_last_events_do_not_overlap(count):
     events = real("kill-5.jsonl")[-count:]
-    picture = lay_out(choose(events, everything(events)), "title")
+    picture = lay_out(select_events(events, everything(events)), "title")
     check(picture)
-    assert overlaps(place(picture)) == []
+    assert overlaps(place_diagram(picture)) == []
 
 
 @pytest.mark.parametrize("name", REAL)
 def test_most_election_messages_in_the_journal_are_drawn_as_arrows(name):
     events = real(name)
     picture = lay_out(
-        choose(events, DiagramFilter(window=whole(events), kinds=("election", "log"), most=10**6)), "title"
+        select_events(events, DiagramFilter(window=whole_window(events), kinds=("election", "log"), max_events=10**6)),
+        "title",
     )
-    drawn = sum(arrow.fate in ("arrived", "again") for arrow in picture.arrows)
+    drawn = sum(arrow.delivery in ("arrived", "again") for arrow in picture.arrows)
     names = {
         event.message for event in events if isinstance(event, Sent) and event.kind in ("prepare", "promise", "call")
     }
@@ -112,9 +113,9 @@ def test_most_election_messages_in_the_journal_are_drawn_as_arrows(name):
 @settings(deadline=None, max_examples=15)
 @given(journals())
 def test_picture_is_well_formed_and_reproducible(events):
-    picture = lay_out(choose(events, everything(events)), "<title> & more")
-    svg = write_svg(place(picture))
-    assert svg == write_svg(place(picture))
+    picture = lay_out(select_events(events, everything(events)), "<title> & more")
+    svg = write_svg(place_diagram(picture))
+    assert svg == write_svg(place_diagram(picture))
     assert ElementTree.fromstring(svg).tag == "{http://www.w3.org/2000/svg}svg"
 
 
@@ -149,8 +150,8 @@ def test_lost_and_duplicated_messages_are_marked():
         received("s2", "s1", "append", "b", 1.2, first=2, last=2),
         received("s2", "s1", "append", "b", 1.3, first=2, last=2),
     ]
-    picture = lay_out(choose(events, everything(events)), "title")
-    assert sorted(arrow.fate for arrow in picture.arrows) == ["again", "arrived", "lost"]
+    picture = lay_out(select_events(events, everything(events)), "title")
+    assert sorted(arrow.delivery for arrow in picture.arrows) == ["again", "arrived", "lost"]
 
 
 def test_message_to_a_role_without_events_is_not_marked_as_lost():
@@ -158,8 +159,8 @@ def test_message_to_a_role_without_events_is_not_marked_as_lost():
         sent("s1", "far", "append", "a", 1.0, first=1, last=1),
         received("s1", "far", "ack", "b", 2.0, last=1),
     ]
-    picture = lay_out(choose(events, everything(events)), "title")
-    assert [arrow.fate for arrow in picture.arrows] == ["unseen", "unseen"]
+    picture = lay_out(select_events(events, everything(events)), "title")
+    assert [arrow.delivery for arrow in picture.arrows] == ["unseen", "unseen"]
 
 
 def test_message_at_the_end_of_a_journal_is_not_marked_as_lost():
@@ -167,8 +168,8 @@ def test_message_at_the_end_of_a_journal_is_not_marked_as_lost():
         received("s2", "s1", "append", "a", 1.0, first=1, last=1),
         sent("s1", "s2", "append", "b", 1.001, first=2, last=2),
     ]
-    picture = lay_out(choose(events, everything(events)), "title")
-    assert "lost" not in {arrow.fate for arrow in picture.arrows}
+    picture = lay_out(select_events(events, everything(events)), "title")
+    assert "lost" not in {arrow.delivery for arrow in picture.arrows}
 
 
 def test_announcement_is_marked_as_sent_through_the_proxy():

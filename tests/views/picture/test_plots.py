@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 from coreto.journal.events import ClockCorrected, FaultChanged
 from coreto.journal.traffic_events import Applied, AppliedEntry, Item, Received, Sent
 from coreto.views.picture.draw import plot_svg, plot_text
-from coreto.views.picture.plot import place_plot, write_sparks
+from coreto.views.picture.plot import place_plot, write_sparklines
 from coreto.views.picture.series import Axis, axis_for, series_of
-from coreto.views.picture.svg import Area, Line, Text, meet
+from coreto.views.picture.svg import Line, Rectangle, Text, boxes_overlap
 from tests.support.journals import real
 
 JOURNALS = ("plot-kill.jsonl", "plot-clocks.jsonl")
@@ -89,14 +89,14 @@ def test_plot_of_a_kill_shows_the_coordinators_before_and_after_it():
 def test_labels_of_a_plot_do_not_overlap(name):
     ElementTree.fromstring(plot_svg(real(name)))
     texts = [shape for shape in place_plot(series_of(real(name)), "title").shapes if isinstance(shape, Text)]
-    assert [(a.words, b.words) for a, b in itertools.combinations(texts, 2) if meet(a.box, b.box)] == []
+    assert [(a.text, b.text) for a, b in itertools.combinations(texts, 2) if boxes_overlap(a.box, b.box)] == []
 
 
 @pytest.mark.parametrize("columns", [40, 80, 200])
 def test_sparklines_fit_the_requested_width(columns):
     series = series_of(real("plot-kill.jsonl"))
     curves = [curve.label for panel in series.panels for curve in panel.curves]
-    lines = [line for line in write_sparks(series, columns) if "…" in line]
+    lines = [line for line in write_sparklines(series, columns) if "…" in line]
     assert len(lines) == len(curves)
     assert max(map(len, lines)) <= columns
 
@@ -150,13 +150,13 @@ def test_faults_started_by_one_command_are_drawn_as_one_band():
     ended = [change(kind, 8.0 + number / 1000, on=False) for number, kind in enumerate(kinds)]
     events = [applied("s1", 0.0, 1), *begun, *ended, applied("s1", 10.0, 2)]
     shapes = place_plot(series_of(events, ["log"]), "t").shapes
-    assert len([shape for shape in shapes if isinstance(shape, Area)]) == 1
-    assert len({shape.title for shape in shapes if isinstance(shape, Line) and "fault" in shape.look}) == len(kinds)
+    assert len([shape for shape in shapes if isinstance(shape, Rectangle)]) == 1
+    assert len({shape.title for shape in shapes if isinstance(shape, Line) and "fault" in shape.style}) == len(kinds)
 
 
 def test_curves_with_equal_values_are_all_visible():
     events = [applied(name, at, int(at)) for at in (1.0, 2.0) for name in ("s1", "s2", "s3")]
     shapes = place_plot(series_of(events, ["log"]), "t").shapes
-    widths = [float(shape.look.split()[1]) for shape in shapes if isinstance(shape, Line) and "curve" in shape.look]
+    widths = [float(shape.style.split()[1]) for shape in shapes if isinstance(shape, Line) and "curve" in shape.style]
     assert widths == sorted(widths, reverse=True)
     assert len(set(widths)) == 3

@@ -25,7 +25,7 @@ from coreto.journal.traffic_events import Traffic
 from coreto.launcher.program.standard_streams import without_waiting
 from coreto.output.control_characters import write_lines
 from coreto.output.tables import clock_time
-from coreto.views.event_descriptions import say as sentence_for
+from coreto.views.event_descriptions import describe_event as sentence_for
 
 TOLD = (FaultChanged, Halted, MembersChanged, RoleEnded, RoleStarted, ServerListed, Suspected)
 

@@ -28,25 +28,25 @@ from coreto.texts import _
 from coreto.texts.quantities import UnreadableError, read_jump
 from coreto.texts.user_text import open_as_utf8
 from coreto.tools.capture.files import is_capture
-from coreto.views.picture.coordinates import place
+from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import plot_svg, write_shiviz
 from coreto.views.picture.draw import write_lines as write_journal
 from coreto.views.picture.event_selection import (
+    CATEGORIES,
     EVENTS_MAX,
-    SORTS,
     DiagramFilter,
     NothingToShowError,
     Window,
-    around,
-    choose,
-    latest,
-    usual,
-    whole,
+    default_window,
+    select_events,
+    whole_window,
+    window_around,
+    window_of_last_events,
 )
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.model import Picture
-from coreto.views.picture.panels import PANELS, PANELS_USUAL
-from coreto.views.picture.plot import COLUMNS_USUAL, write_sparks
+from coreto.views.picture.panels import PANELS, PANELS_DEFAULT
+from coreto.views.picture.plot import COLUMNS_DEFAULT, write_sparklines
 from coreto.views.picture.series import series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
@@ -88,10 +88,10 @@ def _read(path: Path) -> tuple[Header, Sequence[Event]]:
 
 
 def _diagram(events: Sequence[Event], options: argparse.Namespace) -> int:
-    chosen = choose(events, _filters(events, options, usual(events)))
+    chosen = select_events(events, _filters(events, options, default_window(events)))
     picture = lay_out(chosen, options.title or _("What happened, message by message"))
     if options.svg:
-        return _write(write_svg(place(picture)), picture_path(options.svg, say))
+        return _write(write_svg(place_diagram(picture)), picture_path(options.svg, say))
     title = f"{picture.title} ({picture.subtitle})"
     show(Drawing(title, tuple(write_text(picture)), picture.footer), _data(picture), as_json=options.json)
     return DONE
@@ -102,9 +102,9 @@ def _data(picture: Picture) -> dict[str, object]:
 
 
 def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
-    only = options.only or PANELS_USUAL
+    only = options.only or PANELS_DEFAULT
     _known(only, PANELS)
-    inside = _window(events, options, whole(events))
+    inside = _window(events, options, whole_window(events))
     shown = between(events, inside.since, inside.until)
     shown = shown[-inside.last :] if inside.last else shown
     if options.svg:
@@ -113,7 +113,7 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.json:
         write_lines(sys.stdout, [msgspec.json.encode(series).decode()])
     elif series.panels:
-        write_lines(sys.stdout, write_sparks(series, columns(sys.stdout) or COLUMNS_USUAL))
+        write_lines(sys.stdout, write_sparklines(series, columns(sys.stdout) or COLUMNS_DEFAULT))
     elif is_tapped(events):
         raise NothingToShowError(_("The capture has no messages about this."))
     else:
@@ -123,14 +123,14 @@ def _plot(events: Sequence[Event], options: argparse.Namespace) -> int:
 
 def _export(header: Header, events: Sequence[Event], options: argparse.Namespace) -> int:
     if options.format == "page":
-        inside = _window(events, options, whole(events))
+        inside = _window(events, options, whole_window(events))
         shown = between(events, -math.inf, inside.until)
         say_what_is_missing(shown, say)
         return _write_parts(page_parts(shown, Path(options.files[0]).stem), Path(options.output or "-"))
-    filters = _filters(events, options, whole(events), most=len(events))
+    filters = _filters(events, options, whole_window(events), most=len(events))
     if not filters.kinds and not filters.entry and not filters.channel:
-        filters = msgspec.structs.replace(filters, kinds=(*SORTS,))
-    history = choose(events, filters).history
+        filters = msgspec.structs.replace(filters, kinds=(*CATEGORIES,))
+    history = select_events(events, filters).history
     text = write_shiviz(history) if options.format == "shiviz" else write_journal(history, header)
     return _put(text, options)
 
@@ -148,17 +148,17 @@ def _filters(
             lanes, sorted({event.lane for event in events} | {getattr(event, "peer", "") for event in events} - {""})
         )
     if kinds:
-        ours = [kind for sort in SORTS.values() for kind in sort]
+        ours = [kind for sort in CATEGORIES.values() for kind in sort]
         theirs = sorted({event.kind for event in events if isinstance(event, Sent) and event.pattern})
-        _known(kinds, [*SORTS, *(theirs or ours)])
+        _known(kinds, [*CATEGORIES, *(theirs or ours)])
     about_entries = bool(options.entry or options.channel)
     return DiagramFilter(
-        window=_window(events, options, whole(events) if about_entries else else_shown),
+        window=_window(events, options, whole_window(events) if about_entries else else_shown),
         lanes=lanes,
         kinds=kinds,
         entry=options.entry or 0,
         channel=options.channel or "",
-        most=getattr(options, "most", None) or most,
+        max_events=getattr(options, "most", None) or most,
         by_the_book=getattr(options, "by_the_book", False),
     )
 
@@ -171,11 +171,11 @@ def _known(words: Sequence[str], there: Sequence[str]) -> None:
 
 
 def _window(events: Sequence[Event], options: argparse.Namespace, else_shown: Window) -> Window:
-    everything = whole(events)
+    everything = whole_window(events)
     if options.around:
-        window = around(events, options.around)
+        window = window_around(events, options.around)
     elif options.last:
-        window = latest(events, options.last)
+        window = window_of_last_events(events, options.last)
     else:
         window = everything if options.since or options.until else else_shown
     since = _moment(options.since, everything.since) if options.since else window.since

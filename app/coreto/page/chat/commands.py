@@ -53,6 +53,6 @@ def table_of(result: Result) -> dict[str, Any]:
         case Facts():
             return {"title": result.title, "rows": [[fact.label, cell(fact.value)] for fact in result.facts]}
         case Drawing():
-            return {"title": result.title, "rows": [[line.words] for line in result.lines if line.words]}
+            return {"title": result.title, "rows": [[line.description] for line in result.lines if line.description]}
         case _:
             return {}

@@ -43,17 +43,25 @@ def draw_chapters(events: Sequence[Event], chapters: Sequence[Chapter]) -> dict[
     Each picture has its SVG document in both languages, and the time from which the page shows it.
     """
     from coreto.views.picture.draw import plot_svg, svg_of
-    from coreto.views.picture.event_selection import DiagramFilter, NothingToShowError, Window, choose, usual
+    from coreto.views.picture.event_selection import (
+        DiagramFilter,
+        NothingToShowError,
+        Window,
+        default_window,
+        select_events,
+    )
     from coreto.views.picture.series import Readings
 
     def diagram(time: float, window: Window) -> dict[str, object]:
-        chosen = choose(events, DiagramFilter(window=Window(window.since, window.until, last=window.last)))
+        chosen = select_events(events, DiagramFilter(window=Window(window.since, window.until, last=window.last)))
         return _in_each_language(time, lambda: svg_of(chosen))
 
     try:
         times = [chapter.time for chapter in chapters[:DIAGRAMS_MAX] if 0 <= chapter.time < TIME_MAX]
         windows = [(time, Window(time - BEFORE_SECONDS, _end_of_chapter(events, time))) for time in times]
-        lanes = [diagram(*each) for each in (windows if windows and len(chapters) > 1 else [(0.0, usual(events))])]
+        lanes = [
+            diagram(*each) for each in (windows if windows and len(chapters) > 1 else [(0.0, default_window(events))])
+        ]
         readings = None if is_tapped(events) else Readings(events)
         return {"lanes": lanes, "plots": [_in_each_language(0.0, lambda: plot_svg(events, readings=readings))]}
     except NothingToShowError:

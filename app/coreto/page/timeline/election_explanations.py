@@ -6,13 +6,20 @@ import msgspec
 
 from coreto.journal import events as ev
 from coreto.journal.event import Event
-from coreto.views.why import CHOOSING, latest_election
+from coreto.views.why import ELECTION_EVENTS, latest_election
 
 EVENTS_MAX = 600
 """Maximum events that are kept since the election before the latest one."""
 FIRST_KEPT, LAST_KEPT = 15, 45
 """A story that is longer than these together loses its middle, but never its cause or its conclusion."""
-_CONCERNED = (*CHOOSING, ev.PromiseRefused, ev.Announced, ev.FirstAcknowledged, ev.HandoverChanged, ev.FaultChanged)
+_CONCERNED = (
+    *ELECTION_EVENTS,
+    ev.PromiseRefused,
+    ev.Announced,
+    ev.FirstAcknowledged,
+    ev.HandoverChanged,
+    ev.FaultChanged,
+)
 
 
 class Story(msgspec.Struct, frozen=True):

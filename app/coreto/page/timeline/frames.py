@@ -31,7 +31,7 @@ from coreto.page.timeline.election_explanations import ElectionExplanations, Sto
 from coreto.page.timeline.server_states import ServerStates
 from coreto.page.tools.tapped_details import about_finding
 from coreto.texts import LANGUAGES, speaking
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 
 FRAME_SECONDS = 0.1
 """Seconds in one frame; more while many browsers watch a busy cluster."""
@@ -289,7 +289,7 @@ def tell(event: Event) -> Told:
         words = {}
         for language in LANGUAGES:
             with speaking(language):
-                words[language] = say(event)
+                words[language] = describe_event(event)
         cure = fault_of(event).cure_of(event) if isinstance(event, ev.FaultChanged) else ""
         if isinstance(event, ev.Found):
             fields |= about_finding(event)

@@ -8,7 +8,13 @@ from coreto.launcher.admin.control_client import JournalClient
 from coreto.launcher.admin.requests import EVENTS_TOLD_MAX
 from coreto.prompt.errors import ChatError
 from coreto.texts import _
-from coreto.views.picture.event_selection import AFTER, NothingToShowError, Window, around, latest
+from coreto.views.picture.event_selection import (
+    MARGIN_AFTER,
+    NothingToShowError,
+    Window,
+    window_around,
+    window_of_last_events,
+)
 
 MESSAGE_SECONDS = 1.0
 """The events of a message are read from this many seconds before its log entry."""
@@ -24,11 +30,11 @@ def events_around(journal: JournalClient, story: str) -> tuple[list[Event], Wind
     """
     without_messages = journal.events()
     try:
-        window = around(without_messages, story)
+        window = window_around(without_messages, story)
     except NothingToShowError as error:
         raise ChatError(str(error)) from None
     before = [event for event in without_messages if event.time < window.since]
-    inside = _between(journal, window.since, window.until + AFTER)
+    inside = _between(journal, window.since, window.until + MARGIN_AFTER)
     return [*before, *inside], window
 
 
@@ -40,7 +46,7 @@ def events_of_entry(journal: JournalClient, entry: int) -> tuple[list[Event], Wi
     about = [event.time for event in journal.events(index=entry) if not isinstance(event, RoleChanged)]
     if not about:
         raise ChatError(_("The journal has no message about entry {index}.", index=entry))
-    window = Window(min(about) - MESSAGE_SECONDS, max(about) + AFTER, _("path of entry {index}", index=entry))
+    window = Window(min(about) - MESSAGE_SECONDS, max(about) + MARGIN_AFTER, _("path of entry {index}", index=entry))
     return _between(journal, window.since, window.until), window
 
 
@@ -51,7 +57,7 @@ def last_events(journal: JournalClient, count: int) -> tuple[list[Event], Window
     events = journal.events(traffic=True)
     begun = events[0].time if events else 0.0
     before = [event for event in without_messages if event.time < begun]
-    return [*before, *events], latest(events, count)
+    return [*before, *events], window_of_last_events(events, count)
 
 
 def _between(journal: JournalClient, since: float, until: float) -> list[Event]:

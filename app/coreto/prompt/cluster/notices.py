@@ -10,7 +10,7 @@ import msgspec
 
 from coreto.prompt.cluster.state import ClusterView, Standing
 from coreto.texts import N_, SENTENCES, _
-from coreto.views.why import same_number
+from coreto.views.why import explain_equal_epoch_numbers
 
 KEPT_MAX = 500
 """Maximum notices kept."""
@@ -84,7 +84,7 @@ class Notices:
         for text in _changes(since, now):
             self._note(text, is_told=not known)
         if former and now.coordinator not in ("", former) and now.epoch == number and not _is_another(before, now):
-            self.add(same_number(former, now.coordinator, now.epoch or 0))
+            self.add(explain_equal_epoch_numbers(former, now.coordinator, now.epoch or 0))
 
     def _compare_trouble(self, before: ClusterView, now: ClusterView, *, known: bool) -> None:
         """Report a problem when a second check in a row finds one. Report another problem only if two checks agree on

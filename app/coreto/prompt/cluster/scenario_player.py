@@ -19,7 +19,7 @@ from coreto.teaching.scenarios.command_runner import named, names_of
 from coreto.teaching.scenarios.model import Scenario
 from coreto.teaching.scenarios.reading import names, read
 from coreto.texts import _, language
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.views.experiment_report import LabReport, write_report
 from coreto.views.picture.draw import draw_svg
 from coreto.views.picture.event_selection import LAST_EVENTS, DiagramFilter
@@ -115,7 +115,7 @@ class ScenarioPlayer:
             self._scenario.title.in_language(lang),
             self._scenario.explanation.in_language(lang),
             self._done,
-            [say(event) for event in state_events if not isinstance(event, Traffic)][-HAPPENED_MAX:],
+            [describe_event(event) for event in state_events if not isinstance(event, Traffic)][-HAPPENED_MAX:],
             self._scenario.questions.in_language(lang),
             self._scenario.answers.in_language(lang),
             draw_svg(events, DiagramFilter(window=window)),

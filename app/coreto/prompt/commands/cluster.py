@@ -40,8 +40,8 @@ from coreto.prompt.interpreter.command_definition import BY_NAME, QUOTES, comman
 from coreto.prompt.session import ChatSession
 from coreto.prompt.written_files import write_file
 from coreto.texts import N_, _, plural
-from coreto.views.event_descriptions import say
-from coreto.views.picture.event_selection import AROUND, LAST_EVENTS, heartbeats
+from coreto.views.event_descriptions import describe_event
+from coreto.views.picture.event_selection import AROUND, LAST_EVENTS, heartbeat_positions
 from coreto.views.picture.text import write_text
 from coreto.views.why import why_clock, why_coordinator, why_down, why_order
 from coreto.wire.names import comparable
@@ -234,10 +234,10 @@ def _why(session: ChatSession, topic: str = "coordinator") -> Rows:
     control, rest = session.need_journal(), rest.strip()
     if topic == "coordinator" and not rest:
         title, chain = why_coordinator(control.events())
-        return _told(title, _without_middle([(event, say(event)) for event in chain]))
+        return _told(title, _without_middle([(event, describe_event(event)) for event in chain]))
     if topic == "clock" and not rest:
         title, chain = why_clock(control.events())
-        return _told(title, ((event, say(event)) for event in chain))
+        return _told(title, ((event, describe_event(event)) for event in chain))
     if topic == "down" and rest:
         return _why_down(control, rest)
     if topic == "order" and rest.isascii() and rest.isdigit() and int(rest):
@@ -255,7 +255,7 @@ def _why_down(journal: JournalClient, name: str) -> Rows:
             _("There is no {name} in this cluster: choose from {names}.", name=name, names=", ".join(states))
         )
     title, chain = why_down(journal.events(), name, states[name])
-    return _told(title, ((event, say(event)) for event in chain))
+    return _told(title, ((event, describe_event(event)) for event in chain))
 
 
 def _why_order(journal: JournalClient, index: int) -> Rows:
@@ -298,11 +298,11 @@ def _without_middle(steps: list[tuple[Event, str]]) -> list[tuple[Event, str]]:
 def _trace(session: ChatSession, count: str = "", what: str = "") -> Rows:
     journal, most = session.need_journal(), int(count or TRACE_DEFAULT)
     events = journal.events(most, traffic=bool(what))
-    if what and not heartbeats([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
+    if what and not heartbeat_positions([event for event in events if event.time > time.time() - HEARTBEAT_WAIT]):
         threading.Event().wait(HEARTBEAT_WAIT)  # that request has begun their recording
         events = journal.events(most, traffic=True)
     title = plural(len(events), N_("The last event:"), N_("The last {count} events:"))
-    return _told(title, ((event, say(event)) for event in events))
+    return _told(title, ((event, describe_event(event)) for event in events))
 
 
 def _told(title: str, steps: Iterable[tuple[Event, str]]) -> Rows:
@@ -334,7 +334,7 @@ def _diagram(session: ChatSession, what: str = "", file: str = "") -> Drawing | 
         events, window = (
             events_around(control, what) if what in AROUND else last_events(control, int(what or LAST_EVENTS))
         )
-    filters = DiagramFilter(window=window, most=max(EVENTS_MAX, window.last), entry=entry)
+    filters = DiagramFilter(window=window, max_events=max(EVENTS_MAX, window.last), entry=entry)
     if not events:
         return Drawing(_("There is nothing to draw in the journal yet."), ())
     if path is not None:

@@ -30,7 +30,7 @@ from coreto.texts.user_text import bare, with_hyphens, without_quotes
 from coreto.tools.capture.coverage_sentences import describe_examined, describe_no_finding
 from coreto.tools.capture.summary import Summary
 from coreto.tools.compose.run import Run
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.wire.names import comparable
 
 ROWS, ROWS_MAX = 20, 200
@@ -77,7 +77,7 @@ class Project:
 
     def take_news(self) -> list[str]:
         """Return a sentence for each new finding and each change of coordinator."""
-        return [say(self._news.popleft()) for _waiting in range(len(self._news))]
+        return [describe_event(self._news.popleft()) for _waiting in range(len(self._news))]
 
     def summary(self) -> Summary:
         with self.run.lock:

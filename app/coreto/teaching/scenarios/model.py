@@ -6,7 +6,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from coreto.views.picture.event_selection import AFTER, BEFORE, EVENTS_MAX
+from coreto.views.picture.event_selection import EVENTS_MAX, MARGIN_AFTER, MARGIN_BEFORE
 
 FORMAT = 1
 """Version of the file format."""
@@ -110,9 +110,9 @@ class PicturePart(msgspec.Struct, frozen=True, rename={"begin": "from", "end": "
     """Pattern of the first event."""
     end: dict[str, Any] = {}
     """Pattern of the last event; the first match after `begin` counts."""
-    before: float = BEFORE
+    before: float = MARGIN_BEFORE
     """Seconds shown before the first event."""
-    after: float = AFTER
+    after: float = MARGIN_AFTER
     """Seconds shown after the last event."""
     lanes: tuple[str, ...] = ()
     kinds: tuple[str, ...] = ()

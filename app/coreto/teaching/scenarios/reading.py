@@ -19,7 +19,7 @@ from coreto.texts import _
 from coreto.texts.toml_file import Problem, TomlError, TomlFile, read_toml_file
 from coreto.texts.toml_shape import Difference, differences, near
 from coreto.texts.toml_text import Key
-from coreto.views.picture.event_selection import AROUND, SORTS
+from coreto.views.picture.event_selection import AROUND, CATEGORIES
 from coreto.views.picture.panels import PANELS
 from coreto.wire.names import clean_channel
 from coreto.wire.refusal import RefusalError
@@ -206,7 +206,7 @@ def _expected(scenario: Scenario) -> Iterator[Difference]:
 
 def _picture(scenario: Scenario) -> Iterator[Difference]:
     part = scenario.picture
-    kinds = [*SORTS, *(kind for sort in SORTS.values() for kind in sort)]
+    kinds = [*CATEGORIES, *(kind for sort in CATEGORIES.values() for kind in sort)]
     lanes = [*ROLES, "clients", *scenario.servers, *_listeners(scenario), *(f"{{{name}}}" for name in NAMES)]
     for key, words, known in (
         ("plots", part.plots, PANELS),

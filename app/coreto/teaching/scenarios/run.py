@@ -22,7 +22,14 @@ from coreto.teaching.scenarios.rules import figures_of, judged, verdict_of
 from coreto.teaching.scenarios.stage import Stage, StallMeter
 from coreto.texts import ExplainedError, _
 from coreto.views.picture.draw import draw_svg, plot_svg
-from coreto.views.picture.event_selection import DiagramFilter, NothingToShowError, Window, around, usual, whole
+from coreto.views.picture.event_selection import (
+    DiagramFilter,
+    NothingToShowError,
+    Window,
+    default_window,
+    whole_window,
+    window_around,
+)
 
 EXPLAINED = (ExplainedError, OSError)
 """Errors that prevent a verdict."""
@@ -116,23 +123,23 @@ def draw(part: PicturePart, events: Sequence[Event], names: Mapping[str, str], t
     """
     window = _window(part, events, names)
     if part.plots:
-        return plot_svg([event for event in events if window.holds(event)], part.plots, title)
+        return plot_svg([event for event in events if window.contains(event)], part.plots, title)
     filters = DiagramFilter(
         window=window,
         lanes=tuple(named(lane, names) for lane in part.lanes),
         kinds=part.kinds,
         channel=part.channel,
-        most=part.most,
+        max_events=part.most,
     )
     return draw_svg(events, filters, title)
 
 
 def _window(part: PicturePart, events: Sequence[Event], names: Mapping[str, str]) -> Window:
     if part.around:
-        return around(events, part.around)
-    everything = whole(events)
+        return window_around(events, part.around)
+    everything = whole_window(events)
     if not (part.begin or part.end):
-        return everything if part.plots or part.channel else usual(events)
+        return everything if part.plots or part.channel else default_window(events)
     since, until = everything.since, everything.until
     if part.begin:
         since = _moment(part.begin, events, names, since)

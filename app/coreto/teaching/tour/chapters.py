@@ -34,9 +34,15 @@ from coreto.teaching.scenarios.rules import apart, figures_of, judged, verdict_o
 from coreto.teaching.scenarios.run import EXPLAINED
 from coreto.teaching.scenarios.stage import Stage, StallMeter
 from coreto.texts import N_, _
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.draw import draw_svg, plot_svg
-from coreto.views.picture.event_selection import DiagramFilter, NothingToShowError, Window, around, usual
+from coreto.views.picture.event_selection import (
+    DiagramFilter,
+    NothingToShowError,
+    Window,
+    default_window,
+    window_around,
+)
 
 CHANNEL = "coreto"
 TALK = (
@@ -308,7 +314,7 @@ def election_lines(events: Sequence[Event]) -> Iterator[str]:
     told = [event for event in events if isinstance(event, STORY)]
     last = next((place for place, event in enumerate(told) if isinstance(event, FirstAcknowledged)), len(told))
     for event in told[: last + 1][:LINES_MAX]:
-        yield f"{(event.time - told[0].time) * 1000:6.0f} ms  {say(event)}"
+        yield f"{(event.time - told[0].time) * 1000:6.0f} ms  {describe_event(event)}"
 
 
 def clock_lines(read: Mapping[str, tuple[float, float]]) -> Iterator[str]:
@@ -345,9 +351,9 @@ def draw_results(journal: Path, tell: Tell) -> tuple[Path, ...]:
 
 def _window(events: Sequence[Event]) -> Window:
     try:
-        return around(events, "kill")
+        return window_around(events, "kill")
     except NothingToShowError:
-        return usual(events)
+        return default_window(events)
 
 
 WORDS_PER_SECOND = 3.2

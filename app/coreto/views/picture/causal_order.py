@@ -21,15 +21,15 @@ class History(msgspec.Struct, frozen=True):
     """The sorted events. The position of an event is its index in `events`."""
 
     events: tuple[Event, ...]
-    departure: dict[int, int]
+    send_position: dict[int, int]
     """Maps the position of each `Received` to the position of its `Sent`, if the journal contains both."""
 
     def arrivals(self) -> dict[int, list[int]]:
         """Map the position of each `Sent` to the positions of the matching `Received` events."""
-        found: dict[int, list[int]] = defaultdict(list)
-        for received, sent in self.departure.items():
-            found[sent].append(received)
-        return {sent: sorted(received) for sent, received in found.items()}
+        receipts_by_send: dict[int, list[int]] = defaultdict(list)
+        for receipt_position, send_position in self.send_position.items():
+            receipts_by_send[send_position].append(receipt_position)
+        return {send_position: sorted(receipt_position) for send_position, receipt_position in receipts_by_send.items()}
 
 
 def make_history(events: Sequence[Event]) -> History:
@@ -37,35 +37,38 @@ def make_history(events: Sequence[Event]) -> History:
 
     The events of each lane must already be in order.
     """
-    departure = _pairs(events)
-    order = _sorted(events, departure)
-    place = {old: new for new, old in enumerate(order)}
-    moved = {place[received]: place[sent] for received, sent in departure.items() if place[sent] < place[received]}
-    return History(tuple(events[old] for old in order), moved)
+    send_position = _match_receipts_with_sends(events)
+    order = _topological_order(events, send_position)
+    new_position = {old: new for new, old in enumerate(order)}
+    sorted_send_position = {}
+    for receipt, send in send_position.items():
+        if new_position[send] < new_position[receipt]:
+            sorted_send_position[new_position[receipt]] = new_position[send]
+    return History(tuple(events[old] for old in order), sorted_send_position)
 
 
-def subset(history: History, places: Sequence[int]) -> History:
+def subset(history: History, positions: Sequence[int]) -> History:
     """Return a history with only the events at the given positions."""
-    place = {old: new for new, old in enumerate(places)}
-    departure = {
-        place[received]: place[sent]
-        for received, sent in history.departure.items()
-        if received in place and sent in place
+    new_position = {old: new for new, old in enumerate(positions)}
+    send_position = {
+        new_position[received]: new_position[sent]
+        for received, sent in history.send_position.items()
+        if received in new_position and sent in new_position
     }
-    return History(tuple(history.events[old] for old in places), departure)
+    return History(tuple(history.events[old] for old in positions), send_position)
 
 
 def vector_clocks(history: History) -> list[dict[str, int]]:
     """Return the vector clock of every event (Mattern 1989)."""
-    now: dict[str, dict[str, int]] = {}
+    latest_by_lane: dict[str, dict[str, int]] = {}
     clocks: list[dict[str, int]] = []
-    for place, event in enumerate(history.events):
-        clock = dict(now.get(event.lane, {}))
-        if place in history.departure:
-            for lane, count in clocks[history.departure[place]].items():
+    for position, event in enumerate(history.events):
+        clock = dict(latest_by_lane.get(event.lane, {}))
+        if position in history.send_position:
+            for lane, count in clocks[history.send_position[position]].items():
                 clock[lane] = max(clock.get(lane, 0), count)
         clock[event.lane] = clock.get(event.lane, 0) + 1
-        now[event.lane] = clock
+        latest_by_lane[event.lane] = clock
         clocks.append(clock)
     return clocks
 
@@ -73,78 +76,83 @@ def vector_clocks(history: History) -> list[dict[str, int]]:
 def without_decreasing_clocks(events: Sequence[Event]) -> list[Event]:
     """Remove each Lamport value that is lower than an earlier one of the same role, unless the role restarted in
     between. Older journals contain such values."""
-    last: dict[str, int] = {}
-    kept = []
+    highest_clock: dict[str, int] = {}
+    cleaned_events = []
     for event in events:
-        falls = event.clock < last.get(incarnation_of(event), 0)
-        kept.append(msgspec.structs.replace(event, clock=0) if falls else event)
-        last[incarnation_of(event)] = max(event.clock, last.get(incarnation_of(event), 0))
-    return kept
+        has_decreased = event.clock < highest_clock.get(incarnation_of(event), 0)
+        cleaned_events.append(msgspec.structs.replace(event, clock=0) if has_decreased else event)
+        highest_clock[incarnation_of(event)] = max(event.clock, highest_clock.get(incarnation_of(event), 0))
+    return cleaned_events
 
 
-def counted_by_the_book(history: History) -> History:
+def with_textbook_clocks(history: History) -> History:
     """Replace the Lamport values with those that Lamport's original rules give (1978, IR1 and IR2)."""
-    now: dict[str, int] = {}
-    counted: list[Event] = []
-    for place, event in enumerate(history.events):
+    clock_by_lane: dict[str, int] = {}
+    restamped_events: list[Event] = []
+    for position, event in enumerate(history.events):
         if not event.clock and not getattr(event, "pattern", ""):
-            counted.append(event)
+            restamped_events.append(event)
             continue
-        sent = counted[history.departure[place]].clock if place in history.departure else 0
-        clock = now[event.lane] = max(now.get(event.lane, 0), sent) + 1
-        changed = msgspec.structs.replace(event, clock=clock)
-        if isinstance(changed, Message):
-            changed = msgspec.structs.replace(changed, stamp=sent if isinstance(event, Received) else clock)
-        counted.append(changed)
-    return History(tuple(counted), history.departure)
+        sender_clock = (
+            restamped_events[history.send_position[position]].clock if position in history.send_position else 0
+        )
+        clock = max(clock_by_lane.get(event.lane, 0), sender_clock) + 1
+        clock_by_lane[event.lane] = clock
+        restamped = msgspec.structs.replace(event, clock=clock)
+        if isinstance(restamped, Message):
+            restamped = msgspec.structs.replace(restamped, stamp=sender_clock if isinstance(event, Received) else clock)
+        restamped_events.append(restamped)
+    return History(tuple(restamped_events), history.send_position)
 
 
-def _pairs(events: Sequence[Event]) -> dict[int, int]:
+def _match_receipts_with_sends(events: Sequence[Event]) -> dict[int, int]:
     """Map the position of each `Received` to the position of its `Sent`. If several `Sent` events have the same id, use
     the last one before the `Received`."""
-    sent: dict[str, list[int]] = defaultdict(list)
-    for place, event in enumerate(events):
+    sends_by_id: dict[str, list[int]] = defaultdict(list)
+    for position, event in enumerate(events):
         if isinstance(event, Sent) and event.message:
-            sent[event.message].append(place)
-    found = {}
-    for place, event in enumerate(events):
-        if isinstance(event, Received) and event.message in sent:
-            candidates = sent[event.message]
-            earlier = [candidate for candidate in candidates if events[candidate].time <= event.time]
-            found[place] = (earlier or candidates)[-1 if earlier else 0]
-    return found
+            sends_by_id[event.message].append(position)
+    send_position = {}
+    for position, event in enumerate(events):
+        if isinstance(event, Received) and event.message in sends_by_id:
+            candidates = sends_by_id[event.message]
+            earlier_sends = [candidate for candidate in candidates if events[candidate].time <= event.time]
+            send_position[position] = earlier_sends[-1] if earlier_sends else candidates[0]
+    return send_position
 
 
-def _sorted(events: Sequence[Event], departure: dict[int, int]) -> list[int]:
-    before = _before(events, departure)
-    after: dict[int, list[int]] = defaultdict(list)
-    for place, causes in enumerate(before):
+def _topological_order(events: Sequence[Event], send_position: dict[int, int]) -> list[int]:
+    """Return the positions of the events, each after its causes and otherwise by time (Kahn's algorithm)."""
+    causes_by_event = _direct_causes(events, send_position)
+    effects_by_event: dict[int, list[int]] = defaultdict(list)
+    for position, causes in enumerate(causes_by_event):
         for cause in causes:
-            after[cause].append(place)
-    missing = [len(causes) for causes in before]
-    ready = [(event.time, place) for place, event in enumerate(events) if not missing[place]]
+            effects_by_event[cause].append(position)
+    unsorted_causes = [len(causes) for causes in causes_by_event]
+    ready = [(event.time, position) for position, event in enumerate(events) if not unsorted_causes[position]]
     heapq.heapify(ready)
     order: list[int] = []
     while ready:
-        _time, place = heapq.heappop(ready)
-        order.append(place)
-        for following in after[place]:
-            missing[following] -= 1
-            if not missing[following]:
-                heapq.heappush(ready, (events[following].time, following))
+        _time, position = heapq.heappop(ready)
+        order.append(position)
+        for effect in effects_by_event[position]:
+            unsorted_causes[effect] -= 1
+            if not unsorted_causes[effect]:
+                heapq.heappush(ready, (events[effect].time, effect))
     if len(order) == len(events):
         return order
     # If two runs used the same message ids, there may be a cycle. Then sort by time alone.
-    return sorted(range(len(events)), key=lambda place: (events[place].time, place))
+    return sorted(range(len(events)), key=lambda position: (events[position].time, position))
 
 
-def _before(events: Sequence[Event], departure: dict[int, int]) -> list[list[int]]:
-    last: dict[str, int] = {}
-    before: list[list[int]] = []
-    for place, event in enumerate(events):
-        causes = [last[event.lane]] if event.lane in last else []
-        if place in departure:
-            causes.append(departure[place])
-        before.append(causes)
-        last[event.lane] = place
-    return before
+def _direct_causes(events: Sequence[Event], send_position: dict[int, int]) -> list[list[int]]:
+    """Return, for each event, the positions of the previous event of its lane, and of the send that it receives."""
+    latest_by_lane: dict[str, int] = {}
+    causes_by_event: list[list[int]] = []
+    for position, event in enumerate(events):
+        causes = [latest_by_lane[event.lane]] if event.lane in latest_by_lane else []
+        if position in send_position:
+            causes.append(send_position[position])
+        causes_by_event.append(causes)
+        latest_by_lane[event.lane] = position
+    return causes_by_event

@@ -10,56 +10,61 @@ import msgspec
 from coreto.journal.event import Event
 from coreto.journal.file import Header
 from coreto.texts import _
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 from coreto.views.picture.causal_order import History, vector_clocks
-from coreto.views.picture.coordinates import place
-from coreto.views.picture.event_selection import Chosen, DiagramFilter, choose
+from coreto.views.picture.coordinates import place_diagram
+from coreto.views.picture.event_selection import DiagramFilter, Selection, select_events
 from coreto.views.picture.layout import lay_out
 from coreto.views.picture.model import Picture
-from coreto.views.picture.panels import PANELS_USUAL
-from coreto.views.picture.plot import COLUMNS_USUAL, place_plot, write_sparks
+from coreto.views.picture.panels import PANELS_DEFAULT
+from coreto.views.picture.plot import COLUMNS_DEFAULT, place_plot, write_sparklines
 from coreto.views.picture.series import Readings, series_of
 from coreto.views.picture.svg import write_svg
 from coreto.views.picture.text import write_text
 
-EVERYTHING_USUAL = DiagramFilter()
+DEFAULT_FILTER = DiagramFilter()
 
 
-def picture_of(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> Picture:
-    return _picture(choose(events, wish), title)
+def picture_of(events: Sequence[Event], filters: DiagramFilter = DEFAULT_FILTER, title: str = "") -> Picture:
+    return _picture(select_events(events, filters), title)
 
 
-def _picture(chosen: Chosen, title: str = "") -> Picture:
-    return lay_out(chosen, title or _("What happened, message by message"))
+def _picture(selection: Selection, title: str = "") -> Picture:
+    return lay_out(selection, title or _("What happened, message by message"))
 
 
-def svg_of(chosen: Chosen) -> str:
+def svg_of(selection: Selection) -> str:
     """Like `draw_svg`, for events that are already chosen."""
-    return write_svg(place(_picture(chosen)))
+    return write_svg(place_diagram(_picture(selection)))
 
 
-def draw_svg(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> str:
-    """Return a space-time diagram as an SVG document. `wish` selects the events to draw."""
-    return write_svg(place(picture_of(events, wish, title)))
+def draw_svg(events: Sequence[Event], filters: DiagramFilter = DEFAULT_FILTER, title: str = "") -> str:
+    """Return a space-time diagram as an SVG document. `filters` selects the events to draw."""
+    return write_svg(place_diagram(picture_of(events, filters, title)))
 
 
-def draw_text(events: Sequence[Event], wish: DiagramFilter = EVERYTHING_USUAL, title: str = "") -> str:
+def draw_text(events: Sequence[Event], filters: DiagramFilter = DEFAULT_FILTER, title: str = "") -> str:
     """Return a space-time diagram as text."""
-    picture = picture_of(events, wish, title)
-    lines = [f"{line.lanes}  {line.words}".rstrip() for line in write_text(picture)]
+    picture = picture_of(events, filters, title)
+    lines = [f"{line.lanes}  {line.description}".rstrip() for line in write_text(picture)]
     return "\n".join([picture.title, picture.subtitle, *lines, *picture.footer]) + "\n"
 
 
 def plot_svg(
-    events: Sequence[Event], only: Sequence[str] = PANELS_USUAL, title: str = "", readings: Readings | None = None
+    events: Sequence[Event],
+    panel_names: Sequence[str] = PANELS_DEFAULT,
+    title: str = "",
+    readings: Readings | None = None,
 ) -> str:
-    """Return the plots of a journal as an SVG document. `only`: the names of the plots to draw."""
-    return write_svg(place_plot(series_of(events, only, readings), title or _("The journal over time")))
+    """Return the plots of a journal as an SVG document. `panel_names`: the names of the plots to draw."""
+    return write_svg(place_plot(series_of(events, panel_names, readings), title or _("The journal over time")))
 
 
-def plot_text(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL, columns: int = COLUMNS_USUAL) -> str:
+def plot_text(
+    events: Sequence[Event], panel_names: Sequence[str] = PANELS_DEFAULT, columns: int = COLUMNS_DEFAULT
+) -> str:
     """Return the plots of a journal as text, `columns` characters wide."""
-    return "\n".join(write_sparks(series_of(events, only), columns)) + "\n"
+    return "\n".join(write_sparklines(series_of(events, panel_names), columns)) + "\n"
 
 
 def write_lines(history: History, header: Header) -> str:
@@ -71,9 +76,9 @@ def write_lines(history: History, header: Header) -> str:
     return "\n".join(lines) + "\n"
 
 
-EXPRESSION = r"(?<host>\S+) (?<clock>\{.*\}) (?<time>\S+) (?<lamport>\d+)\n(?<event>.*)"
+SHIVIZ_PATTERN = r"(?<host>\S+) (?<clock>\{.*\}) (?<time>\S+) (?<lamport>\d+)\n(?<event>.*)"
 """The regular expression with which ShiViz parses the events, in JavaScript syntax."""
-SEVERAL_EXECUTIONS = ""
+SHIVIZ_EXECUTION_DELIMITER = ""
 
 
 def write_shiviz(history: History) -> str:
@@ -82,13 +87,16 @@ def write_shiviz(history: History) -> str:
     The first line is the regular expression that parses the events. The second line is empty, because there is only one
     execution.
     """
-    lines = [EXPRESSION, SEVERAL_EXECUTIONS]
+    lines = [SHIVIZ_PATTERN, SHIVIZ_EXECUTION_DELIMITER]
     for event, clock in zip(history.events, vector_clocks(history), strict=True):
-        vector = json.dumps({_host(lane): count for lane, count in sorted(clock.items())}, ensure_ascii=False)
-        lines += [f"{_host(event.lane)} {vector} {event.time:.6f} {event.clock}", " ".join(say(event).split())]
+        vector = json.dumps({_shiviz_host(lane): count for lane, count in sorted(clock.items())}, ensure_ascii=False)
+        lines += [
+            f"{_shiviz_host(event.lane)} {vector} {event.time:.6f} {event.clock}",
+            " ".join(describe_event(event).split()),
+        ]
     return "\n".join(lines) + "\n"
 
 
-def _host(lane: str) -> str:
+def _shiviz_host(lane: str) -> str:
     """Return a name without spaces, because a name in ShiViz ends at a space."""
     return "_".join(lane.split()) or "?"

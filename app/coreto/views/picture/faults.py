@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -11,13 +12,13 @@ from coreto.faults.active import fault_of
 from coreto.journal import events as ev
 from coreto.journal.event import Event
 from coreto.texts import _
-from coreto.views.event_descriptions import say
+from coreto.views.event_descriptions import describe_event
 
 TOGETHER_SECONDS = 0.1
 """Network faults that start or end within this many seconds of each other belong to one command."""
 
 
-class Fault(msgspec.Struct, frozen=True):
+class FaultPeriod(msgspec.Struct, frozen=True, rename={"description": "words"}):
     """A fault of one role (`lane`), or a network fault (`lane` is empty). Network faults affect the messages between
     roles."""
 
@@ -26,91 +27,117 @@ class Fault(msgspec.Struct, frozen=True):
     begin: float
     end: float | None
     """None if the fault lasts until the end of the journal."""
-    words: str
+    description: str
 
 
-def faults_of(events: Iterable[Event]) -> list[Fault]:
+class _FaultSpan(NamedTuple):
+    first_event: Event
+    key: tuple[str, ...]
+    """The kind of the fault and its target; for a link also its source and the kind of message."""
+    end_time: float
+    """Infinite if the fault has not ended."""
+
+
+def faults_of(events: Iterable[Event]) -> list[FaultPeriod]:
     """Return the faults, ordered by their start."""
-    found: list[Fault] = []
-    between: list[tuple[list[ev.FaultChanged], float]] = []
+    periods: list[FaultPeriod] = []
+    network_groups: list[tuple[list[ev.FaultChanged], float]] = []
     """Network faults that began and ended together, and their end time."""
-    for event, (kind, lane, *_way), end in sorted(_fault_times(events), key=lambda item: item[0].time):
+    for event, key, end in sorted(_fault_times(events), key=lambda span: span.first_event.time):
+        kind, lane, *_link = key
         if not isinstance(event, ev.FaultChanged) or not event.source:
-            found.append(Fault(kind, lane, event.time, _known(end), say(event)))
+            periods.append(FaultPeriod(kind, lane, event.time, _finite_or_none(end), describe_event(event)))
             continue
-        for group, its_end in between:
-            if _alike(group[0], event) and (end == its_end or abs(end - its_end) <= TOGETHER_SECONDS):
+        for group, group_end in network_groups:
+            if _is_from_same_command(group[0], event) and (
+                end == group_end or abs(end - group_end) <= TOGETHER_SECONDS
+            ):
                 group.append(event)
                 break
         else:
-            between.append(([event], end))
-    found += [Fault(group[0].fault, "", group[0].time, _known(end), words_of(group)) for group, end in between]
-    return sorted(found, key=lambda fault: (fault.begin, fault.lane, fault.kind))
+            network_groups.append(([event], end))
+    for group, end in network_groups:
+        periods.append(FaultPeriod(group[0].fault, "", group[0].time, _finite_or_none(end), describe_group(group)))
+    return sorted(periods, key=lambda fault: (fault.begin, fault.lane, fault.kind))
 
 
-def _known(end: float) -> float | None:
+def _finite_or_none(end: float) -> float | None:
     return end if end < math.inf else None
 
 
-def grouped(events: Sequence[ev.FaultChanged]) -> list[list[ev.FaultChanged]]:
+def group_by_command(events: Sequence[ev.FaultChanged]) -> list[list[ev.FaultChanged]]:
     """Group the network faults by the command that caused them. Every other fault is a group of its own."""
     groups: list[list[ev.FaultChanged]] = []
     for event in events:
-        last = groups[-1][0] if groups else None
-        if last is not None and last.source and event.source and _alike(last, event):
+        group_start = groups[-1][0] if groups else None
+        if (
+            group_start is not None
+            and group_start.source
+            and event.source
+            and _is_from_same_command(group_start, event)
+        ):
             groups[-1].append(event)
         else:
             groups.append([event])
     return groups
 
 
-def words_of(group: Sequence[ev.FaultChanged]) -> str:
+def describe_group(group: Sequence[ev.FaultChanged]) -> str:
     """Return a sentence that describes the faults that one command injected."""
     first = group[0]
     if len(group) == 1 or not first.source:
-        return say(first)
-    ways = {(event.source, event.target) for event in group}
-    sources, targets = _sides(ways)
+        return describe_event(first)
+    links = {(event.source, event.target) for event in group}
+    sources, targets = _senders_and_receivers(links)
     if sources == targets:
-        return say(msgspec.structs.replace(first, source=", ".join(sources), target=_("each other")))
-    both = all((target, source) in ways for source, target in ways)
-    one = msgspec.structs.replace(first, source=", ".join(sources), target=", ".join(targets))
-    return _("{what}, in both directions", what=say(one)) if both else say(one)
+        return describe_event(msgspec.structs.replace(first, source=", ".join(sources), target=_("each other")))
+    is_symmetric = all((target, source) in links for source, target in links)
+    merged_event = msgspec.structs.replace(first, source=", ".join(sources), target=", ".join(targets))
+    return (
+        _("{what}, in both directions", what=describe_event(merged_event))
+        if is_symmetric
+        else describe_event(merged_event)
+    )
 
 
-def _alike(one: ev.FaultChanged, other: ev.FaultChanged) -> bool:
-    same = (one.fault, one.on, one.amount, one.kind) == (other.fault, other.on, other.amount, other.kind)
-    return same and abs(other.time - one.time) <= TOGETHER_SECONDS
+def _is_from_same_command(first: ev.FaultChanged, second: ev.FaultChanged) -> bool:
+    is_same_fault = (first.fault, first.on, first.amount, first.kind) == (
+        second.fault,
+        second.on,
+        second.amount,
+        second.kind,
+    )
+    return is_same_fault and abs(second.time - first.time) <= TOGETHER_SECONDS
 
 
-def _sides(ways: set[tuple[str, str]]) -> tuple[list[str], list[str]]:
+def _senders_and_receivers(links: set[tuple[str, str]]) -> tuple[list[str], list[str]]:
     """Return the senders and the receivers that a fault affects. If it affects both directions, return the two sides in
     alphabetical order."""
-    first = min(source for source, _target in ways)
-    one = {source for source, target in ways if target in {t for s, t in ways if s == first}}
-    both = {way[::-1] for way in ways} == ways
-    sources = one if both else {source for source, _target in ways}
-    targets = {target for source, target in ways if source in sources}
+    first_sender = min(source for source, _target in links)
+    first_receivers = {target for source, target in links if source == first_sender}
+    first_side = {source for source, target in links if target in first_receivers}
+    is_symmetric = all((target, source) in links for source, target in links)
+    sources = first_side if is_symmetric else {source for source, _target in links}
+    targets = {target for source, target in links if source in sources}
     return sorted(sources), sorted(targets)
 
 
-def _fault_times(events: Iterable[Event]) -> Iterator[tuple[Event, tuple[str, ...], float]]:
-    """For each fault, yield its first event, its kind and affected roles, and its end time. The end time is infinite if
-    the fault has not ended."""
-    begun: dict[tuple[str, ...], Event] = {}
+def _fault_times(events: Iterable[Event]) -> Iterator[_FaultSpan]:
+    open_faults: dict[tuple[str, ...], Event] = {}
     for event in events:
         match event:
             case ev.RoleEnded(name=name) | ev.Halted(name=name):
-                begun.setdefault(("down", name), event)
+                open_faults.setdefault(("down", name), event)
             case ev.RoleStarted(name=name):
-                for key in {("down", name), ("pause", name, "", "")} & begun.keys():
-                    yield begun.pop(key), key, event.time
+                for key in {("down", name), ("pause", name, "", "")} & open_faults.keys():
+                    yield _FaultSpan(open_faults.pop(key), key, event.time)
             case ev.FaultChanged() if event.fault not in ("kill", "restart"):
                 key = event.fault, event.target, event.source, event.kind
-                if key in begun:
-                    yield begun.pop(key), key, event.time
+                if key in open_faults:
+                    yield _FaultSpan(open_faults.pop(key), key, event.time)
                 if event.on and fault_of(event).cure:
-                    begun[key] = event
+                    open_faults[key] = event
                 elif event.on:  # it has no duration
-                    yield event, key, event.time
-    yield from ((event, key, math.inf) for key, event in begun.items())
+                    yield _FaultSpan(event, key, event.time)
+    for key, event in open_faults.items():
+        yield _FaultSpan(event, key, math.inf)

@@ -5,13 +5,20 @@ Every arrow points down, or is horizontal if the journal recorded only the sendi
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Literal, NamedTuple
 
 import msgspec
 
-Fate = Literal["arrived", "again", "lost", "unseen"]
+Delivery = Literal["arrived", "again", "lost", "unseen"]
 """`again`: a duplicate; `unseen`: the other end records no messages."""
-Standing = Literal["candidate", "establishing", "coordinator"]
+ElectionState = Literal["candidate", "establishing", "coordinator"]
+
+
+class Cell(NamedTuple):
+    """A point of a diagram, where a lane and a row cross."""
+
+    lane: int
+    row: int
 
 
 class Row(msgspec.Struct, frozen=True):
@@ -22,26 +29,26 @@ class Row(msgspec.Struct, frozen=True):
     """Seconds since the previous row if a break is drawn between the two rows, or 0."""
 
 
-class Dot(msgspec.Struct, frozen=True):
+class Dot(msgspec.Struct, frozen=True, rename={"category": "sort"}):
     """An event on a lane."""
 
     lane: int
     row: int
     clock: int
     """The Lamport value of the event, or 0 if it is unknown."""
-    sort: str
+    category: str
     label: tuple[str, ...]
     sentence: str
 
 
-class Arrow(msgspec.Struct, frozen=True):
-    """A message from one point (lane, row) to another."""
+class Arrow(msgspec.Struct, frozen=True, rename={"category": "sort", "delivery": "fate"}):
+    """A message from one point to another."""
 
-    source: tuple[int, int]
-    target: tuple[int, int]
+    source: Cell
+    target: Cell
     label: str
-    sort: str
-    fate: Fate
+    category: str
+    delivery: Delivery
     sentence: str
 
 
@@ -55,25 +62,25 @@ class Band(msgspec.Struct, frozen=True):
     sentence: str
 
 
-class RoleSpan(msgspec.Struct, frozen=True):
+class RoleSpan(msgspec.Struct, frozen=True, rename={"state": "standing"}):
     """A period in which a server is a candidate or the coordinator, from one row to another."""
 
     lane: int
     first: int
     last: int
-    standing: Standing
+    state: ElectionState
     sentence: str
 
 
-class Notice(msgspec.Struct, frozen=True):
+class Notice(msgspec.Struct, frozen=True, rename={"text": "words"}):
     """An event about the whole cluster, such as an injected fault."""
 
     row: int
-    words: str
+    text: str
 
 
 class Picture(msgspec.Struct, frozen=True, rename={"role_spans": "reigns"}):
-    """A whole diagram."""
+    """A whole diagram. `coreto diagram --json` prints it, so the keys of these classes are fixed."""
 
     title: str
     subtitle: str

@@ -5,9 +5,9 @@ The command line can import them without loading the drawing code.
 
 PANELS = ("clocks", "lamport", "latency", "commits", "log", "messages")
 """All plots, from top to bottom."""
-PANELS_USUAL = ("clocks", "latency", "commits", "log")
+PANELS_DEFAULT = ("clocks", "latency", "commits", "log")
 """The default plots."""
 PANELS_TAPPED = ("lamport", "latency", "messages")
 """The default plots of a tapped system."""
-STORIES = ("coordinator", "kill")
-"""The stories that a diagram can show: the latest election, or the latest kill."""
+DIAGRAM_TOPICS = ("coordinator", "kill")
+"""What a diagram can be about: the latest election, or the latest kill."""

@@ -17,8 +17,8 @@ from coreto.journal.events_on_disk import state_events, time_span
 from coreto.journal.tapped_events import is_tapped
 from coreto.journal.traffic_events import Applied, Received, Sent, Traffic
 from coreto.texts import N_, _
-from coreto.views.picture.faults import Fault, faults_of
-from coreto.views.picture.panels import PANELS, PANELS_TAPPED, PANELS_USUAL
+from coreto.views.picture.faults import FaultPeriod, faults_of
+from coreto.views.picture.panels import PANELS, PANELS_DEFAULT, PANELS_TAPPED
 from coreto.views.tapped import changes_of_coordinator
 
 SLICES = 120
@@ -27,9 +27,11 @@ SLICE_MIN = 0.05
 """Minimum length of a slice, in seconds."""
 POINTS_MAX = 400
 """Maximum points of a curve."""
-EXACT_EVENTS_MAX, MOMENTS_MAX = 50_000, 4_000
-"""A journal with more events is read at this many moments, and at every state event: several for each pixel."""
-FAR_SECONDS = 0.2
+EXACT_EVENTS_MAX = 50_000
+MOMENTS_MAX = 4_000
+"""A journal with more than `EXACT_EVENTS_MAX` events is read at this many moments, and at every state event: several
+for each pixel."""
+LOGARITHMIC_OFFSET_SECONDS = 0.2
 """If a clock offset exceeds this many seconds, the axis is logarithmic."""
 
 Point = tuple[float, float]
@@ -46,12 +48,12 @@ class Curve(msgspec.Struct, frozen=True):
     """Whether a value stays constant until the next one."""
 
 
-class Mark(msgspec.Struct, frozen=True):
+class PlotMark(msgspec.Struct, frozen=True, rename={"text": "words"}):
     """An event marked on a plot, for example the election of a coordinator. `value` is its position on the y axis,
     if it has one."""
 
     time: float
-    words: str
+    text: str
     good: bool = True
     value: float | None = None
 
@@ -63,19 +65,19 @@ class Panel(msgspec.Struct, frozen=True):
     title: str
     unit: str
     curves: tuple[Curve, ...]
-    marks: tuple[Mark, ...] = ()
+    marks: tuple[PlotMark, ...] = ()
     scale: Scale = "linear"
 
 
-class Series(msgspec.Struct, frozen=True):
-    """All plots of a journal, with a common time axis."""
+class Series(msgspec.Struct, frozen=True, rename={"start_time": "begun"}):
+    """All plots of a journal, with a common time axis. `coreto plot --json` prints it, so its keys are fixed."""
 
-    begun: float
+    start_time: float
     """Start time in Unix seconds."""
     seconds: float
     panels: tuple[Panel, ...]
-    faults: tuple[Fault, ...]
-    coordinators: tuple[Mark, ...]
+    faults: tuple[FaultPeriod, ...]
+    coordinators: tuple[PlotMark, ...]
 
 
 _TITLES = {
@@ -89,40 +91,48 @@ _TITLES = {
 }
 
 
-def series_of(events: Sequence[Event], only: Sequence[str] = PANELS_USUAL, readings: Readings | None = None) -> Series:
+def series_of(
+    events: Sequence[Event], panel_names: Sequence[str] = PANELS_DEFAULT, readings: Readings | None = None
+) -> Series:
     """Return the plots of a journal, without those that would be empty. `readings`: those of these events, if known."""
-    begun, ended = time_span(events)
+    start_time, end_time = time_span(events)
     if is_tapped(events):
-        only = PANELS_TAPPED if tuple(only) == PANELS_USUAL else only
-        makers = {"lamport": _lamport, "latency": _reply_times, "messages": _messages}
-        made = {key: make(events, begun, ended - begun) for key, make in makers.items() if key in only}
+        panel_names = PANELS_TAPPED if tuple(panel_names) == PANELS_DEFAULT else panel_names
+        panel_builders = {"lamport": _lamport_panel, "latency": _reply_time_panel, "messages": _message_rate_panel}
+        panels_by_key = {
+            key: build(events, start_time, end_time - start_time)
+            for key, build in panel_builders.items()
+            if key in panel_names
+        }
     else:
-        made = _cluster_panels(readings or Readings(events), begun, ended - begun)
-    panels = [made[key] for key in PANELS if key in only and key in made]
+        panels_by_key = _cluster_panels(readings or Readings(events), start_time, end_time - start_time)
+    panels = [panels_by_key[key] for key in PANELS if key in panel_names and key in panels_by_key]
     events = state_events(events)
-    faults = tuple(
-        msgspec.structs.replace(
-            fault, begin=fault.begin - begun, end=ended - begun if fault.end is None else fault.end - begun
-        )
-        for fault in faults_of(events)
-    )
-    shown = tuple(panel for panel in panels if panel.curves)
-    return Series(begun, ended - begun, shown, faults, tuple(_coordinators(events, begun)))
+    faults = []
+    for fault in faults_of(events):
+        fault_end = end_time if fault.end is None else fault.end
+        faults.append(msgspec.structs.replace(fault, begin=fault.begin - start_time, end=fault_end - start_time))
+    panels_with_curves = tuple(panel for panel in panels if panel.curves)
+    elections = tuple(_coordinator_marks(events, start_time))
+    return Series(start_time, end_time - start_time, panels_with_curves, tuple(faults), elections)
 
 
 def _title(key: str) -> str:
     return _(_TITLES[key])
 
 
-def _coordinators(events: Sequence[Event], begun: float) -> Iterator[Mark]:
-    yield from (Mark(named.time - begun, f"≈ {named.coordinator}") for named in changes_of_coordinator(events))
+def _coordinator_marks(events: Sequence[Event], start_time: float) -> Iterator[PlotMark]:
+    yield from (
+        PlotMark(announcement.time - start_time, f"≈ {announcement.coordinator}")
+        for announcement in changes_of_coordinator(events)
+    )
     for event in events:
         if isinstance(event, ev.RoleChanged) and event.state == "coordinator":
-            words = _("{name}, epoch {epoch}", name=event.name, epoch=event.epoch)
-            yield Mark(event.time - begun, words)
+            text = _("{name}, epoch {epoch}", name=event.name, epoch=event.epoch)
+            yield PlotMark(event.time - start_time, text)
 
 
-class _Step(NamedTuple):
+class _AppliedRange(NamedTuple):
     """Entries that a server applied; or its end, if `first` is 0."""
 
     time: float
@@ -136,180 +146,199 @@ class Readings:
     of a large journal are decoded each time; and of these, each curve keeps only `MOMENTS_MAX` moments."""
 
     def __init__(self, events: Sequence[Event]) -> None:
-        begun, ended = time_span(events)
-        self.clocks, self.answers = _Clocks(begun), _Answers(begun, _slice(ended - begun))
-        self.steps: list[_Step] = []
-        self.stamps: list[Event] = []
+        start_time, end_time = time_span(events)
+        self.clocks = _ClockOffsets(start_time)
+        self.latencies = _Latencies(start_time, _slice_seconds(end_time - start_time))
+        self.steps: list[_AppliedRange] = []
+        self.lamport_events: list[Event] = []
         """The events for the plot of Lamport clocks."""
-        self._grain = (ended - begun) / MOMENTS_MAX if len(events) > EXACT_EVENTS_MAX else 0.0
-        self._open: dict[str, tuple[int, float]] = {}
-        """The place of each server's latest step, and the time until which further entries join it."""
-        due: dict[str, float] = defaultdict(lambda: -math.inf)
+        self._resolution = (end_time - start_time) / MOMENTS_MAX if len(events) > EXACT_EVENTS_MAX else 0.0
+        self._open_ranges: dict[str, tuple[int, float]] = {}
+        """The index in `steps` of each server's latest range, and the time until which further entries join it."""
+        next_reading_at: dict[str, float] = defaultdict(lambda: -math.inf)
         for event in events:
             if type(event) is Sent or type(event) is Received:
                 if event.items and event.kind in ("requests", "replies"):
-                    self.answers.take(event)
+                    self.latencies.record(event)
             elif type(event) is Applied:
-                self._applied(event)
+                self._record_applied(event)
             elif not isinstance(event, Traffic):
-                due[event.lane] = -math.inf
+                next_reading_at[event.lane] = -math.inf
                 if isinstance(event, ev.RoleEnded):
-                    self.steps.append(_Step(event.time, event.name))
-                    self._open.pop(event.name, None)
-            if event.time >= due[event.lane]:
-                self.clocks.take(event)
-                self._stamp(event)
-                if self._grain:
-                    due[event.lane] = event.time + self._grain
+                    self.steps.append(_AppliedRange(event.time, event.name))
+                    self._open_ranges.pop(event.name, None)
+            if event.time >= next_reading_at[event.lane]:
+                self.clocks.record(event)
+                self._record_lamport_value(event)
+                if self._resolution:
+                    next_reading_at[event.lane] = event.time + self._resolution
 
-    def _stamp(self, event: Event) -> None:
+    def _record_lamport_value(self, event: Event) -> None:
         if isinstance(event, ev.RoleEnded):
-            self.stamps.append(event)
+            self.lamport_events.append(event)
         elif event.role == "server":  # without its items, which may be many
-            self.stamps.append(Event(role="server", lane=intern(event.lane), time=event.time, clock=event.clock))
+            self.lamport_events.append(
+                Event(role="server", lane=intern(event.lane), time=event.time, clock=event.clock)
+            )
 
-    def _applied(self, event: Applied) -> None:
-        step = _Step(event.time, intern(event.name), event.first, event.first + len(event.entries) - 1)
-        place, until = self._open.get(event.name, (0, -math.inf))
-        if event.time < until and self.steps[place].last + 1 == step.first:
-            self.steps[place] = _Step(step.time, step.name, self.steps[place].first, step.last)
+    def _record_applied(self, event: Applied) -> None:
+        applied_range = _AppliedRange(event.time, intern(event.name), event.first, event.first + len(event.entries) - 1)
+        index, until = self._open_ranges.get(event.name, (0, -math.inf))
+        if event.time < until and self.steps[index].last + 1 == applied_range.first:
+            self.steps[index] = _AppliedRange(
+                applied_range.time, applied_range.name, self.steps[index].first, applied_range.last
+            )
         else:
-            if self._grain:
-                self._open[event.name] = len(self.steps), event.time + self._grain
-            self.steps.append(step)
+            if self._resolution:
+                self._open_ranges[event.name] = len(self.steps), event.time + self._resolution
+            self.steps.append(applied_range)
 
 
-def _cluster_panels(readings: Readings, begun: float, seconds: float) -> dict[str, Panel]:
+def _cluster_panels(readings: Readings, start_time: float, seconds: float) -> dict[str, Panel]:
     return {
-        "clocks": _clocks(readings.clocks),
-        "lamport": _lamport(readings.stamps, begun, seconds),
-        "latency": _percentiles(readings.answers.slices, _title("latency"), seconds),
-        "commits": _commits(readings.steps, begun, seconds),
-        "log": _log(readings.steps, begun),
+        "clocks": _clock_panel(readings.clocks),
+        "lamport": _lamport_panel(readings.lamport_events, start_time, seconds),
+        "latency": _latency_panel(readings.latencies.slices, _title("latency"), seconds),
+        "commits": _commit_rate_panel(readings.steps, start_time, seconds),
+        "log": _log_panel(readings.steps, start_time),
     }
 
 
-def _clocks(watched: _Clocks) -> Panel:
-    values = [value for parts in watched.pieces.values() for part in parts for _time, value in part]
-    far = any(abs(value) > FAR_SECONDS * 1000 for value in values)
-    scale: Scale = "symmetric" if far else "linear"
-    marks = tuple(mark for round_ in watched.rounds for mark in _round(*round_))
-    return Panel("clocks", _title("clocks"), "ms", _curves(watched.pieces), marks, scale)
+def _clock_panel(offsets: _ClockOffsets) -> Panel:
+    values = [value for parts in offsets.pieces.values() for part in parts for _time, value in part]
+    has_large_offset = any(abs(value) > LOGARITHMIC_OFFSET_SECONDS * 1000 for value in values)
+    scale: Scale = "symmetric" if has_large_offset else "linear"
+    marks: list[PlotMark] = []
+    for event, start_time, coordinator_offset in offsets.rounds:
+        marks += _round_marks(event, start_time, coordinator_offset)
+    return Panel("clocks", _title("clocks"), "ms", _curves(offsets.pieces), tuple(marks), scale)
 
 
-class _Clocks:
+class _ClockOffsets:
     """The offset of each server's application clock, in milliseconds."""
 
-    def __init__(self, begun: float) -> None:
-        self._begun = begun
+    def __init__(self, start_time: float) -> None:
+        self._start_time = start_time
         self.pieces: dict[str, list[list[Point]]] = defaultdict(lambda: [[]])
         self.rounds: list[tuple[ev.ClockRound, float, float]] = []
-        """The arguments of `_round`."""
-        self._ahead: dict[str, float] = {}
-        self._corrected: dict[str, float] = {}
+        """Each Berkeley round, with the journal's start time and the coordinator's offset before the round."""
+        self._offsets: dict[str, float] = {}
+        self._offsets_before_correction: dict[str, float] = {}
         """Each server's offset before its latest correction."""
 
-    def take(self, event: Event) -> None:
+    def record(self, event: Event) -> None:
         match event:
             case Traffic():
                 if event.app is not None:
-                    self._read(event, (event.app - event.time) * 1000)
-            case ev.FaultChanged(fault="skew", target=name) if name in self._ahead:
-                self._jump(name, event.time, self._ahead[name], self._ahead[name] + event.amount * 1000)
-                self._ahead[name] += event.amount * 1000
+                    self._add_reading(event, (event.app - event.time) * 1000)
+            case ev.FaultChanged(fault="skew", target=name) if name in self._offsets:
+                self._add_jump(name, event.time, self._offsets[name], self._offsets[name] + event.amount * 1000)
+                self._offsets[name] += event.amount * 1000
             case ev.ClockCorrected(how="step", app=float(app), lane=lane):
                 after = (app - event.time) * 1000
-                before = self._corrected[lane] = after - event.seconds * 1000
-                if abs(self._ahead.get(lane, before) - before) < abs(self._ahead.get(lane, before) - after):
+                before = after - event.seconds * 1000
+                self._offsets_before_correction[lane] = before
+                last_offset = self._offsets.get(lane, before)
+                if abs(last_offset - before) < abs(last_offset - after):
                     # Otherwise, a message with the corrected time was recorded before this event.
-                    self._jump(lane, event.time, before, after)
-                self._ahead[lane] = after
+                    self._add_jump(lane, event.time, before, after)
+                self._offsets[lane] = after
             case ev.RoleEnded(name=name) if name in self.pieces:
                 self.pieces[name].append([])
             case _ if event.app is not None:
-                self._read(event, (event.app - event.time) * 1000)
+                self._add_reading(event, (event.app - event.time) * 1000)
             case _:
                 pass
 
-    def _jump(self, name: str, time: float, before: float, after: float) -> None:
-        self.pieces[name][-1] += [(time - self._begun, before), (time - self._begun, after)]
+    def _add_jump(self, name: str, time: float, before: float, after: float) -> None:
+        self.pieces[name][-1] += [(time - self._start_time, before), (time - self._start_time, after)]
 
-    def _read(self, event: Event, ahead: float) -> None:
-        self.pieces[event.lane][-1].append((event.time - self._begun, ahead))
+    def _add_reading(self, event: Event, offset: float) -> None:
+        self.pieces[event.lane][-1].append((event.time - self._start_time, offset))
         if isinstance(event, ev.ClockRound):
-            self.rounds.append((event, self._begun, self._corrected.pop(event.lane, ahead)))
-        self._ahead[event.lane] = ahead
+            self.rounds.append((event, self._start_time, self._offsets_before_correction.pop(event.lane, offset)))
+        self._offsets[event.lane] = offset
 
 
-def _round(event: ev.ClockRound, begun: float, ahead: float) -> Iterator[Mark]:
-    words = _("Berkeley round {number}", number=event.round)
-    told = words if event.agreed else _("{round}: no majority of the clocks agreed", round=words)
-    yield Mark(event.time - begun, told, event.agreed)
+def _round_marks(event: ev.ClockRound, start_time: float, offset: float) -> Iterator[PlotMark]:
+    text = _("Berkeley round {number}", number=event.round)
+    round_text = text if event.agreed else _("{round}: no majority of the clocks agreed", round=text)
+    yield PlotMark(event.time - start_time, round_text, event.agreed)
     for clock in event.clocks:
         if clock.left_out and clock.offset is not None:
-            sentence = _("{round}: the clock of {name} is left out", round=words, name=clock.name)
-            yield Mark(event.time - begun, sentence, good=False, value=ahead + clock.offset * 1000)
+            sentence = _("{round}: the clock of {name} is left out", round=text, name=clock.name)
+            yield PlotMark(event.time - start_time, sentence, good=False, value=offset + clock.offset * 1000)
 
 
-def _lamport(events: Sequence[Event], begun: float, _seconds: float) -> Panel:
-    runs: dict[str, str] = {}
+def _lamport_panel(events: Sequence[Event], start_time: float, _seconds: float) -> Panel:
+    incarnations: dict[str, str] = {}
     pieces: dict[str, list[list[Point]]] = defaultdict(lambda: [[]])
     for event in events:
         if event.clock and isinstance(event, Sent) and event.pattern:
-            if runs.setdefault(event.lane, incarnation_of(event)) != incarnation_of(event):
-                runs[event.lane] = incarnation_of(event)
+            if incarnations.setdefault(event.lane, incarnation_of(event)) != incarnation_of(event):
+                incarnations[event.lane] = incarnation_of(event)
                 pieces[event.lane].append([])
-            pieces[event.lane][-1].append((event.time - begun, float(event.clock)))
+            pieces[event.lane][-1].append((event.time - start_time, float(event.clock)))
         elif event.role == "server" and event.clock:
-            pieces[event.lane][-1].append((event.time - begun, float(event.clock)))
+            pieces[event.lane][-1].append((event.time - start_time, float(event.clock)))
         elif isinstance(event, ev.RoleEnded) and event.name in pieces:
             pieces[event.name].append([])
     return Panel("lamport", _title("lamport"), "", _curves(pieces))
 
 
-def _reply_times(events: Sequence[Event], begun: float, seconds: float) -> Panel:
+def _reply_time_panel(events: Sequence[Event], start_time: float, seconds: float) -> Panel:
     """Measure each request of a tapped system where its author sent it."""
     sent = [event for event in events if isinstance(event, Sent)]
-    asked = {event.message: event.time for event in sent if event.pattern == "request" and not event.forwarded}
-    answers = _Answers(begun, _slice(seconds))
+    request_times = {event.message: event.time for event in sent if event.pattern == "request" and not event.forwarded}
+    latencies = _Latencies(start_time, _slice_seconds(seconds))
     for event in sent:
-        if event.request in asked:
-            answers.add(asked[event.request], event.time)
-    return _percentiles(answers.slices, _title("replies"), seconds)
+        if event.request in request_times:
+            latencies.add(request_times[event.request], event.time)
+    return _latency_panel(latencies.slices, _title("replies"), seconds)
 
 
-def _messages(events: Sequence[Event], begun: float, seconds: float) -> Panel:
-    wide = max(_slice(seconds), min(seconds / 10, 1.0))
+def _message_rate_panel(events: Sequence[Event], start_time: float, seconds: float) -> Panel:
+    slice_seconds = max(_slice_seconds(seconds), min(seconds / 10, 1.0))
     counts: dict[str, Counter[int]] = defaultdict(Counter)
     for event in events:
         if isinstance(event, Sent) and not event.forwarded and event.pattern != "subscription":
-            counts[event.lane][int((event.time - begun) / wide)] += 1
-    numbers = range(max(int(seconds / wide), 1))
-    pieces = {lane: [[(number * wide, its[number] / wide) for number in numbers]] for lane, its in counts.items()}
+            counts[event.lane][int((event.time - start_time) / slice_seconds)] += 1
+    slice_numbers = range(max(int(seconds / slice_seconds), 1))
+    pieces: dict[str, list[list[Point]]] = {}
+    for lane, lane_counts in counts.items():
+        rates = [(number * slice_seconds, lane_counts[number] / slice_seconds) for number in slice_numbers]
+        pieces[lane] = [rates]
     return Panel("messages", _title("messages"), "/s", _curves(pieces, steps=True))
 
 
-def _percentiles(slices: Mapping[int, Sequence[float]], title: str, seconds: float) -> Panel:
-    wide = _slice(seconds)
-    half, most = [], []
+def _latency_panel(slices: Mapping[int, Sequence[float]], title: str, seconds: float) -> Panel:
+    slice_seconds = _slice_seconds(seconds)
+    median_points = []
+    p99_points = []
     for number in sorted(slices):
         values = sorted(slices[number])
-        half.append(((number + 0.5) * wide, values[len(values) // 2]))
-        most.append(((number + 0.5) * wide, values[min(len(values) * 99 // 100, len(values) - 1)]))
-    curves = [Curve(label, _split_at_gaps(points, wide)) for label, points in (("p50", half), ("p99", most)) if points]
+        middle_time = (number + 0.5) * slice_seconds
+        p99_index = min(len(values) * 99 // 100, len(values) - 1)
+        median_points.append((middle_time, values[len(values) // 2]))
+        p99_points.append((middle_time, values[p99_index]))
+    curves = []
+    if slices:
+        curves.append(Curve("p50", _split_at_gaps(median_points, slice_seconds)))
+        curves.append(Curve("p99", _split_at_gaps(p99_points, slice_seconds)))
     return Panel("latency", title, "ms", tuple(curves), scale="logarithmic")
 
 
-class _Answers:
+class _Latencies:
     """The milliseconds from each request to its reply, by the slice in which it was asked. Replies on one connection
     are in the order of the requests."""
 
-    def __init__(self, begun: float, wide: float) -> None:
-        self._begun, self._wide = begun, wide
+    def __init__(self, start_time: float, slice_seconds: float) -> None:
+        self._start_time = start_time
+        self._slice_seconds = slice_seconds
         self.slices: dict[int, array[float]] = defaultdict(lambda: array("d"))
         self._waiting: dict[tuple[str, str], deque[float]] = defaultdict(deque)
 
-    def take(self, event: Sent | Received) -> None:
+    def record(self, event: Sent | Received) -> None:
         if event.kind == "requests" and isinstance(event, Received):
             for item in event.items:
                 self._waiting[item.who, item.service].append(event.time)
@@ -318,73 +347,80 @@ class _Answers:
                 if waiting := self._waiting.get((item.who, item.service)):
                     self.add(waiting.popleft(), event.time)
 
-    def add(self, asked: float, answered: float) -> None:
-        self.slices[int((asked - self._begun) / self._wide)].append((answered - asked) * 1000)
+    def add(self, request_time: float, reply_time: float) -> None:
+        self.slices[int((request_time - self._start_time) / self._slice_seconds)].append(
+            (reply_time - request_time) * 1000
+        )
 
 
-def _commits(steps: Sequence[_Step], begun: float, seconds: float) -> Panel:
-    wide, reached = _slice(seconds), 0
+def _commit_rate_panel(steps: Sequence[_AppliedRange], start_time: float, seconds: float) -> Panel:
+    slice_seconds = _slice_seconds(seconds)
+    highest_index = 0
     slices: dict[int, int] = defaultdict(int)
     for step in sorted(steps, key=lambda step: step.time):
-        if step.last > reached:
+        if step.last > highest_index:
             # Entries applied before the start of the journal do not count.
-            slices[int((step.time - begun) / wide)] += step.last - max(reached, step.first - 1)
-            reached = step.last
+            slices[int((step.time - start_time) / slice_seconds)] += step.last - max(highest_index, step.first - 1)
+            highest_index = step.last
     if not slices:
         return Panel("commits", _title("commits"), "/s", ())
-    points = tuple((number * wide, slices.get(number, 0) / wide) for number in range(max(int(seconds / wide), 1)))
+    slice_numbers = range(max(int(seconds / slice_seconds), 1))
+    points = tuple((number * slice_seconds, slices.get(number, 0) / slice_seconds) for number in slice_numbers)
     return Panel("commits", _title("commits"), "/s", (Curve("", (points,), steps=True),))
 
 
-def _log(steps: Sequence[_Step], begun: float) -> Panel:
+def _log_panel(steps: Sequence[_AppliedRange], start_time: float) -> Panel:
     pieces: dict[str, list[list[Point]]] = defaultdict(lambda: [[]])
     for step in steps:
         if step.first:
-            pieces[step.name][-1].append((step.time - begun, float(step.last)))
+            pieces[step.name][-1].append((step.time - start_time, float(step.last)))
         elif step.name in pieces:
             pieces[step.name].append([])
     return Panel("log", _title("log"), "", _curves(pieces, steps=True))
 
 
-def _slice(seconds: float) -> float:
+def _slice_seconds(seconds: float) -> float:
     return max(seconds / SLICES, SLICE_MIN)
 
 
-def _split_at_gaps(points: Sequence[Point], wide: float) -> tuple[tuple[Point, ...], ...]:
+def _split_at_gaps(points: Sequence[Point], slice_seconds: float) -> tuple[tuple[Point, ...], ...]:
     pieces: list[list[Point]] = []
-    for point in points:
-        if pieces and point[0] - pieces[-1][-1][0] < wide * 1.5:
-            pieces[-1].append(point)
-        else:
-            pieces.append([point])
+    previous_time = -math.inf
+    for time, value in points:
+        if time - previous_time >= slice_seconds * 1.5:
+            pieces.append([])
+        pieces[-1].append((time, value))
+        previous_time = time
     return tuple(map(tuple, pieces))
 
 
 def _curves(pieces: dict[str, list[list[Point]]], *, steps: bool = False) -> tuple[Curve, ...]:
-    return tuple(
-        Curve(name, tuple(_thinned(piece) for piece in parts if piece), steps) for name, parts in sorted(pieces.items())
-    )
+    curves = []
+    for name, lane_pieces in sorted(pieces.items()):
+        thinned_pieces = tuple(_thinned(piece) for piece in lane_pieces if piece)
+        curves.append(Curve(name, thinned_pieces, steps))
+    return tuple(curves)
 
 
 def _thinned(points: Sequence[Point]) -> tuple[Point, ...]:
     """If a curve has too many points, keep only the first, lowest, highest and last point of each section."""
     if len(points) <= POINTS_MAX:
         return tuple(points)
-    size = -(-len(points) * 4 // POINTS_MAX)
-    kept: list[Point] = []
+    size = math.ceil(len(points) * 4 / POINTS_MAX)  # each section keeps up to four points
+    thinned_points: list[Point] = []
     for begin in range(0, len(points), size):
         part = points[begin : begin + size]
-        seen = {0, len(part) - 1, part.index(min(part, key=_value)), part.index(max(part, key=_value))}
-        kept += [part[place] for place in sorted(seen)]
-    return tuple(kept)
+        extremes = {0, len(part) - 1, part.index(min(part, key=_value)), part.index(max(part, key=_value))}
+        thinned_points += [part[index] for index in sorted(extremes)]
+    return tuple(thinned_points)
 
 
 def _value(point: Point) -> float:
     return point[1]
 
 
-STEPS = (1.0, 2.0, 5.0, 10.0)
-LINES = 5
+NICE_STEPS = (1.0, 2.0, 5.0, 10.0)
+GRID_LINES = 5
 """Approximate number of grid lines on an axis."""
 
 
@@ -397,21 +433,26 @@ class Axis(msgspec.Struct, frozen=True):
 
     def share(self, value: float) -> float:
         """Return the position of a value on the axis, from 0 to 1."""
-        low, high = self._bent(self.low), self._bent(self.high)
-        return (self._bent(value) - low) / (high - low) if high > low else 0.5
+        low = self._scaled(self.low)
+        high = self._scaled(self.high)
+        return (self._scaled(value) - low) / (high - low) if high > low else 0.5
 
     def ticks(self) -> list[float]:
         """Return the values at which a grid line is drawn."""
         if self.scale == "linear":
-            step = nice_step((self.high - self.low) / LINES)
-            first, last = math.ceil(self.low / step - 1e-9), math.floor(self.high / step + 1e-9)
+            step = nice_step((self.high - self.low) / GRID_LINES)
+            first = math.ceil(self.low / step - 1e-9)
+            last = math.floor(self.high / step + 1e-9)
             return [number * step for number in range(first, last + 1)]
         powers = [10.0**power for power in range(-6, 13)]
-        values = powers if self.scale == "logarithmic" else [*(-power for power in powers if power >= 1), 0.0, *powers]
-        shown = [value for value in values if self.low <= value <= self.high]
-        return sorted(value for value in shown if self.scale == "logarithmic" or value == 0 or abs(value) >= 1)
+        values = powers
+        if self.scale == "symmetric":
+            positive_values = [power for power in powers if power >= 1]
+            negative_values = [-power for power in positive_values]
+            values = [*negative_values, 0.0, *positive_values]
+        return sorted(value for value in values if self.low <= value <= self.high)
 
-    def _bent(self, value: float) -> float:
+    def _scaled(self, value: float) -> float:
         if self.scale == "linear":
             return value
         if self.scale == "logarithmic":
@@ -420,20 +461,26 @@ class Axis(msgspec.Struct, frozen=True):
 
 
 def axis_for(values: list[float], scale: Scale) -> Axis:
-    low, high = min(values, default=0.0), max(values, default=1.0)
+    low = min(values, default=0.0)
+    high = max(values, default=1.0)
     if scale == "logarithmic":
-        return Axis(10 ** math.floor(math.log10(max(low, 1e-3))), 10 ** math.ceil(math.log10(max(high, 1e-2))), scale)
+        low_exponent = math.floor(math.log10(max(low, 1e-3)))
+        high_exponent = math.ceil(math.log10(max(high, 1e-2)))
+        return Axis(10**low_exponent, 10**high_exponent, scale)
     if scale == "symmetric":
-        return Axis(-_power(-low), _power(high), scale)
-    low, high = min(low, 0.0), max(high, 0.0)
-    step = nice_step(max(high - low, 1e-9) / LINES)
-    return Axis(math.floor(low / step) * step, max(math.ceil(high / step), math.floor(low / step) + 1) * step, scale)
+        return Axis(-_next_power_of_ten(-low), _next_power_of_ten(high), scale)
+    low = min(low, 0.0)
+    high = max(high, 0.0)
+    step = nice_step(max(high - low, 1e-9) / GRID_LINES)
+    first_line = math.floor(low / step)
+    last_line = max(math.ceil(high / step), first_line + 1)
+    return Axis(first_line * step, last_line * step, scale)
 
 
-def nice_step(least: float) -> float:
-    """Return the smallest number that is at least `least` and is 1, 2 or 5 times a power of ten."""
-    power = 10.0 ** math.floor(math.log10(max(least, 1e-9)))
-    return next((step * power for step in STEPS if step * power >= least * 0.999), 10 * power)
+def nice_step(minimum: float) -> float:
+    """Return the smallest number that is at least `minimum` and is 1, 2 or 5 times a power of ten."""
+    power = 10.0 ** math.floor(math.log10(max(minimum, 1e-9)))
+    return next((step * power for step in NICE_STEPS if step * power >= minimum * 0.999), 10 * power)
 
 
 def write_number(value: float) -> str:
@@ -442,6 +489,6 @@ def write_number(value: float) -> str:
     return f"{round(value, 9):g}"
 
 
-def _power(value: float) -> float:
+def _next_power_of_ten(value: float) -> float:
     """Round the value up to a power of ten; return at least 10."""
     return 10.0 ** max(math.ceil(math.log10(max(value, 1.0))), 1)

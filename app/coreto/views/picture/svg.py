@@ -1,9 +1,14 @@
-"""Writes diagrams and plots as SVG, without scripts or fonts."""
+"""The shapes of diagrams and plots, and how they are written as SVG, without scripts or fonts.
+
+A shape's `style` is a few words. The first is a colour of `LIGHT`. A line adds its width and a dash of `DASHES`
+("fault 1.3 lost"), a filled shape its opacity ("fault 0.16"), and a text further CSS classes ("ink halo").
+"""
 
 from __future__ import annotations
 
 import unicodedata
 from math import fsum
+from typing import NamedTuple
 from xml.etree import ElementTree
 
 import msgspec
@@ -66,27 +71,27 @@ DASHES = {
     "candidate": "9 2.5",
 }
 FONT = "font-family:'Helvetica Neue',Helvetica,Arial,'Liberation Sans','DejaVu Sans',sans-serif"
-CURVES = 9
+CURVE_COLOURS = 9
 """Number of different curve colours."""
 
 
 def style_sheet() -> str:
     """Return the style sheet of all pictures, with light and dark colours."""
-    fixed = [f"text{{{FONT}}}", ".bold{font-weight:600}", "line,polyline{fill:none}"]
-    fixed += [f".dash-{name}{{stroke-dasharray:{dashes}}}" for name, dashes in DASHES.items()]
-    dark = "".join(_rules(DARK))
+    common_rules = [f"text{{{FONT}}}", ".bold{font-weight:600}", "line,polyline{fill:none}"]
+    common_rules += [f".dash-{name}{{stroke-dasharray:{dashes}}}" for name, dashes in DASHES.items()]
+    dark_rules = "".join(_colour_rules(DARK))
     return "\n".join(
-        [*fixed, *_rules(LIGHT), f"@media screen and (prefers-color-scheme:dark){{{dark}}}"],
+        [*common_rules, *_colour_rules(LIGHT), f"@media screen and (prefers-color-scheme:dark){{{dark_rules}}}"],
     )
 
 
-def _rules(colours: dict[str, str]) -> list[str]:
+def _colour_rules(colours: dict[str, str]) -> list[str]:
     rules = [f".f-{name}{{fill:{colour}}}.s-{name}{{stroke:{colour}}}" for name, colour in colours.items()]
     halo = f".halo{{stroke:{colours['ground']};stroke-width:3px;stroke-linejoin:round;paint-order:stroke}}"
     return [*rules, halo]
 
 
-SPACE = "http://www.w3.org/2000/svg"
+SVG_NAMESPACE = "http://www.w3.org/2000/svg"
 HEAD_LENGTH, HEAD_WIDTH = 8.0, 3.2
 """Length and half width of an arrow head."""
 Element = ElementTree.Element
@@ -96,128 +101,145 @@ def write_svg(sheet: Sheet) -> str:
     root = Element(
         "svg",
         {
-            "xmlns": SPACE,
-            "viewBox": f"0 0 {_number(sheet.width)} {_number(sheet.height)}",
-            "width": _number(sheet.width),
-            "height": _number(sheet.height),
+            "xmlns": SVG_NAMESPACE,
+            "viewBox": f"0 0 {_write_number(sheet.width)} {_write_number(sheet.height)}",
+            "width": _write_number(sheet.width),
+            "height": _write_number(sheet.height),
             "role": "img",
-            "font-size": _number(NORMAL),
+            "font-size": _write_number(NORMAL),
         },
     )
-    _child(root, "title").text = _harmless(sheet.title)
-    _child(root, "style").text = style_sheet()
-    _child(root, "rect", {"width": "100%", "height": "100%", "class": "f-ground"})
+    _add_child(root, "title").text = _valid_in_xml(sheet.title)
+    _add_child(root, "style").text = style_sheet()
+    _add_child(root, "rect", {"width": "100%", "height": "100%", "class": "f-ground"})
     for shape in sheet.shapes:
-        _write(root, shape)
+        _add_shape(root, shape)
     ElementTree.indent(root, " ")
     return ElementTree.tostring(root, "unicode") + "\n"
 
 
-def _write(parent: Element, shape: Shape) -> None:
+def _add_shape(parent: Element, shape: Shape) -> None:
     if shape.title:
-        parent = _child(parent, "g")
-        _child(parent, "title").text = _harmless(shape.title)
+        parent = _add_child(parent, "g")
+        _add_child(parent, "title").text = _valid_in_xml(shape.title)
     match shape:
         case Line():
-            _line(parent, shape)
-        case Area(box=(left, top, right, bottom)):
-            place = {"x": left, "y": top, "width": right - left, "height": bottom - top}
-            _child(parent, "rect", {**_numbers(place), **_fill_attributes(shape.look)})
-        case Spot():
-            place = {"cx": shape.x, "cy": shape.y, "r": shape.radius}
-            _child(parent, "circle", {**_numbers(place), **_fill_attributes(shape.look)})
+            _add_line(parent, shape)
+        case Rectangle(box=(left, top, right, bottom)):
+            geometry = {"x": left, "y": top, "width": right - left, "height": bottom - top}
+            _add_child(parent, "rect", {**_write_numbers(geometry), **_fill_attributes(shape.style)})
+        case Circle():
+            geometry = {"cx": shape.x, "cy": shape.y, "r": shape.radius}
+            _add_child(parent, "circle", {**_write_numbers(geometry), **_fill_attributes(shape.style)})
         case Text():
-            _text(parent, shape)
+            _add_text(parent, shape)
 
 
-def _line(parent: Element, line: Line) -> None:
+def _add_line(parent: Element, line: Line) -> None:
     points = list(line.points)
     if line.title:
         # An invisible wider line makes a thin one easier to point at.
-        wider = {"stroke": "#000", "stroke-opacity": "0", "stroke-width": "10"}
-        _child(parent, "polyline", {"points": _points(points), **wider})
-    if line.head:
-        tip = _tip(points)
-        _child(parent, "polygon", {"points": _points(tip), "class": f"f-{line.look.split()[0]}"})
-        points[-1] = _middle(tip[1], tip[2])
-    _child(parent, "polyline", {"points": _points(points), **_line_attributes(line.look)})
+        hover_attributes = {"stroke": "#000", "stroke-opacity": "0", "stroke-width": "10"}
+        _add_child(parent, "polyline", {"points": _write_points(points), **hover_attributes})
+    if line.has_arrow_head:
+        head_corners = _arrow_head(points)
+        _add_child(parent, "polygon", {"points": _write_points(head_corners), "class": f"f-{line.style.split()[0]}"})
+        points[-1] = _midpoint(head_corners[1], head_corners[2])
+    _add_child(parent, "polyline", {"points": _write_points(points), **_line_attributes(line.style)})
 
 
-def _tip(points: list[tuple[float, float]]) -> list[tuple[float, float]]:
-    (x1, y1), (x2, y2) = points[-2], points[-1]
+def _arrow_head(points: list[tuple[float, float]]) -> list[tuple[float, float]]:
+    """Return the tip and the two other corners of the triangle at the end of a line."""
+    x1, y1 = points[-2]
+    x2, y2 = points[-1]
     length = max(((x2 - x1) ** 2 + (y2 - y1) ** 2) ** 0.5, 1e-6)
-    along, across = ((x2 - x1) / length, (y2 - y1) / length), ((y1 - y2) / length, (x2 - x1) / length)
-    base = x2 - along[0] * HEAD_LENGTH, y2 - along[1] * HEAD_LENGTH
-    sides = [(base[0] + side * across[0] * HEAD_WIDTH, base[1] + side * across[1] * HEAD_WIDTH) for side in (1.0, -1.0)]
-    return [(x2, y2), *sides]
+    direction_x = (x2 - x1) / length
+    direction_y = (y2 - y1) / length
+    base_x = x2 - direction_x * HEAD_LENGTH
+    base_y = y2 - direction_y * HEAD_LENGTH
+    return [
+        (x2, y2),
+        (base_x - direction_y * HEAD_WIDTH, base_y + direction_x * HEAD_WIDTH),
+        (base_x + direction_y * HEAD_WIDTH, base_y - direction_x * HEAD_WIDTH),
+    ]
 
 
-def _middle(one: tuple[float, float], other: tuple[float, float]) -> tuple[float, float]:
-    return (one[0] + other[0]) / 2, (one[1] + other[1]) / 2
+def _midpoint(first: tuple[float, float], second: tuple[float, float]) -> tuple[float, float]:
+    x1, y1 = first
+    x2, y2 = second
+    return (x1 + x2) / 2, (y1 + y2) / 2
 
 
-def _text(parent: Element, text: Text) -> None:
-    look = " ".join([*(f"f-{name}" if place == 0 else name for place, name in enumerate(text.look.split()))])
-    attributes = {"x": _number(text.x), "y": _number(text.y), "class": f"{look} bold" if text.bold else look}
+def _add_text(parent: Element, text: Text) -> None:
+    colour, *other_classes = text.style.split()
+    classes = [f"f-{colour}", *other_classes]
+    if text.bold:
+        classes.append("bold")
+    attributes = {"x": _write_number(text.x), "y": _write_number(text.y), "class": " ".join(classes)}
     if text.anchor != "start":
         attributes["text-anchor"] = text.anchor
     if text.size != NORMAL:
-        attributes["font-size"] = _number(text.size)
-    _child(parent, "text", attributes).text = _harmless(text.words)
+        attributes["font-size"] = _write_number(text.size)
+    _add_child(parent, "text", attributes).text = _valid_in_xml(text.text)
 
 
-def _fill_attributes(look: str) -> dict[str, str]:
-    colour, *opacity = look.split()
-    return {"class": f"f-{colour}", **({"fill-opacity": opacity[0]} if opacity else {})}
+def _fill_attributes(style: str) -> dict[str, str]:
+    colour, *opacity = style.split()
+    attributes = {"class": f"f-{colour}"}
+    if opacity:
+        attributes["fill-opacity"] = opacity[0]
+    return attributes
 
 
-def _line_attributes(look: str) -> dict[str, str]:
-    colour, *more = look.split()
-    width = more[0] if more else "1"
-    dash = f" dash-{more[1]}" if len(more) > 1 else ""
+def _line_attributes(style: str) -> dict[str, str]:
+    colour, *details = style.split()
+    width = details[0] if details else "1"
+    dash = f" dash-{details[1]}" if len(details) > 1 else ""
     return {"class": f"s-{colour}{dash}", "stroke-width": width, "fill": "none"}
 
 
-def _child(parent: Element, tag: str, attributes: dict[str, str] | None = None) -> Element:
+def _add_child(parent: Element, tag: str, attributes: dict[str, str] | None = None) -> Element:
     return ElementTree.SubElement(parent, tag, attributes or {})
 
 
-def _points(points: list[tuple[float, float]]) -> str:
-    return " ".join(f"{_number(x)},{_number(y)}" for x, y in points)
+def _write_points(points: list[tuple[float, float]]) -> str:
+    return " ".join(f"{_write_number(x)},{_write_number(y)}" for x, y in points)
 
 
-def _numbers(values: dict[str, float]) -> dict[str, str]:
-    return {name: _number(value) for name, value in values.items()}
+def _write_numbers(values: dict[str, float]) -> dict[str, str]:
+    return {name: _write_number(value) for name, value in values.items()}
 
 
-def _number(value: float) -> str:
+def _write_number(value: float) -> str:
     return f"{round(value, 2):g}" if abs(value) < 10_000 else f"{value:.1f}"
 
 
-def _harmless(text: str) -> str:
+def _valid_in_xml(text: str) -> str:
     """Remove the characters that XML forbids."""
     return "".join(character if character.isprintable() else "\ufffd" for character in text)
 
 
-_NARROW, _SLIM, _WIDE = "ijl.,:;|!' '·", "frtI()[]-/", "mwMW@%→±"
-"""Letters of unusual width, measured in a wide font (DejaVu Sans)."""
+# Letters of unusual width, measured in a wide font (DejaVu Sans).
+_NARROW = "ijl.,:;|!' '·"
+_SLIM = "frtI()[]-/"
+_WIDE = "mwMW@%→±"
 
 
 def text_width(text: str, size: float, *, bold: bool = False) -> float:
     """Estimate the width of `text` at this font size."""
-    return fsum(map(_share, text)) * size * (1.1 if bold else 1.0)
+    return fsum(map(_relative_width, text)) * size * (1.1 if bold else 1.0)
 
 
-def shortened(text: str, room: float, size: float) -> str:
-    """Shorten `text` to the width `room`, with an ellipsis."""
-    if text_width(text, size) <= room:
+def shortened(text: str, max_width: float, size: float) -> str:
+    """Shorten `text` to the width `max_width`, with an ellipsis."""
+    if text_width(text, size) <= max_width:
         return text
-    while text and text_width(text + "…", size) > room:
+    while text and text_width(text + "…", size) > max_width:
         text = text[:-1]
     return text.rstrip() + "…"
 
 
-def _share(character: str) -> float:
+def _relative_width(character: str) -> float:
     if character in _NARROW:
         return 0.36
     if character in _SLIM:
@@ -229,39 +251,50 @@ def _share(character: str) -> float:
     return 0.74 if character.isupper() else 0.64
 
 
-SMALL, NORMAL, LARGE = 9.5, 11.0, 15.0
-"""Font sizes, in SVG units."""
-RISE, FALL = 0.8, 0.25
-"""Height of letters above and below the baseline, as shares of the font size."""
+# Font sizes, in SVG units.
+SMALL = 9.5
+NORMAL = 11.0
+LARGE = 15.0
 
-Box = tuple[float, float, float, float]
-"""Left, top, right, bottom."""
+# Height of letters above and below the baseline, as shares of the font size.
+ASCENT = 0.8
+DESCENT = 0.25
+
+
+class Box(NamedTuple):
+    """The edges of a rectangle. The y axis points down."""
+
+    left: float
+    top: float
+    right: float
+    bottom: float
 
 
 class Line(msgspec.Struct, frozen=True):
-    """A line through points. If `head` is true, it ends in an arrow head."""
+    """A line through points, which may end in an arrow head."""
 
     points: tuple[tuple[float, float], ...]
-    look: str
-    head: bool = False
+    style: str
+    has_arrow_head: bool = False
     title: str = ""
 
 
-class Area(msgspec.Struct, frozen=True):
+class Rectangle(msgspec.Struct, frozen=True):
     """A rectangle."""
 
-    box: Box
-    look: str
+    box: tuple[float, float, float, float]
+    """Left, top, right, bottom."""
+    style: str
     title: str = ""
 
 
-class Spot(msgspec.Struct, frozen=True):
+class Circle(msgspec.Struct, frozen=True):
     """A filled circle."""
 
     x: float
     y: float
     radius: float
-    look: str
+    style: str
     title: str = ""
 
 
@@ -270,8 +303,8 @@ class Text(msgspec.Struct, frozen=True):
 
     x: float
     y: float
-    words: str
-    look: str
+    text: str
+    style: str
     anchor: str = "start"
     """start, middle or end: the part of the text that is at `x`."""
     size: float = NORMAL
@@ -281,12 +314,12 @@ class Text(msgspec.Struct, frozen=True):
     @property
     def box(self) -> Box:
         """The largest area that the text can cover."""
-        width = text_width(self.words, self.size, bold=self.bold)
+        width = text_width(self.text, self.size, bold=self.bold)
         left = self.x - {"start": 0.0, "middle": width / 2, "end": width}[self.anchor]
-        return left, self.y - RISE * self.size, left + width, self.y + FALL * self.size
+        return Box(left, self.y - ASCENT * self.size, left + width, self.y + DESCENT * self.size)
 
 
-Shape = Line | Area | Spot | Text
+Shape = Line | Rectangle | Circle | Text
 
 
 class Sheet(msgspec.Struct, frozen=True):
@@ -298,6 +331,7 @@ class Sheet(msgspec.Struct, frozen=True):
     shapes: tuple[Shape, ...]
 
 
-def meet(one: Box, other: Box) -> bool:
-    """Whether two boxes overlap."""
-    return one[0] < other[2] and other[0] < one[2] and one[1] < other[3] and other[1] < one[3]
+def boxes_overlap(first: Box, second: Box) -> bool:
+    overlap_horizontally = first.left < second.right and second.left < first.right
+    overlap_vertically = first.top < second.bottom and second.top < first.bottom
+    return overlap_horizontally and overlap_vertically

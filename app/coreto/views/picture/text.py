@@ -12,107 +12,118 @@ from collections.abc import Iterator
 import msgspec
 
 from coreto.texts import _
-from coreto.views.picture.model import Arrow, Dot, Picture
+from coreto.views.picture.model import Arrow, Cell, Dot, Picture
 
-NARROW, WIDE = 5, 11
-"""Minimum and maximum columns of a lane."""
+LANE_COLUMNS_MIN = 5
+LANE_COLUMNS_MAX = 11
 LANES_WIDTH = 66
 """Preferred total width of all lanes, in columns."""
 NAME_MAX = 30
 MARGIN = 10
 """Columns for the time on the left."""
-DOT, RIGHT, LEFT = "●", "▶", "◀"
-SOLID, DOTTED, LOST = "─", "┄", "✗"
-PLAIN, COORDINATOR, CANDIDATE, FAULTY, DOWN = "│", "┃", "╏", "░", "·"
-STRUCK = "!"
+DOT = "●"
+RIGHT = "▶"
+LEFT = "◀"
+SOLID = "─"
+DOTTED = "┄"
+LOST = "✗"
+PLAIN = "│"
+COORDINATOR = "┃"
+CANDIDATE = "╏"
+FAULTY = "░"
+DOWN = "·"
+NETWORK_FAULT = "!"
 """Shown beside the time while a network fault is active."""
-
-Place = tuple[int, int]
 
 
 class TextLine(msgspec.Struct, frozen=True):
-    """One line of a diagram: the lanes, and the description in `words`. If the description is wrapped, each
-    continuation line begins with `below`."""
+    """One line of a diagram: the lanes, and a description. If the description is wrapped, each further line begins with
+    `continuation`."""
 
     lanes: str
-    words: str = ""
-    below: str = ""
+    description: str = ""
+    continuation: str = ""
 
 
 def write_text(picture: Picture) -> list[TextLine]:
-    return _Writing(picture).lines()
+    return _TextDiagram(picture).lines()
 
 
-class _Writing:
+class _TextDiagram:
+    """Writes the lines of one diagram. A *sign* is the character that a lane shows in a line."""
+
     def __init__(self, picture: Picture) -> None:
         self._picture = picture
-        names = max((len(name) for name in picture.lanes), default=0)
-        most = max(LANES_WIDTH // max(len(picture.lanes), 1), NARROW)
-        self._wide = min(max(names + 2, NARROW), WIDE, most)
+        longest_name = max((len(name) for name in picture.lanes), default=0)
+        available_columns = max(LANES_WIDTH // max(len(picture.lanes), 1), LANE_COLUMNS_MIN)
+        self._lane_columns = min(max(longest_name + 2, LANE_COLUMNS_MIN), LANE_COLUMNS_MAX, available_columns)
         self._dots = sorted(picture.dots, key=lambda dot: (dot.row, dot.lane))
-        self._leaving: dict[Place, list[Arrow]] = defaultdict(list)
-        self._coming: dict[Place, Arrow] = {}
+        self._outgoing: dict[Cell, list[Arrow]] = defaultdict(list)
+        self._incoming: dict[Cell, Arrow] = {}
         for arrow in picture.arrows:
-            self._leaving[arrow.source].append(arrow)
-            if arrow.fate in ("arrived", "again") or arrow.source not in self._places():
-                self._coming[arrow.target] = arrow
-        self._told: set[Place] = set()
+            self._outgoing[arrow.source].append(arrow)
+            if arrow.delivery in ("arrived", "again") or arrow.source not in self._dot_cells():
+                self._incoming[arrow.target] = arrow
+        self._drawn_receipts: set[Cell] = set()
 
     def lines(self) -> list[TextLine]:
         lines = self._heading()
         number = 0
         for row in range(len(self._picture.rows)):
-            lines += self._between(row)
+            lines += self._pause_and_notices(row)
             while number < len(self._dots) and self._dots[number].row == row:
-                lines += self._happened(number)
+                lines += self._event_lines(number)
                 number += 1
         return lines
 
-    def _places(self) -> set[Place]:
-        return {(dot.lane, dot.row) for dot in self._picture.dots}
+    def _dot_cells(self) -> set[Cell]:
+        return {Cell(dot.lane, dot.row) for dot in self._picture.dots}
 
     def _heading(self) -> list[TextLine]:
         """Return the names of the lanes: in one line, or in several if cutting them would make two alike."""
         lanes = self._picture.lanes
-        names = [name[: self._wide - 1] for name in lanes]
+        names = [name[: self._lane_columns - 1] for name in lanes]
         if len(set(names)) == len(names):
-            return [TextLine(" " * MARGIN + "".join(name.center(self._wide) for name in names).rstrip())]
-        count = min(max(map(len, lanes)), NAME_MAX) // self._wide + 1
-        lines = [" " * (MARGIN + (self._wide - 1) // 2 + first * self._wide) for first in range(count)]
+            return [TextLine(" " * MARGIN + "".join(name.center(self._lane_columns) for name in names).rstrip())]
+        line_count = min(max(map(len, lanes)), NAME_MAX) // self._lane_columns + 1
+        lines = [
+            " " * (MARGIN + (self._lane_columns - 1) // 2 + first * self._lane_columns) for first in range(line_count)
+        ]
         for number, name in enumerate(lanes):
-            lines[number % count] += name[:NAME_MAX].ljust(count * self._wide)
+            lines[number % line_count] += name[:NAME_MAX].ljust(line_count * self._lane_columns)
         return [TextLine(line.rstrip()) for line in lines[: len(lanes)]]
 
-    def _between(self, row: int) -> Iterator[TextLine]:
+    def _pause_and_notices(self, row: int) -> Iterator[TextLine]:
         pause = self._picture.rows[row].pause
         if pause:
-            passed = _("{seconds} s later", seconds=f"{pause:.3f}")
-            yield self._line(max(row - 1, 0), {}, passed, moment="⋮")
+            pause_text = _("{seconds} s later", seconds=f"{pause:.3f}")
+            yield self._line(max(row - 1, 0), {}, pause_text, moment="⋮")
         for notice in self._picture.notices:
             if notice.row == row:
-                yield self._line(row, {}, f"*** {notice.words}")
+                yield self._line(row, {}, f"*** {notice.text}")
 
-    def _happened(self, number: int) -> Iterator[TextLine]:
+    def _event_lines(self, number: int) -> Iterator[TextLine]:
         dot = self._dots[number]
-        place = dot.lane, dot.row
-        if place in self._told:
+        cell = Cell(dot.lane, dot.row)
+        if cell in self._drawn_receipts:
             return
-        coming, leaving = self._coming.get(place), self._leaving.get(place, [])
-        if coming is not None:
-            yield self._arrival(dot, coming)
-        elif not leaving:
-            yield self._line(dot.row, {dot.lane: DOT}, _stamped(dot.clock, dot.sentence))
-        elif len(leaving) == 1 and self._is_undisturbed(number, leaving[0]):
-            self._told.add(leaving[0].target)
-            yield self._passage(dot, leaving[0])
+        incoming = self._incoming.get(cell)
+        outgoing = self._outgoing.get(cell, [])
+        if incoming is not None:
+            yield self._arrival(dot, incoming)
+        elif not outgoing:
+            yield self._line(dot.row, {dot.lane: DOT}, _with_clock(dot.clock, dot.sentence))
+        elif len(outgoing) == 1 and self._fits_on_one_line(number, outgoing[0]):
+            self._drawn_receipts.add(outgoing[0].target)
+            yield self._whole_arrow(dot, outgoing[0])
         else:
-            yield self._departure(dot, leaving)
+            yield self._departure(dot, outgoing)
 
-    def _is_undisturbed(self, number: int, arrow: Arrow) -> bool:
+    def _fits_on_one_line(self, number: int, arrow: Arrow) -> bool:
         """Whether the two lanes of an arrow have no other events between its ends."""
-        if arrow.fate not in ("arrived", "again"):
+        if arrow.delivery not in ("arrived", "again"):
             return True
-        lanes = {arrow.source[0], arrow.target[0]}
+        lanes = {arrow.source.lane, arrow.target.lane}
         for dot in self._dots[number + 1 :]:
             if (dot.lane, dot.row) == arrow.target:
                 return True
@@ -120,71 +131,81 @@ class _Writing:
                 return False
         return False
 
-    def _passage(self, dot: Dot, arrow: Arrow) -> TextLine:
+    def _whole_arrow(self, dot: Dot, arrow: Arrow) -> TextLine:
         """Return a line that shows the whole arrow of a message."""
-        arrived = arrow.fate in ("arrived", "again")
-        signs = self._stroke(arrow, SOLID if arrived else DOTTED)
-        source, target = arrow.source[0], arrow.target[0]
-        signs[source] = DOT
-        signs[target] = DOT if arrived else LOST if arrow.fate == "lost" else self._sign(target, arrow.source[1])
+        arrived = arrow.delivery in ("arrived", "again")
+        signs = self._crossings(arrow, SOLID if arrived else DOTTED)
+        target = arrow.target.lane
+        signs[arrow.source.lane] = DOT
+        if arrived:
+            signs[target] = DOT
+        elif arrow.delivery == "lost":
+            signs[target] = LOST
+        else:
+            signs[target] = self._lane_sign(target, arrow.source.row)
         if not arrived:
-            words = _("{message}, lost", message=arrow.label) if arrow.fate == "lost" else arrow.label
-            return self._line(dot.row, signs, _stamped(dot.clock, words), arrow)
+            description = _("{message}, lost", message=arrow.label) if arrow.delivery == "lost" else arrow.label
+            return self._line(dot.row, signs, _with_clock(dot.clock, description), arrow)
         clock = next(dot.clock for dot in self._dots if (dot.lane, dot.row) == arrow.target)
-        words = f"({dot.clock or '-'}→{clock}) {arrow.label}" if clock else _stamped(dot.clock, arrow.label)
-        return self._line(dot.row, signs, words, arrow)
+        description = f"({dot.clock or '-'}→{clock}) {arrow.label}" if clock else _with_clock(dot.clock, arrow.label)
+        return self._line(dot.row, signs, description, arrow)
 
-    def _departure(self, dot: Dot, leaving: list[Arrow]) -> TextLine:
-        names = ", ".join(self._picture.lanes[arrow.target[0]] for arrow in leaving)
-        words = _("{message} is sent to {names}", message=leaving[0].label, names=names)
-        return self._line(dot.row, {dot.lane: DOT}, _stamped(dot.clock, words))
+    def _departure(self, dot: Dot, outgoing: list[Arrow]) -> TextLine:
+        names = ", ".join(self._picture.lanes[arrow.target.lane] for arrow in outgoing)
+        description = _("{message} is sent to {names}", message=outgoing[0].label, names=names)
+        return self._line(dot.row, {dot.lane: DOT}, _with_clock(dot.clock, description))
 
     def _arrival(self, dot: Dot, arrow: Arrow) -> TextLine:
-        signs = self._stroke(arrow, DOTTED)
-        signs[arrow.source[0]] = self._sign(arrow.source[0], dot.row)
+        signs = self._crossings(arrow, DOTTED)
+        signs[arrow.source.lane] = self._lane_sign(arrow.source.lane, dot.row)
         signs[dot.lane] = DOT
-        return self._line(dot.row, signs, _stamped(dot.clock, arrow.label), arrow)
+        return self._line(dot.row, signs, _with_clock(dot.clock, arrow.label), arrow)
 
-    def _stroke(self, arrow: Arrow, sign: str) -> dict[int, str]:
-        first, last = sorted((arrow.source[0], arrow.target[0]))
+    def _crossings(self, arrow: Arrow, sign: str) -> dict[int, str]:
+        first, last = sorted((arrow.source.lane, arrow.target.lane))
         return dict.fromkeys(range(first + 1, last), "┼" if sign == SOLID else sign)
 
     def _line(
-        self, row: int, signs: dict[int, str], words: str, arrow: Arrow | None = None, moment: str = ""
+        self, row: int, signs: dict[int, str], description: str, arrow: Arrow | None = None, moment: str = ""
     ) -> TextLine:
-        shown = moment or f"+{self._picture.rows[row].time:.3f}"
-        struck = any(band.lane < 0 and band.first <= row <= band.last for band in self._picture.bands)
-        margin = f"{shown:>{MARGIN - 2}}{STRUCK if struck else ' '} "
-        return TextLine(margin + self._lanes(row, signs, arrow), words, " " * MARGIN + self._lanes(row, {}, None))
+        time_label = moment or f"+{self._picture.rows[row].time:.3f}"
+        has_network_fault = any(band.lane < 0 and band.first <= row <= band.last for band in self._picture.bands)
+        margin = f"{time_label:>{MARGIN - 2}}{NETWORK_FAULT if has_network_fault else ' '} "
+        return TextLine(margin + self._lanes(row, signs, arrow), description, " " * MARGIN + self._lanes(row, {}, None))
 
     def _lanes(self, row: int, signs: dict[int, str], arrow: Arrow | None) -> str:
-        cells = [" "] * (self._wide * len(self._picture.lanes))
+        cells = [" "] * (self._lane_columns * len(self._picture.lanes))
         if arrow is not None:
-            self._draw(cells, arrow)
+            self._draw_arrow(cells, arrow)
         for lane in range(len(self._picture.lanes)):
-            cells[self._middle(lane)] = signs.get(lane) or self._sign(lane, row)
+            cells[self._lane_centre(lane)] = signs.get(lane) or self._lane_sign(lane, row)
         return "".join(cells)
 
-    def _draw(self, cells: list[str], arrow: Arrow) -> None:
-        source, target = self._middle(arrow.source[0]), self._middle(arrow.target[0])
-        whole = arrow.fate in ("arrived", "again") and arrow.target in self._told
+    def _draw_arrow(self, cells: list[str], arrow: Arrow) -> None:
+        source = self._lane_centre(arrow.source.lane)
+        target = self._lane_centre(arrow.target.lane)
+        is_whole_arrow = arrow.delivery in ("arrived", "again") and arrow.target in self._drawn_receipts
         for column in range(min(source, target) + 1, max(source, target)):
-            cells[column] = SOLID if whole else DOTTED
-        if arrow.fate != "lost":
-            cells[target + (-1 if target > source else 1)] = RIGHT if target > source else LEFT
+            cells[column] = SOLID if is_whole_arrow else DOTTED
+        if arrow.delivery == "lost":
+            return
+        if target > source:
+            cells[target - 1] = RIGHT
+        else:
+            cells[target + 1] = LEFT
 
-    def _middle(self, lane: int) -> int:
-        return lane * self._wide + self._wide // 2
+    def _lane_centre(self, lane: int) -> int:
+        return lane * self._lane_columns + self._lane_columns // 2
 
-    def _sign(self, lane: int, row: int) -> str:
+    def _lane_sign(self, lane: int, row: int) -> str:
         for band in self._picture.bands:
             if band.lane == lane and band.first <= row <= band.last:
                 return DOWN if band.kind == "down" else FAULTY
         for span in self._picture.role_spans:
             if span.lane == lane and span.first <= row <= span.last:
-                return COORDINATOR if span.standing == "coordinator" else CANDIDATE
+                return COORDINATOR if span.state == "coordinator" else CANDIDATE
         return PLAIN
 
 
-def _stamped(clock: int, words: str) -> str:
-    return f"({clock or '-'}) {words}"
+def _with_clock(clock: int, description: str) -> str:
+    return f"({clock or '-'}) {description}"

@@ -18,7 +18,7 @@ from coreto.tools.check.programs.report import CheckReport
 from coreto.tools.check.reports.text_report import moment
 from coreto.tools.check.rules.rule import AnyVerdict
 from coreto.tools.check.system.report import SystemReport, SystemVerdict
-from coreto.views.picture.coordinates import place
+from coreto.views.picture.coordinates import place_diagram
 from coreto.views.picture.draw import draw_svg, picture_of
 from coreto.views.picture.event_selection import DiagramFilter, Window
 from coreto.views.picture.svg import write_svg
@@ -55,7 +55,7 @@ def picture_of_verdict(verdict: AnyVerdict, report: Report) -> str:
         return ""
     times = [report.began + message.time for message in verdict.messages]
     window = Window(min(times) - AROUND_SECONDS, max(times) + AROUND_SECONDS)
-    return draw_svg(events_of(report), DiagramFilter(window=window, most=EVENTS_MAX), verdict.rule)
+    return draw_svg(events_of(report), DiagramFilter(window=window, max_events=EVENTS_MAX), verdict.rule)
 
 
 def with_pictures(report: SystemReport, events: Sequence[Event], began: float) -> SystemReport:
@@ -81,8 +81,10 @@ def _draw_moment(verdict: SystemVerdict, events: Sequence[Event], began: float) 
     picture = picture_of(kept, DiagramFilter(window=window, kinds=kinds), verdict.rule)
     subtitle = _("starting at {moment}; other messages are left out", moment=moment(window.since - began))
     footer = (_("{mark} marks the messages that the verdict cites.", mark=MARK),) if cited else ()
-    arrows = tuple(replace(arrow, sort="other") if arrow.sort == "heartbeats" else arrow for arrow in picture.arrows)
-    return write_svg(place(replace(picture, subtitle=subtitle, footer=footer, arrows=arrows)))
+    arrows = tuple(
+        replace(arrow, category="other") if arrow.category == "heartbeats" else arrow for arrow in picture.arrows
+    )
+    return write_svg(place_diagram(replace(picture, subtitle=subtitle, footer=footer, arrows=arrows)))
 
 
 def _labelled(event: Traced, *, is_cited: bool) -> Traced:
