@@ -3,7 +3,7 @@
 import sys
 
 from coreto.__main__ import program
-from coreto.launcher.program.unpacked import settle
+from coreto.launcher.program.unpacked import manage_unpacked_folder
 
 
 def run() -> None:
@@ -26,5 +26,5 @@ if __name__ == "__main__":
         from multiprocessing import freeze_support
 
         freeze_support()
-    settle()
+    manage_unpacked_folder()
     run()

@@ -13,7 +13,7 @@ import pytest
 from coreto.client.errors import RefusedError
 from coreto.faults.roles import Restart
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.admin.requests import Open
+from coreto.launcher.admin.requests import OpenToNetwork
 from tests.support.plain import PlainClient
 from tests.support.repetitions import repetitions
 from tests.support.running import plan, running
@@ -101,7 +101,7 @@ def test_invitation(context, disk, monkeypatch):
     for number in itertools.count(1):
         said = []
         with running(plan(servers=1, say=said.append)) as cluster:
-            if not disk.fails(number, cluster, Open(terminals=True)):
+            if not disk.fails(number, cluster, OpenToNetwork(terminals=True)):
                 break
             assert cluster.description.key is not None
             assert (cluster.folder.path / "lab.json").exists() or disk.cause in "".join(said)

@@ -7,7 +7,7 @@ from coreto.faults.roles import Drift, FillDisk, Kill, Pause, Restart, Resume, S
 from coreto.journal.event import Event
 from coreto.journal.events import FaultChanged
 from coreto.launcher.admin.injector import FaultInjector
-from coreto.launcher.admin.requests import RefusalError
+from coreto.launcher.admin.requests import RequestRefusedError
 from tests.launcher.admin.fake_roles import World
 
 CUT = Partition("s1", "s2")
@@ -71,6 +71,6 @@ def test_pause_fault_ends_when_the_role_is_resumed():
 @pytest.mark.parametrize("request_", [Kill("nobody"), Skew("broker", 1.0), Inject((Partition("s1", "x"),))])
 def test_refused_request_for_a_fault_is_not_reported_as_an_event(request_):
     world = Noted()
-    with pytest.raises(RefusalError):
+    with pytest.raises(RequestRefusedError):
         world.ask(request_)
     assert world.events == []

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from coreto.journal.events import AddressChanged, ClockJumped, DiskRoom
-from coreto.launcher.monitoring.host_monitor import ROOM_FULL, ROOM_LOW, HostMonitor
+from coreto.launcher.monitoring.host_monitor import DISK_FULL_BYTES, DISK_LOW_BYTES, HostMonitor
 from coreto.launcher.monitoring.notices import notice
 from tests.support.addresses import pretend_addresses
 from tests.support.plain import PlainClient
@@ -20,7 +20,7 @@ class Machine:
 
     def __init__(self, tmp_path, monkeypatch, *, host=HOME, follows=True):
         self.hosts = {HOME}
-        self.free = 2 * ROOM_LOW
+        self.free = 2 * DISK_LOW_BYTES
         pretend_addresses(monkeypatch, lambda: dict.fromkeys(self.hosts, "eth0"))
         self.around = HostMonitor("cluster", tmp_path, host, follows, find_free=lambda _folder: self.free)
         self._now = time.monotonic()
@@ -88,7 +88,7 @@ def test_unreachable_old_address_gives_a_warning(tmp_path, monkeypatch):
 
 def test_disk_that_is_filling_up_is_reported_early_and_again_when_almost_full(machine):
     states = []
-    for free in (ROOM_LOW - 1, ROOM_LOW + 1, ROOM_FULL - 1, ROOM_FULL + 1, ROOM_LOW * 2):
+    for free in (DISK_LOW_BYTES - 1, DISK_LOW_BYTES + 1, DISK_FULL_BYTES - 1, DISK_FULL_BYTES + 1, DISK_LOW_BYTES * 2):
         machine.free = free
         states += [event.state for event in machine.poll() if isinstance(event, DiskRoom)]
     assert states == ["low", "full", "fine"]

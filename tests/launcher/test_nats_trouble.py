@@ -251,7 +251,7 @@ def test_failed_first_start_can_be_repeated(nats, data):
 
 def described(tmp_path, url, said=None):
     stream = LogStream(
-        tmp_path / "stream", Addresses("tcp", "127.0.0.1", 0), say=(said if said is not None else []).append
+        tmp_path / "stream", Addresses("tcp", "127.0.0.1", 0), notify=(said if said is not None else []).append
     )
     stream.open_for("test", (url,), [])
 
@@ -324,7 +324,7 @@ def test_next_start_ends_orphans_and_keeps_the_password(tmp_path):
         assert all(server.wait_ready() for server in first.servers.values())
         orphans = [server._process for server in first.servers.values()]
         for server in first.servers.values():
-            server._is_wanted = False
+            server._should_run = False
         second.open(())
         assert all(orphan.wait(SECONDS) is not None for orphan in orphans)
         assert second.urls == first.urls

@@ -13,7 +13,7 @@ import pytest
 from coreto.cli.about.doctor import check_folder, check_versions
 from coreto.journal import file as journal_file
 from coreto.launcher.data.folder import DataFolder
-from coreto.launcher.data.key_file import KEY_FILE, KeyFileError, exposure, own_key, read_key
+from coreto.launcher.data.key_file import KEY_FILE, KeyFileError, key_exposure_warning, own_key, read_key
 from coreto.launcher.data.own_servers import prepare_servers
 from coreto.launcher.jetstream import nats_server
 from coreto.launcher.offline.backup import back_up
@@ -48,7 +48,7 @@ def test_key_on_a_disk_without_permissions_keeps_working_with_a_warning(tmp_path
     (tmp_path / KEY_FILE).chmod(0o644)
     with pytest.raises(KeyFileError, match="chmod 600"):
         read_key(tmp_path)
-    assert not exposure(tmp_path)
+    assert not key_exposure_warning(tmp_path)
 
     def chmod(*_arguments):
         if refusal:
@@ -60,7 +60,7 @@ def test_key_on_a_disk_without_permissions_keeps_working_with_a_warning(tmp_path
         Path, "stat", lambda path, **how: os.stat_result((real(path, **how)[0] | 0o777, *real(path, **how)[1:]))
     )
     assert own_key(tmp_path) == key
-    assert "no file permissions" in exposure(tmp_path)
+    assert "no file permissions" in key_exposure_warning(tmp_path)
     assert next(check_folder(tmp_path)).level != "ok"
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.launcher.monitoring.server_messages import PATIENCE_GROWTH, PATIENCE_SECONDS, ServerMessages
+from coreto.launcher.monitoring.server_messages import REMINDER_GROWTH, FIRST_REMINDER_SECONDS, ServerMessages
 
 THREE = ["s1", "s2", "s3"]
 MINUTE = 60
@@ -45,14 +45,14 @@ def test_election_is_reported_to_the_winner_and_to_a_follower(life):
 def test_short_election_is_not_reported_as_a_problem(life):
     life.on_status(status(), 0.0)
     assert life.on_status(status(coordinator="", quorum=False), 1.0) == []
-    assert life.on_status(status(coordinator="", quorum=False), 1.0 + PATIENCE_SECONDS / 2) == []
+    assert life.on_status(status(coordinator="", quorum=False), 1.0 + FIRST_REMINDER_SECONDS / 2) == []
 
 
 def test_cut_off_server_reports_the_duration_and_the_ports_to_check(life):
     life.on_status(status(), 0.0)
     silent = status(coordinator="", quorum=False)
     told = [sentence for second in range(2 * MINUTE) for sentence in life.on_status(silent, float(second))]
-    assert len(told) == len([wait for wait in range(3) if PATIENCE_SECONDS * PATIENCE_GROWTH**wait < 2 * MINUTE])
+    assert len(told) == len([wait for wait in range(3) if FIRST_REMINDER_SECONDS * REMINDER_GROWTH**wait < 2 * MINUTE])
     assert "s1, s2, s3" in told[0]
     assert "5604 / 6604" in told[0]
     assert "30 s" in told[1]
@@ -68,13 +68,13 @@ def test_server_reports_that_it_has_fallen_behind_and_that_it_has_caught_up(life
 
 def test_server_of_a_new_cluster_reports_that_the_reference_does_not_answer(life):
     life.on_status({"present": 0, "genesis": 3}, 0.0)
-    assert "5560" in life.on_status({"present": 0, "genesis": 3}, PATIENCE_SECONDS)[0]
+    assert "5560" in life.on_status({"present": 0, "genesis": 3}, FIRST_REMINDER_SECONDS)[0]
 
 
 def test_server_of_a_new_cluster_reports_how_many_servers_are_ready(life):
     waiting = {"present": 1, "genesis": 3}
     life.on_status(waiting, 0.0)
-    (told,) = life.on_status(waiting, PATIENCE_SECONDS)
+    (told,) = life.on_status(waiting, FIRST_REMINDER_SECONDS)
     assert "1 of 3" in told
     assert "--genesis 3" in told
 
@@ -83,6 +83,6 @@ def test_server_cut_off_by_an_experiment_does_not_suggest_checking_the_firewall(
     life.on_status(status(), 0.0)
     alone = status(coordinator="", quorum=False)
     life.on_status(alone, 1.0, has_faults=True)
-    (told,) = life.on_status(alone, 1.0 + PATIENCE_SECONDS, has_faults=True)
+    (told,) = life.on_status(alone, 1.0 + FIRST_REMINDER_SECONDS, has_faults=True)
     assert "/heal" in told
     assert "firewall" not in told

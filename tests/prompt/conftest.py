@@ -19,7 +19,7 @@ from coreto.client.reference_list import ListedServer
 from coreto.faults.active import FaultsInForce, RoleState
 from coreto.faults.fault import Request
 from coreto.journal.event import Event
-from coreto.launcher.admin.requests import Events, Room
+from coreto.launcher.admin.requests import Events, NetworkAccess
 from coreto.prompt.session import ChatSession
 from coreto.wire.name_codes import new_code
 
@@ -403,7 +403,7 @@ class FakeControl:
 
     def open(self, host="", *, terminals=False):
         self._answer()
-        return Room(is_open=True, host=host or "192.168.0.10", base_port=5555, awaited=())
+        return NetworkAccess(is_open=True, host=host or "192.168.0.10", base_port=5555, awaited=())
 
     def info(self):
         self._answer()

@@ -7,7 +7,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from coreto.launcher.config.addresses import BASE_PORT, Addresses
-from coreto.launcher.config.description import ClusterDescription, LabPart
+from coreto.launcher.config.description import ClusterDescription, LabMembership
 from coreto.launcher.data.folder import new_identities
 from coreto.net.role_commands import Follow
 from coreto.net.security import ClusterKey
@@ -20,4 +20,4 @@ CLOSED = ClusterDescription(
     language="en",
     identities=tuple(new_identities(3)),
 )
-OPEN = replace(CLOSED.opened("10.0.0.1"), lab=LabPart(ClusterKey(b"p" * 40, b"s" * 40), Follow("", {}, 25.0)))
+OPEN = replace(CLOSED.opened("10.0.0.1"), lab=LabMembership(ClusterKey(b"p" * 40, b"s" * 40), Follow("", {}, 25.0)))

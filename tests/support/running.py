@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from coreto.journal.sink import Sink, nowhere
-from coreto.launcher.cluster import Cluster, Outputs, Page
+from coreto.launcher.cluster import Cluster, ClusterOutputs, ClusterPage
 from coreto.launcher.config.addresses import Addresses, Transport
 from coreto.launcher.config.description import ClusterDescription
 from tests.support.ports import free_base_port
@@ -23,11 +23,11 @@ class Plan(ClusterDescription, frozen=True, kw_only=True):
 
     say: Callable[[str], None]
     sink: Sink = nowhere
-    page: Page | None = None
+    page: ClusterPage | None = None
 
 
 def cluster_of(wanted: Plan) -> Cluster:
-    return Cluster(wanted, Outputs(wanted.say, wanted.sink, wanted.page))
+    return Cluster(wanted, ClusterOutputs(wanted.say, wanted.sink, wanted.page))
 
 
 def plan(

@@ -21,7 +21,7 @@ from queue import Empty, SimpleQueue
 from typing import TypeVar
 
 from coreto.client.errors import ClientError, ClosedError
-from coreto.launcher.cluster import Cluster, Outputs
+from coreto.launcher.cluster import Cluster, ClusterOutputs
 from coreto.launcher.config.addresses import ATTEMPTS, OFFSETS, Addresses, claim, free_base_port
 from coreto.launcher.config.description import ClusterDescription
 from coreto.launcher.data.folder_contents import read_contents
@@ -151,7 +151,7 @@ class ClusterThread:
         )
         try:
             with ExitStack() as attempt:
-                cluster = Cluster(description, Outputs(self._on_notice, on_failure=self._fail))
+                cluster = Cluster(description, ClusterOutputs(self._on_notice, on_failure=self._fail))
                 attempt.callback(cluster.stop)
                 _take_folder(cluster)
                 cluster.start(check=self.check_running)

@@ -22,7 +22,7 @@ from coreto.faults.roles import Restart
 from coreto.journal.file import fan_out
 from coreto.journal.sink import Ring, Sink, nowhere
 from coreto.launcher.admin.control import ControlWorker
-from coreto.launcher.admin.requests import Endpoints, Events, Info, InForce, Open, RefusalError, Room, ShowPage
+from coreto.launcher.admin.requests import Endpoints, Events, Info, InForce, OpenToNetwork, RequestRefusedError, NetworkAccess, ShowPage
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.cluster_roles import endpoints, peer_port
 from coreto.launcher.config.description import ClusterDescription
@@ -33,7 +33,7 @@ from coreto.launcher.lab.other_machines import OtherMachines
 from coreto.launcher.lab.own_network import OwnNetwork
 from coreto.launcher.lab.resting_servers import RestingServers
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
-from coreto.launcher.monitoring.notices import awaiting
+from coreto.launcher.monitoring.notices import awaited_voters_notice
 from coreto.launcher.supervision.process_runner import ProcessRunner
 from coreto.launcher.supervision.readiness import AWAITED_SECONDS, wait_until_ready
 from coreto.launcher.supervision.runner import Runner, StartError
@@ -45,10 +45,10 @@ from coreto.net.sockets import AddressError, end_context, make_context
 from coreto.net.threads import Check, ThreadError, escalate, keep_waiting, wait_checking
 from coreto.texts import ExplainedError, _
 
-__all__ = ["Cluster", "Outputs", "StartError"]
+__all__ = ["Cluster", "ClusterOutputs", "StartError"]
 
 
-class Page(Protocol):
+class ClusterPage(Protocol):
     """The page of a cluster."""
 
     address: str
@@ -56,16 +56,16 @@ class Page(Protocol):
 
     def offer(self, *, share: bool, lesson: str = "") -> dict[str, Any]:
         """Open the page in the browser or, with `share`, make it available to phones. Return its addresses, or raise
-        `RefusalError`."""
+        `RequestRefusedError`."""
 
 
-class Outputs(NamedTuple):
+class ClusterOutputs(NamedTuple):
     """Where a cluster shows itself."""
 
-    say: Callable[[str], None]
+    notify: Callable[[str], None]
     """Shows a sentence to the user."""
     sink: Sink = nowhere
-    page: Page | None = None
+    page: ClusterPage | None = None
     watch: Callable[[Sink, Ring, Path], Sink] = lambda sink, ring, folder: sink
     """Puts a checker before `sink`. It may save the latest events in the data folder."""
     on_failure: Callable[[ThreadError], object] = escalate
@@ -75,74 +75,74 @@ class Outputs(NamedTuple):
 class Cluster:
     """Call `take_folder`, `start` and `stop`, in this order. Call `stop` even if one of the others has failed."""
 
-    def __init__(self, description: ClusterDescription, outputs: Outputs) -> None:
-        self._temporary = tempfile.TemporaryDirectory(prefix="coreto-") if description.data is None else None
-        self.folder = DataFolder(description.data or Path(self._temporary.name if self._temporary else ""))
+    def __init__(self, description: ClusterDescription, outputs: ClusterOutputs) -> None:
+        self._temporary_folder = tempfile.TemporaryDirectory(prefix="coreto-") if description.data is None else None
+        self.folder = DataFolder(description.data or Path(self._temporary_folder.name if self._temporary_folder else ""))
         self.context = make_context()
         self.ring = Ring()
         """The latest events."""
         self._page = outputs.page
-        self._resting = RestingServers(self.context)
-        sink = fan_out(outputs.watch(outputs.sink, self.ring, self.folder.path), self._resting.on_event)
-        self._events = ClusterEvents(self.ring, sink, outputs.say)
+        self._resting_servers = RestingServers(self.context)
+        sink = fan_out(outputs.watch(outputs.sink, self.ring, self.folder.path), self._resting_servers.on_event)
+        self._events = ClusterEvents(self.ring, sink, outputs.notify)
         self._control = ControlWorker(
             self.context,
             self.folder.control,
-            self._handle,
+            self._handle_request,
             self._on_tick,
             partial(self._events.files_scarce, "control"),
-            outputs.say,
+            outputs.notify,
         )
         self._control.on_failure = outputs.on_failure
-        self._stream = LogStream(self.folder.stream, description.addresses, self._marked, outputs.say)
-        self._check: Check = keep_waiting
+        self._stream = LogStream(self.folder.stream, description.addresses, self._on_mark, outputs.notify)
+        self._check_abort: Check = keep_waiting
         """Ends a wait for a role: during the start for the caller, and during the stop for the control thread."""
-        runner: Callable[..., Runner] = ProcessRunner if description.processes else partial(ThreadRunner, self.context)
+        make_runner: Callable[..., Runner] = ProcessRunner if description.processes else partial(ThreadRunner, self.context)
         self._supervisor = Supervisor(
             replace(description, data=self.folder.path),
-            partial(runner, check=lambda: self._check()),  # noqa: PLW0108 -- it changes
+            partial(make_runner, check=lambda: self._check_abort()),  # noqa: PLW0108 -- it changes
             self._events,
             self._stream.servers,
             self._control.submit,
         )
-        self._others = OtherMachines(
+        self._other_machines = OtherMachines(
             self.context, self._supervisor, self._events, self._control.submit, outputs.on_failure
         )
         self._network = OwnNetwork(description.addresses, self.folder.path, self._events.note)
-        self._elsewhere: tuple[str, ...] = ()
+        self._voters_elsewhere: tuple[str, ...] = ()
         """The voters that were not in this folder at the start."""
-        self._next_trim = time.monotonic() + TRIM_SECONDS
+        self._next_trim_at = time.monotonic() + TRIM_SECONDS
 
     # Starting, changing and stopping.
 
     def take_folder(self) -> bool:
         """Lock the data folder; return False if a running cluster uses it."""
-        is_taken = self.folder.take()
-        if is_taken:
+        has_lock = self.folder.take()
+        if has_lock:
             self.folder.sign()
-        return is_taken
+        return has_lock
 
     def start(self, *, waits_for_lab: bool = True, check: Check = keep_waiting) -> None:
         """Start every role, and wait until users can log in. Without `waits_for_lab`, do not wait for voters on other
         machines. `check` is called regularly, and may raise an exception to give up."""
-        description = self._others.prepare(self._resting.read(self._read_folder(self.description)))
+        description = self._other_machines.prepare(self._resting_servers.read(self._read_folder(self.description)))
         check()
-        self._check = check
+        self._check_abort = check
         self._supervisor.start(description)
-        self._check = keep_waiting
-        self._follow(description)
+        self._check_abort = keep_waiting
+        self._after_roles_changed(description)
         self._control.start()  # from here on, only that thread changes anything
-        is_awaiting = bool(self._elsewhere) and not wait_checking(self._events.ready, AWAITED_SECONDS, check)
-        if is_awaiting and self._awaited():
-            self._events.say(awaiting(self._awaited()))
+        is_awaiting = bool(self._voters_elsewhere) and not wait_checking(self._events.ready, AWAITED_SECONDS, check)
+        if is_awaiting and self._awaited_voters():
+            self._events.notify(awaited_voters_notice(self._awaited_voters()))
         if waits_for_lab or not is_awaiting:
-            wait_until_ready(self._events, self._supervisor, self._awaited, check)
+            wait_until_ready(self._events, self._supervisor, self._awaited_voters, check)
         self._control.announce()
 
-    def change(self, step: Callable[[ClusterDescription], ClusterDescription]) -> None:
-        """Soon, make the cluster match the description that `step` returns for the current one. May be called from any
+    def change(self, transform: Callable[[ClusterDescription], ClusterDescription]) -> None:
+        """Soon, make the cluster match the description that `transform` returns for the current one. May be called from any
         thread."""
-        self._control.submit(lambda: self._switch_or_say(step(self.description)))
+        self._control.submit(lambda: self._switch_or_notify(transform(self.description)))
 
     def record_messages(self) -> None:
         """From now on, let the roles record their messages too."""
@@ -155,61 +155,61 @@ class Cluster:
 
     def stop(self) -> None:
         """Stop every role and release the data folder."""
-        self._check = _give_up
+        self._check_abort = _abort_wait
         self._control.stop()  # first, so that it restarts no role
         self._control.join()
-        self._others.stop()
-        have_ended = self._supervisor.stop()
+        self._other_machines.stop()
+        all_roles_stopped = self._supervisor.stop()
         self._stream.close()
         self._control.join()  # it may have waited for a role that is stopped now
-        self._others.close()
+        self._other_machines.close()
         end_context(self.context)
-        if not have_ended:
+        if not all_roles_stopped:
             return  # a role still writes to the folder, so keep the lock until this process exits
         self.folder.release()
-        if self._temporary is not None:
-            self._temporary.cleanup()
+        if self._temporary_folder is not None:
+            self._temporary_folder.cleanup()
 
-    def _read_folder(self, wanted: ClusterDescription) -> ClusterDescription:
+    def _read_folder(self, description: ClusterDescription) -> ClusterDescription:
         """Return the description with the servers and the stream of the data folder."""
-        identities, self._elsewhere = prepare_servers(self.folder, wanted, self._events.say)
-        wanted = replace(wanted, identities=identities)
-        if wanted.addresses.is_open:
-            wanted = replace(wanted, addresses=replace(wanted.addresses, preferred=wanted.addresses.advertised_host))
-        if wanted.log or self.folder.stream.exists():
-            read = list(self.folder.bookmarks().values()) if self.folder.has_run() else []
-            self._stream.open_for(wanted.cluster_id, wanted.log, read)
-        return replace(wanted, stream=self._stream.urls)
+        identities, self._voters_elsewhere = prepare_servers(self.folder, description, self._events.notify)
+        description = replace(description, identities=identities)
+        if description.addresses.is_open:
+            description = replace(description, addresses=replace(description.addresses, preferred=description.addresses.advertised_host))
+        if description.log or self.folder.stream.exists():
+            bookmarks = list(self.folder.bookmarks().values()) if self.folder.has_run() else []
+            self._stream.open_for(description.cluster_id, description.log, bookmarks)
+        return replace(description, stream=self._stream.urls)
 
-    def _switch_to(self, wanted: ClusterDescription) -> None:
-        """Make everything match a description. If that fails, go back to the former one and raise `RefusalError`."""
-        former = self.description
-        if wanted == former:
+    def _switch_to(self, new_description: ClusterDescription) -> None:
+        """Make everything match a description. If that fails, go back to the former one and raise `RequestRefusedError`."""
+        former_description = self.description
+        if new_description == former_description:
             return
         try:
-            self._apply(wanted)
+            self._apply(new_description)
         except Exception as error:  # of any kind: the roles must not stay half changed
             if isinstance(error, AddressError):
                 error.flag = "--base-port"  # `coreto up` has no flag for a single role's address
             with contextlib.suppress(ExplainedError):  # the former address may be gone
-                self._apply(former)
-            raise RefusalError("not_opened", reason=str(explain(error))) from None
+                self._apply(former_description)
+            raise RequestRefusedError("not_opened", reason=str(explain(error))) from None
 
-    def _switch_or_say(self, wanted: ClusterDescription) -> None:
+    def _switch_or_notify(self, new_description: ClusterDescription) -> None:
         try:
-            self._switch_to(wanted)
-        except RefusalError as refusal:
-            self._events.say(str(refusal.fields["reason"]))
+            self._switch_to(new_description)
+        except RequestRefusedError as refusal:
+            self._events.notify(str(refusal.fields["reason"]))
 
-    def _apply(self, wanted: ClusterDescription) -> None:
-        self._check()
-        description = self._others.prepare(wanted)
+    def _apply(self, new_description: ClusterDescription) -> None:
+        self._check_abort()
+        description = self._other_machines.prepare(new_description)
         self._supervisor.apply(description)
         self._supervisor.publish()
-        self._follow(description)
+        self._after_roles_changed(description)
 
-    def _follow(self, description: ClusterDescription) -> None:
-        self._others.follow(description)
+    def _after_roles_changed(self, description: ClusterDescription) -> None:
+        self._other_machines.follow(description)
         self._network.follow(description.addresses)
 
     # What the cluster is like now. Any thread may ask.
@@ -234,96 +234,92 @@ class Cluster:
     def endpoints(self) -> Endpoints:
         return endpoints(self.description)
 
-    def room(self) -> Room:
-        places = self.description.addresses
-        return Room(
-            places.is_open, self._network.host, places.base_port, self._awaited(), self.description.successor_roles
+    def room(self) -> NetworkAccess:
+        addresses = self.description.addresses
+        return NetworkAccess(
+            addresses.is_open, self._network.host, addresses.base_port, self._awaited_voters(), self.description.successor_roles
         )
 
     def info(self) -> dict[str, Any]:
         """Return the addresses of this cluster, and the id of each role that is a process."""
         cluster = self.description
-        address = cluster.addresses.advertised
-        nats = {name: server.pid for name, server in self._stream.servers.items()}
+        advertised = cluster.addresses.advertised
+        nats_pids = {name: server.pid for name, server in self._stream.servers.items()}
         return {
             "ready": self._events.ready.is_set(),
-            "broker": address("broker", ports.BROKER),
-            "proxy": address("xpub", cluster.xpub),
-            "reference": address("reference", ports.REFERENCE),
+            "broker": advertised("broker", ports.BROKER),
+            "proxy": advertised("xpub", cluster.xpub),
+            "reference": advertised("reference", ports.REFERENCE),
             "servers": [
-                {
-                    "name": bootstrap_record.name,
-                    "rank": bootstrap_record.rank,
-                    "address": address(*peer_port(bootstrap_record)),
-                }
-                for bootstrap_record in cluster.running
+                {"name": identity.name, "rank": identity.rank, "address": advertised(*peer_port(identity))}
+                for identity in cluster.running
             ],
             **({"resting": list(cluster.resting)} if cluster.resting else {}),
             "data": str(self.folder.path),
             **({"near": msgspec.to_builtins(endpoints(cluster))} if cluster.lab else {}),
             **({"successor": cluster.successor_roles} if cluster.successor else {}),
             **({"page": self._page.address} if self._page and self._page.address else {}),
-            **({"processes": {**self._supervisor.snapshot.process_ids, **nats}} if cluster.processes else {}),
+            **({"processes": {**self._supervisor.snapshot.process_ids, **nats_pids}} if cluster.processes else {}),
         }
 
-    def _awaited(self) -> tuple[str, ...]:
+    def _awaited_voters(self) -> tuple[str, ...]:
         if self._events.ready.is_set() or self.description.seeds:
             return ()
-        return tuple(name for name in self._elsewhere if name not in self._supervisor.snapshot.joined)
+        return tuple(name for name in self._voters_elsewhere if name not in self._supervisor.snapshot.joined)
 
     # Reports from the threads of the roles.
 
-    def _marked(self, name: str, number: int) -> None:
-        self._supervisor.marked(name, number)
+    def _on_mark(self, name: str, number: int) -> None:
+        self._supervisor.on_mark(name, number)
 
     # The control thread.
 
     def _on_tick(self, now: float) -> None:
         self._supervisor.publish()
-        if now >= self._next_trim:
-            self._next_trim = now + TRIM_SECONDS
+        if now >= self._next_trim_at:
+            self._next_trim_at = now + TRIM_SECONDS
             give_memory_back()
-        self._switch_or_say(self._others.check_take_over(self._network.poll(self.description, now)))
-        self._switch_or_say(self._resting.poll(self.description, now, self._supervisor.is_running))
+        self._switch_or_notify(self._other_machines.check_take_over(self._network.poll(self.description, now)))
+        self._switch_or_notify(self._resting_servers.poll(self.description, now, self._supervisor.is_running))
 
-    def _wake(self, request: Restart) -> dict[str, Any]:
-        self._switch_to(self._resting.wake(self.description, request.name))
+    def _wake_resting_server(self, request: Restart) -> dict[str, Any]:
+        self._switch_to(self._resting_servers.wake(self.description, request.name))
         if request.blank_disk:
             self._supervisor.injector.handle(request)
         return {"done": True}
 
-    def _handle(self, request: Request) -> dict[str, Any]:
+    def _handle_request(self, request: Request) -> dict[str, Any]:
         try:
-            return self._carry_out(request)
+            return self._dispatch(request)
         finally:
             self._supervisor.publish()  # before the reply, after which its receiver may ask another thread
 
-    def _carry_out(self, request: Request) -> dict[str, Any]:
+    def _dispatch(self, request: Request) -> dict[str, Any]:
         match request:
             case Info():
                 return self.info()
             case Events():
-                return self._others.answer(request)
+                return self._other_machines.answer(request)
             case InForce():
                 warnings = (*self._events.troubles.in_force(), *self._network.warnings)
                 return {**self._supervisor.injector.handle(request), "warnings": msgspec.to_builtins(warnings)}
-            case Open():
+            case OpenToNetwork():
                 self._switch_to(self._network.choose(self.description, request))
                 if request.terminals:
                     self._switch_to(self._network.open(self.description, self._supervisor.joined))
                 return dict(msgspec.to_builtins(self.room()))
             case ShowPage(share=share, lesson=lesson):
                 if self._page is None or not self._page.address:
-                    raise RefusalError("no_page")
+                    raise RequestRefusedError("no_page")
                 return self._page.offer(share=share, lesson=lesson)
             case Restart(name=name, blank_disk=True) if name in self._supervisor.joined:
-                raise RefusalError("disk_elsewhere", name=name)
+                raise RequestRefusedError("disk_elsewhere", name=name)
             case Restart(name=name) if name in self.description.resting:
-                return self._wake(request)
+                return self._wake_resting_server(request)
             case _:
                 self._supervisor.record_heartbeats()  # they show what a fault does
                 return self._supervisor.injector.handle(request)
 
 
-def _give_up() -> None:
+def _abort_wait() -> None:
     raise StartError(_("The cluster has been stopped."))

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TextIO
 
 from coreto.client.chat import NetworkChat
 from coreto.client.errors import ClientError
-from coreto.launcher.admin.control_client import ControlClient, FarJournal
+from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient
 from coreto.output.control_characters import DUMB_TERMINALS, visible, write_lines
 from coreto.prompt import GO_ON
 from coreto.prompt.interfaces import Chat, Memory
@@ -40,7 +40,7 @@ def run_prompt(
     is_plain: bool = False,
     as_data: bool = False,
     control: ControlClient | None = None,
-    far_journal: FarJournal | None = None,
+    far_journal: RemoteJournalClient | None = None,
     is_host: bool = False,
 ) -> int:
     """Run the prompt until the user leaves. Then close `chat` and return the exit status.

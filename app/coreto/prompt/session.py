@@ -16,7 +16,7 @@ from coreto.client.cancellation import is_cancelled, run_cancellable
 from coreto.client.cluster_state import ClusterStatus
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.faults.active import FaultsInForce
-from coreto.launcher.admin.control_client import ControlClient, FarJournal, JournalClient
+from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient, JournalClient
 from coreto.net.threads import ThreadGroup
 from coreto.output.render import View
 from coreto.output.results import Spoken
@@ -59,7 +59,7 @@ class ChatSession:
         """Whether `refresh` is called regularly."""
         self.control: ControlClient | None = None
         """The connection for injecting faults; None if the cluster's supervisor cannot be reached."""
-        self.far_journal: FarJournal | None = None
+        self.far_journal: RemoteJournalClient | None = None
         """The journal of a cluster on another computer; None if its address is unknown."""
         self.user = ""
         self.own_names: set[str] = set()

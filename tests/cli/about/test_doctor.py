@@ -9,7 +9,7 @@ import pytest
 
 from coreto.cli.about import doctor
 from coreto.cli.about.doctor import FAIL, NAMES, OK, WARN
-from coreto.launcher.config.addresses import STEP
+from coreto.launcher.config.addresses import BASE_PORT_STEP
 from coreto.net.own_address import COURSE_NAMES
 from tests.support.ports import free_base_port
 from tests.support.program import run
@@ -40,7 +40,7 @@ def test_busy_port_is_reported_and_a_free_one_is_suggested(tmp_path):
         done = run("doctor", "--data", tmp_path, "--base-port", str(base), "--lang", "en")
     assert done.returncode == 1
     assert f"Ports in use by another program: {base + 3}." in done.stdout
-    assert f"--base-port {base + STEP}" in done.stdout
+    assert f"--base-port {base + BASE_PORT_STEP}" in done.stdout
 
 
 def test_unwritable_folder_fails_the_check(tmp_path, monkeypatch):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.launcher.monitoring.server_messages import PATIENCE_SECONDS, ServerMessages
+from coreto.launcher.monitoring.server_messages import FIRST_REMINDER_SECONDS, ServerMessages
 from coreto.simulator.disk import Disk
 from coreto.wire.log import POSITION_ZERO, Config, Voter, make_batch
 from coreto.wire.peer import Append, Join
@@ -31,7 +31,7 @@ def status(server):
 def complaint(server):
     messages = ServerMessages(server.name, [5601])
     messages.on_status(status(server), 0.0)
-    (sentence,) = messages.on_status(status(server), PATIENCE_SECONDS)
+    (sentence,) = messages.on_status(status(server), FIRST_REMINDER_SECONDS)
     return sentence
 
 

@@ -5,7 +5,7 @@ import pytest
 
 from coreto.faults.active import FaultsInForce
 from coreto.launcher.admin.injector import FaultInjector
-from coreto.launcher.admin.requests import InForce, RefusalError
+from coreto.launcher.admin.requests import InForce, RequestRefusedError
 from coreto.net import role_commands
 
 
@@ -70,7 +70,7 @@ class World:
 
     def add(self, name):
         role = self.roles[name] = FakeRole()
-        role.on_mark = lambda number: self.injector.marked(name, number)
+        role.on_mark = lambda number: self.injector.on_mark(name, number)
 
     def start(self, name):
         self.done.append(f"start {name}")
@@ -87,6 +87,6 @@ class World:
         return next(role for role in in_force.roles if role.name == name)
 
     def refused(self, request):
-        with pytest.raises(RefusalError) as caught:
+        with pytest.raises(RequestRefusedError) as caught:
             self.ask(request)
         return caught.value.code

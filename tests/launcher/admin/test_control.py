@@ -122,13 +122,13 @@ def test_damaged_control_file_is_treated_like_a_missing_cluster(file, text):
 
 
 def test_control_file_of_a_crashed_cluster_is_treated_like_a_missing_cluster(monkeypatch, file):
-    monkeypatch.setattr("coreto.launcher.admin.control_client.ANSWER_MS", 100)
+    monkeypatch.setattr("coreto.launcher.admin.control_client.INFO_TIMEOUT_MS", 100)
     file.write_text(json.dumps({"address": free_address(), "token": "x"}))
     assert find_running(file) is None
 
 
 def test_error_distinguishes_a_missing_cluster_from_one_that_does_not_answer(tmp_path, monkeypatch):
-    monkeypatch.setattr("coreto.launcher.admin.control_client.ANSWER_MS", 50)
+    monkeypatch.setattr("coreto.launcher.admin.control_client.INFO_TIMEOUT_MS", 50)
     folder = DataFolder(tmp_path)
     folder.control.write_text(json.dumps({"address": free_address(), "token": "t"}))
     with pytest.raises(UnreachableError, match="No running cluster is using the folder"):

@@ -9,7 +9,7 @@ from coreto.faults.active import RoleState
 from coreto.faults.links import Delay, Drop, Heal, Inject, Partition
 from coreto.faults.roles import Drift, FillDisk, Kill, Pause, Restart, Resume, Skew, SlowDisk
 from coreto.launcher.admin.injector import FAULTS_MAX, HOLD_SECONDS
-from coreto.launcher.admin.requests import Info, InForce, RefusalError
+from coreto.launcher.admin.requests import Info, InForce, RequestRefusedError
 from coreto.net import role_commands
 from tests.launcher.admin.fake_roles import World
 
@@ -116,25 +116,25 @@ def test_killed_role_is_reported_and_cannot_be_killed_again(world):
     assert world.done == ["ended s2"]
     assert world.state("s2").state == "killed"
     assert world.refused(Kill("s2")) == "not_running"
-    assert world.injector.judge_end("s2") == "killed"
+    assert world.injector.classify_exit("s2") == "killed"
 
 
 def test_server_killed_before_its_kill_point_counts_as_killed(world):
     world.ask(Kill("s2", "after-persist"))
     world.ask(Kill("s2"))
-    assert world.injector.judge_end("s2") == "killed"
+    assert world.injector.classify_exit("s2") == "killed"
 
 
 def test_server_that_exits_at_its_kill_point_counts_as_killed(world):
     world.ask(Kill("s2", "after-persist"))
     assert world.roles["s2"].suffered == [Kill("s2", "after-persist")]
     assert world.state("s2").faults == (Kill("s2", "after-persist"),)
-    assert world.injector.judge_end("s2") == "cut"
+    assert world.injector.classify_exit("s2") == "cut"
     assert world.state("s2") == RoleState("s2", "killed")
 
 
 def test_a_role_that_crashes_is_down_until_it_is_started(world):
-    assert world.injector.judge_end("s2") == "crashed"
+    assert world.injector.classify_exit("s2") == "crashed"
     assert world.state("s2").state == "down"
     world.start("s2")
     assert world.state("s2").state == "running"
@@ -163,7 +163,7 @@ def test_no_server_compares_clocks_while_several_of_them_jump(world):
         role = world.roles[name]
         role.on_mark = lambda number, name=name, role=role: (
             role.suffered.append("wait"),
-            world.injector.marked(name, number),
+            world.injector.on_mark(name, number),
         )
     world.ask(Skew("s1,s2", 5.0))
     hold, go_on = role_commands.HoldClockRounds(HOLD_SECONDS), role_commands.HoldClockRounds(0.0)
@@ -178,9 +178,9 @@ def test_clock_jump_ends_at_the_first_comparison_that_began_after_it(world):
     world.ask(Skew("s2", 5.0))
     world.ask(Drift("s1", 300.0))
     after = time.monotonic() + 0.001
-    world.injector.compared(["s1", "s2", "s3"], before)
+    world.injector.on_clocks_compared(["s1", "s2", "s3"], before)
     assert world.state("s1").faults == (Skew("s1", 5.0), Drift("s1", 300.0))
-    world.injector.compared(["s1", "s3"], after)
+    world.injector.on_clocks_compared(["s1", "s3"], after)
     assert world.state("s1").faults == (Drift("s1", 300.0),)
     assert world.state("s2").faults == (Skew("s2", 5.0),)
 
@@ -200,7 +200,7 @@ def test_fault_request_is_answered_after_all_roles_have_applied_it(world):
 
     def follow(number):
         followed.append(number)
-        world.injector.marked("s1", number)
+        world.injector.on_mark("s1", number)
 
     world.roles["s1"].on_mark = lambda number: threading.Timer(LATER_SECONDS, follow, [number]).start()
     world.ask(Inject((CUT,)))
@@ -208,7 +208,7 @@ def test_fault_request_is_answered_after_all_roles_have_applied_it(world):
 
 
 def test_fault_request_is_answered_even_if_a_role_does_not_respond(world, monkeypatch):
-    monkeypatch.setattr("coreto.launcher.admin.injector.FOLLOWED_SECONDS", LATER_SECONDS)
+    monkeypatch.setattr("coreto.launcher.admin.injector.COMMAND_TIMEOUT", LATER_SECONDS)
     world.roles["s1"].on_mark = lambda number: None
     assert world.ask(Inject((CUT,))) == {"done": True}
 
@@ -229,7 +229,7 @@ def test_restart_with_a_blank_disk_wipes_the_stopped_server(world):
 def test_kill_and_restart_are_reported_before_their_effects(world):
     world.ask(Kill("s1"))
     world.ask(Restart("s1"))
-    with pytest.raises(RefusalError):
+    with pytest.raises(RequestRefusedError):
         world.ask(Restart("broker", blank_disk=True))
     assert world.done == ["ended s1", "start s1"]
     assert world.noted == [("kill", 0), ("restart", 1)]
@@ -237,8 +237,8 @@ def test_kill_and_restart_are_reported_before_their_effects(world):
 
 def test_role_that_fails_to_restart_stays_down_and_the_error_is_reported(world):
     world.failure = RuntimeError("no luck")
-    with pytest.raises(RefusalError) as caught:
+    with pytest.raises(RequestRefusedError) as caught:
         world.ask(Restart("s1"))
     assert caught.value.code == "not_started"
     assert caught.value.fields == {"name": "s1", "reason": "no luck"}
-    assert world.injector.judge_end("s1") == "given up"
+    assert world.injector.classify_exit("s1") == "given up"

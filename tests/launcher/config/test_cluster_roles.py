@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 import coreto
 from coreto.launcher.config.cluster_roles import role_configs
-from coreto.launcher.config.role_config import orders_between, read_config, write_config
+from coreto.launcher.config.role_config import commands_between, read_config, write_config
 from coreto.net.role_commands import HostChanged, RecordMessages
 from tests.support.descriptions import CLOSED, OPEN, SERVERS
 
 
 def changes(old, new):
     before, after = role_configs(old), role_configs(new)
-    return {name: orders_between(before[name], after[name]) for name in before if name in after}
+    return {name: commands_between(before[name], after[name]) for name in before if name in after}
 
 
 def test_closed_cluster_binds_only_loopback_and_inproc():

@@ -9,11 +9,11 @@ from coreto.core.take_over import FirstMachine
 from coreto.launcher.data.lab_state import LabState
 from coreto.launcher.data.start_decision import (
     FolderContents,
-    Found,
-    FoundFromCopy,
-    Join,
-    Refuse,
-    Resume,
+    CreateCluster,
+    CreateFromCopy,
+    JoinCluster,
+    RefuseStart,
+    ResumeServers,
     TakeOver,
     UpFlags,
     UsableServer,
@@ -82,7 +82,7 @@ def every_start():
 def test_empty_cluster_is_founded_only_in_a_folder_without_a_trace_of_another(every_start):
     for contents, flags, decision in every_start:
         traces = (contents.usable, contents.unusable, contents.single, contents.has_stream, contents.has_lab_files)
-        assert isinstance(decision, Found) == (not any(traces) and not flags.takes_over), (contents, flags)
+        assert isinstance(decision, CreateCluster) == (not any(traces) and not flags.takes_over), (contents, flags)
 
 
 def test_wiping_is_advised_only_if_a_majority_of_the_voters_keeps_its_data(every_start):
@@ -103,7 +103,7 @@ def test_wiping_is_advised_only_if_a_majority_of_the_voters_keeps_its_data(every
 
 def test_new_server_never_replaces_a_file_or_shares_a_name_or_rank(every_start):
     for contents, _flags, decision in every_start:
-        if isinstance(decision, Resume):
+        if isinstance(decision, ResumeServers):
             servers = [
                 *decision.new_servers,
                 *((bootstrap_record.name, bootstrap_record.rank) for bootstrap_record in contents.identities),
@@ -115,7 +115,7 @@ def test_new_server_never_replaces_a_file_or_shares_a_name_or_rank(every_start):
 
 
 def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
-    for reason in {decision.reason for _contents, _flags, decision in every_start if isinstance(decision, Refuse)}:
+    for reason in {decision.reason for _contents, _flags, decision in every_start if isinstance(decision, RefuseStart)}:
         assert reason.endswith(".")
         assert "{" not in reason
         assert "_" not in reason, "a key of `error_sentences` is shown if one of its values is missing"
@@ -124,12 +124,12 @@ def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
 @pytest.mark.parametrize(
     ("contents", "plain", "taking_over"),
     [
-        (folder(), Found(), TakeOver()),
-        (folder("blank blank blank"), Found(), TakeOver()),
-        (folder("usable usable usable"), Resume(), TakeOver()),
-        (folder("usable missing usable"), Resume((("s2", 2),)), TakeOver()),
-        (folder("usable blank blank", "five", "first machine"), Resume((("s2", 2), ("s3", 3))), TakeOver()),
-        (folder("usable blank blank", lab="first machine", log=False), Resume((("s2", 2), ("s3", 3))), TakeOver()),
+        (folder(), CreateCluster(), TakeOver()),
+        (folder("blank blank blank"), CreateCluster(), TakeOver()),
+        (folder("usable usable usable"), ResumeServers(), TakeOver()),
+        (folder("usable missing usable"), ResumeServers((("s2", 2),)), TakeOver()),
+        (folder("usable blank blank", "five", "first machine"), ResumeServers((("s2", 2), ("s3", 3))), TakeOver()),
+        (folder("usable blank blank", lab="first machine", log=False), ResumeServers((("s2", 2), ("s3", 3))), TakeOver()),
         (folder("usable blank missing"), "The data of s2, s3 is missing", TakeOver()),
         (folder("usable damaged damaged"), "do not wipe any", TakeOver()),
         (folder("blank missing missing", lab="took over"), "--take-over HOST", TakeOver()),
@@ -138,7 +138,7 @@ def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
         (folder("newer missing missing", lab="first machine"), "It is newer.", TakeOver()),
         (folder("damaged damaged damaged"), "restore the newest backup", "restore the newest backup"),
         (folder("blank blank blank", stream=True), "may still hold messages", "may still hold messages"),
-        (folder(single="restored"), FoundFromCopy(), "coreto server"),
+        (folder(single="restored"), CreateFromCopy(), "coreto server"),
         (folder(single="alone"), "coreto server", "coreto server"),
         (folder(lab="first machine", single="joined"), "coreto server", "coreto server"),
         (folder(single="newer"), "It is newer.", "It is newer."),
@@ -152,13 +152,13 @@ def test_up_decides_as_its_table_says(contents, plain, taking_over):
 
 @pytest.mark.parametrize("lab", LABS)
 def test_file_that_may_be_intact_gets_no_advice_to_replace_it(lab):
-    assert decide_up(folder("damaged newer missing", lab=lab), UpFlags(3)) == Refuse("It is newer.")
+    assert decide_up(folder("damaged newer missing", lab=lab), UpFlags(3)) == RefuseStart("It is newer.")
 
 
 def test_stream_may_be_chosen_only_before_the_servers_have_run():
     flags = UpFlags(3, wants_stream=True)
-    assert decide_up(folder("usable usable usable", log=False), flags) == Resume()
-    assert decide_up(folder("usable usable usable", stream=True), flags) == Resume()
+    assert decide_up(folder("usable usable usable", log=False), flags) == ResumeServers()
+    assert decide_up(folder("usable usable usable", stream=True), flags) == ResumeServers()
     assert "coreto move-log" in decide_up(folder("usable usable usable"), flags).reason
 
 
@@ -178,10 +178,10 @@ def test_start_opens_to_other_machines_only_if_voters_may_be_there(contents, exp
 @pytest.mark.parametrize(
     ("single", "name", "genesis", "expected"),
     [
-        ("none", "lab2", 0, Join()),
-        ("none", "lab2", 3, Found()),
-        ("joined", "lab2", 0, Resume()),
-        ("alone", "lab2", 1, Resume()),
+        ("none", "lab2", 0, JoinCluster()),
+        ("none", "lab2", 3, CreateCluster()),
+        ("joined", "lab2", 0, ResumeServers()),
+        ("alone", "lab2", 1, ResumeServers()),
         ("joined", "lab9", 0, "--name lab2"),
         ("joined", "lab2", 3, "leave out --genesis"),
         ("alone", "lab2", 3, "leave out --genesis"),

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from coreto.core.take_over import FirstMachine, FirstMachineFollower, TeacherKey
 from coreto.launcher.data.lab_state import FORMAT, LAB_FILE, LabFile, read_lab_state, write_lab_state
-from coreto.launcher.lab.following import Following
+from coreto.launcher.lab.following import FollowerDriver
 from coreto.net.role_commands import encode_command
 from coreto.texts import ExplainedError
 
@@ -16,7 +16,7 @@ FIRST = FirstMachine("c", "10.0.0.1", 5555, 7.0, "public", (2, "m"))
 
 
 def following(folder, own_rate=None, say=pytest.fail):
-    return Following(
+    return FollowerDriver(
         LabFile(folder, say), FirstMachineFollower(FIRST.host, FIRST, 0.0, has_broker=True), own_rate, lambda: None
     )
 
@@ -24,9 +24,9 @@ def following(folder, own_rate=None, say=pytest.fail):
 def test_server_that_is_called_stores_the_caller_and_moves(tmp_path):
     server, caller = following(tmp_path), replace(FIRST, host="10.0.0.2", generation=(3, "a"))
     server.on_call(b"no description")
-    assert server.order().host == ""
+    assert server.follow_command().host == ""
     server.on_call(encode_command(caller))
-    assert (server.order().host, server.order().first) == (caller.host, caller)
+    assert (server.follow_command().host, server.follow_command().first) == (caller.host, caller)
     assert read_lab_state(tmp_path, "c").first == caller
 
 
@@ -43,7 +43,7 @@ def test_server_that_cannot_store_the_caller_says_so_once_and_moves_only_when_it
 
 @pytest.mark.parametrize(("own", "rate"), [(None, 7.0), (0.0, 0.0)])
 def test_server_takes_the_teachers_rate_unless_it_has_its_own(tmp_path, own, rate):
-    assert following(tmp_path, own).order().client_rate == rate
+    assert following(tmp_path, own).follow_command().client_rate == rate
 
 
 @pytest.mark.parametrize(("name", "revision"), [("lab-1", 0), ("lab-2", 3)])

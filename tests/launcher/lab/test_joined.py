@@ -11,7 +11,7 @@ from coreto.client.errors import ClientError, RefusedError
 from coreto.faults.links import Heal, Inject, Partition
 from coreto.faults.roles import Kill, Pause, Restart, Resume, Skew
 from coreto.journal.events import CallStarted, ClockSet, FaultChanged, Received, RoleChanged, RoleEnded, RoleStarted
-from coreto.launcher.admin.control_client import ControlClient, FarJournal
+from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.key_file import own_key
 from coreto.views.why import why_coordinator
@@ -29,7 +29,7 @@ class Room:
 
     def __init__(self, cluster, folder):
         self.control = ControlClient(folder / "data" / "control.json")
-        self.elsewhere = FarJournal(f"tcp://127.0.0.1:{cluster.base_port + ports.JOURNAL}")
+        self.elsewhere = RemoteJournalClient(f"tcp://127.0.0.1:{cluster.base_port + ports.JOURNAL}")
         key, there = own_key(folder / "data"), {name: cluster.ready[name] for name in ("broker", "proxy", "reference")}
         self.chat = NetworkChat(**there, key=lambda: key, name=own_routing_id)
         flags = ("--base-port", str(cluster.base_port), "--join", key.code, "--lang", "en")

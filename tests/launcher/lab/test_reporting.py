@@ -13,7 +13,7 @@ from coreto.journal.events import Announced, Received
 from coreto.launcher.admin.requests import Events, InForce
 from coreto.launcher.lab import joined, reporting
 from coreto.launcher.lab.joined import JoinedServers
-from coreto.launcher.lab.reporting import MESSAGES_EACH, EventBatch, OtherClock, Reporting
+from coreto.launcher.lab.reporting import MESSAGES_PER_REPORT, EventBatch, RemoteClock, Reporting
 from coreto.net.request_frames import DELIMITER
 from coreto.net.role_commands import PutFaults, decode_command, encode_command
 from coreto.net.security import OwnerSecret
@@ -40,10 +40,10 @@ class Heard:
     def on_event(self, event):
         self.events.append(event)
 
-    def marked(self, name, number):
+    def on_mark(self, name, number):
         self.marks.append((name, number))
 
-    def changed(self, name):
+    def on_server_changed(self, name):
         self.changes.append(name)
 
     def answer(self, question):
@@ -123,12 +123,12 @@ def test_reports_without_news_sleep_until_there_is_some(join, listen, monkeypatc
 
 def test_messages_above_the_limit_are_dropped_but_other_events_are_kept(join, listen):
     server, _orders = join()
-    for _number in range(MESSAGES_EACH + ROUNDS):
+    for _number in range(MESSAGES_PER_REPORT + ROUNDS):
         server.record(Received(role="server", lane=NAME, peer="s1", kind="append"))
     server.record(announced(1))
     _journal, heard = listen()
     wait_until(lambda: heard.events and isinstance(heard.events[-1], Announced), "the state event arrived")
-    assert len(heard.events) <= MESSAGES_EACH + 1
+    assert len(heard.events) <= MESSAGES_PER_REPORT + 1
 
 
 def test_events_in_the_name_of_another_role_are_ignored(join, listen):
@@ -202,7 +202,7 @@ def test_fault_requests_on_the_open_journal_port_are_ignored(context, listen, ad
 def test_clock_difference_from_another_machine_is_measured_by_the_shortest_round_trip(monkeypatch):
     monkeypatch.setattr(time, "time", lambda: 1_000.0)
     monkeypatch.setattr(time, "monotonic", lambda: 0.0)
-    clock = OtherClock()
+    clock = RemoteClock()
     clock.read(10.0, 1_111.5, 11.0)  # 1 s on its way: 101 s ahead, give or take half a second
     clock.read(20.0, 1_120.005, 20.01)  # 10 ms: 100 s ahead
     corrected = clock.correct(msgspec.structs.replace(announced(1), time=1_050.0))
@@ -210,7 +210,7 @@ def test_clock_difference_from_another_machine_is_measured_by_the_shortest_round
 
 
 def test_corrected_time_never_decreases():
-    clock = OtherClock()
+    clock = RemoteClock()
     first, second = (clock.correct(msgspec.structs.replace(announced(1), time=moment)) for moment in (5.0, 4.0))
     assert first.time == second.time
 

@@ -83,7 +83,7 @@ raise SystemExit(raised)
         ("signals.interrupt_on_signal, interrupt, interrupt", 1),
         ("interrupt, signals.interrupt_on_signal, interrupt", 1),
         ("signals.interrupt_on_signal, Dying, interrupt", 2),
-        ("signals.interrupt_on_signal, signals.ending, interrupt, stop_request.check", 3),
+        ("signals.interrupt_on_signal, signals.stop_interrupting, interrupt, stop_request.check", 3),
     ],
 )
 def test_signal_raises_only_where_the_program_has_asked_for_it(steps, raising, capfd):

@@ -17,7 +17,7 @@ from coreto import __version__
 from coreto.client.errors import ClientError
 from coreto.faults.links import Heal
 from coreto.faults.roles import Kill, Skew, SlowDisk
-from coreto.launcher.admin.control_client import ControlClient, FarJournal
+from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.data.key_file import own_key
 from coreto.net.security import PEER_PORT_STEP
@@ -115,7 +115,7 @@ class Up(Program):
 
     def works(self):
         def writes():
-            roles = FarJournal(f"tcp://127.0.0.1:{self.port + ports.JOURNAL}").in_force().roles
+            roles = RemoteJournalClient(f"tcp://127.0.0.1:{self.port + ports.JOURNAL}").in_force().roles
             with PlainClient(self.context, self.control.info()["broker"], 2.0) as client:
                 is_running = self.control.ask(Heal(())) and all(role.state == "running" for role in roles)
                 return is_running and client.ask("login", user=f"u{next(numbers)}")["status"] == "sucesso"
@@ -176,7 +176,7 @@ def fail_each_thread(start, folder, chooses=lambda name: True):
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch):
     """A program that has ended answers no request."""
-    monkeypatch.setattr("coreto.launcher.admin.control_client.DONE_MS", 2000)
+    monkeypatch.setattr("coreto.launcher.admin.control_client.RESULT_TIMEOUT_MS", 2000)
 
 
 @pytest.fixture(scope="module")

@@ -24,7 +24,7 @@ from coreto.launcher.program import unpacked
 remove = unpacked._remove
 unpacked._remove = lambda folder: (threading.main_thread().join(), remove(folder))
 sys._MEIPASS = sys.argv[1]
-unpacked.settle()
+unpacked.manage_unpacked_folder()
 """
 """A one-file program whose command ends before the deletion has begun."""
 
@@ -94,7 +94,7 @@ def test_half_unpacked_folder_is_deleted_after_a_while(left_behind, tmp_path):
 def test_only_the_one_file_program_deletes_old_folders(monkeypatch, tmp_path):
     for folder in ("", str(tmp_path / "_internal")):
         monkeypatch.setattr(sys, "_MEIPASS", folder, raising=False)
-        unpacked.settle()
+        unpacked.manage_unpacked_folder()
     assert list(tmp_path.iterdir()) == []
 
 
@@ -106,9 +106,9 @@ import sys, pathlib
 sys._MEIPASS = sys.argv[1]
 from coreto.launcher.program.signals import install
 from coreto.launcher.program.stop_request import Flag, StopRequested
-from coreto.launcher.program.unpacked import settle
+from coreto.launcher.program.unpacked import manage_unpacked_folder
 install()
-settle()
+manage_unpacked_folder()
 try:
     pathlib.Path(sys.argv[1], "runs").touch()
     Flag().wait(60)

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from coreto.faults.roles import Kill, Pause, Restart
 from coreto.journal.sink import Ring, nowhere
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
-from coreto.launcher.supervision.runner import Ending, StartError
+from coreto.launcher.supervision.runner import RoleExit, StartError
 from coreto.launcher.supervision.supervisor import Supervisor
 from coreto.net.role_commands import HostChanged, Mark, decode_command
 from tests.support.descriptions import CLOSED, OPEN, SERVERS
@@ -23,7 +23,7 @@ class Role:
     def send_command(self, message):
         self.orders.append(order := decode_command(message))
         if isinstance(order, Mark):
-            self.reports.marked(self.config.name, order.number)
+            self.reports.on_mark(self.config.name, order.number)
 
     def pause(self):
         self.state = "paused"
@@ -43,7 +43,7 @@ class Runner:
         self.reports, self.roles, self.begun, self.endings = reports, {}, [], {}
         self.refuses = lambda config: False
 
-    def check_room(self, servers):
+    def check_capacity(self, servers):
         pass
 
     def begin(self, config):
@@ -56,7 +56,7 @@ class Runner:
             self.roles[name].kill()
             raise StartError("the port is in use")
 
-    def ending(self, name):
+    def exit_of(self, name):
         return self.endings.pop(name, None)
 
     def stop(self, names):
@@ -157,8 +157,8 @@ def test_replaced_machine_stops_and_forgets_the_shared_roles():
 @pytest.mark.parametrize(
     ("ending", "begun", "sentence"),
     [
-        (Ending("KeyError()"), ["s1"], "s1 crashed (KeyError()) and is being restarted."),
-        (Ending("disk", "s1 stopped for good.", is_halt=True), [], "s1 stopped for good."),
+        (RoleExit("KeyError()"), ["s1"], "s1 crashed (KeyError()) and is being restarted."),
+        (RoleExit("disk", "s1 stopped for good.", is_halt=True), [], "s1 stopped for good."),
     ],
 )
 def test_crashed_role_is_restarted_unless_it_halted(ending, begun, sentence):

@@ -3,7 +3,7 @@
 import pytest
 
 from coreto.journal.traffic_events import Applied, Traffic
-from coreto.launcher.admin.requests import EVENTS_TOLD_MAX, Events
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events
 from coreto.output.json_data import data_of
 from coreto.output.render import render
 from coreto.output.results import Done, Drawing, Spoken
@@ -54,7 +54,7 @@ def test_messages_are_requested_only_for_the_time_of_the_diagram(session, killed
 
 def test_several_answers_are_combined_into_one_diagram(session, killed, monkeypatch):
     whole = execute(session, "/diagram coordinator")
-    monkeypatch.setattr("coreto.prompt.cluster.diagram_events.EVENTS_TOLD_MAX", 40)
+    monkeypatch.setattr("coreto.prompt.cluster.diagram_events.EVENTS_PER_REPLY_MAX", 40)
     events = killed.events
     killed.events = lambda *arguments, **wanted: events(*arguments, **wanted)[-40 if wanted.get("traffic") else 0 :]
     assert execute(session, "/diagram coordinator") == whole
@@ -79,7 +79,7 @@ def test_extension_of_a_diagram_file_is_replaced_by_svg(session, killed, tmp_pat
     assert [file.name for file in tmp_path.iterdir()] == ["a.svg"]
 
 
-@pytest.mark.parametrize("line", ["/diagram me", "/diagram 0", f"/diagram {EVENTS_TOLD_MAX + 1}", "/diagram 20 a.txt"])
+@pytest.mark.parametrize("line", ["/diagram me", "/diagram 0", f"/diagram {EVENTS_PER_REPLY_MAX + 1}", "/diagram 20 a.txt"])
 def test_wrong_arguments_of_the_diagram_command_are_a_usage_error(session, killed, line):
     with pytest.raises(UsageError):
         execute(session, line)

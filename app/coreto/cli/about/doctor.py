@@ -32,7 +32,7 @@ from coreto.launcher.admin.control_client import find_running
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.addresses import is_free, next_base_port
 from coreto.launcher.data.folder import DataFolder, try_lock
-from coreto.launcher.data.key_file import exposure
+from coreto.launcher.data.key_file import key_exposure_warning
 from coreto.net.own_address import COURSE_NAMES, LOOPBACK, is_loopback
 from coreto.net.security import PEER_PORT_STEP
 from coreto.net.sockets import end_context, make_context
@@ -155,7 +155,7 @@ def check_folder(path: Path) -> Iterator[Finding]:
     if room < ROOM_GOOD:
         level = FAIL if room < ROOM_MIN else WARN
         yield Finding("folder", level, found, _("Free some space, or choose another disk with --data."))
-    elif warning := exposure(existing):
+    elif warning := key_exposure_warning(existing):
         yield Finding("folder", WARN, warning, _("Before you use --listen, choose another disk with --data."))
     else:
         yield Finding("folder", OK, found)

@@ -19,7 +19,7 @@ from coreto.client.bot import Bot
 from coreto.client.chat import NetworkChat
 from coreto.client.client import Client
 from coreto.client.errors import ClientError
-from coreto.launcher.admin.control_client import FarJournal
+from coreto.launcher.admin.control_client import RemoteJournalClient
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.program import stop_request
 from coreto.net.threads import ThreadGroup
@@ -79,7 +79,7 @@ def run_chat(options: argparse.Namespace) -> int:
         no_color=bool(os.environ.get("NO_COLOR")),
         is_plain=options.plain,
         as_data=options.json,
-        far_journal=FarJournal(journal, chat.directory) if journal else None,
+        far_journal=RemoteJournalClient(journal, chat.directory) if journal else None,
         if_empty=_("There is no input, so the chat is closing. Start it in a terminal, or give a file with --script."),
     )
 
@@ -89,7 +89,7 @@ def run_bot(options: argparse.Namespace) -> int:
     broker = there(options, options.broker, ports.BROKER)
     talkers = [_Talker(broker, f"{options.prefix}{number}", options) for number in range(1, options.count + 1)]
     counting = CountingLine(sys.stderr)
-    threads, has_news = ThreadGroup(), stop_request.Flag()
+    threads, has_news = ThreadGroup(), stop_request.StoppableEvent()
     for talker in talkers:
         threads.start(talker.bot.name, partial(talker.run, has_news.set), talker.bot.stop)
     try:
@@ -106,7 +106,7 @@ def run_bot(options: argparse.Namespace) -> int:
 
 
 def _watch(
-    talkers: Sequence[_Talker], messages: int | None, counting: CountingLine, has_news: stop_request.Flag
+    talkers: Sequence[_Talker], messages: int | None, counting: CountingLine, has_news: stop_request.StoppableEvent
 ) -> None:
     alive = list(talkers)
     while alive:

@@ -14,8 +14,8 @@ from coreto.launcher.config.description import EVERYWHERE
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.key_file import KEY_FILE, read_key
-from coreto.launcher.data.start_decision import FolderContents, Refuse, UpFlags, decide_up
-from coreto.launcher.offline.locked_folder import servers_running
+from coreto.launcher.data.start_decision import FolderContents, RefuseStart, UpFlags, decide_up
+from coreto.launcher.offline.locked_folder import servers_running_error
 from coreto.net.own_address import LOOPBACK, has_address, room_host
 from coreto.net.sockets import end_context, make_context
 from coreto.texts import _
@@ -35,7 +35,7 @@ def with_lab(options: UpOptions) -> UpOptions:
         finally:
             folder.release()
     elif options.take_over:
-        raise servers_running(folder.path, folder.in_use_elsewhere())
+        raise servers_running_error(folder.path, folder.in_use_elsewhere())
     return options
 
 
@@ -61,7 +61,7 @@ def _take_over(options: UpOptions, host: str, folder: DataFolder) -> tuple[str, 
     from coreto.launcher.lab.taking_over import take_over  # every other start is faster without it
 
     decision = decide_up(read_contents(folder), UpFlags(options.servers, takes_over=True))
-    if isinstance(decision, Refuse):
+    if isinstance(decision, RefuseStart):
         raise CommandError(decision.reason)
     key = options.lab_key or read_key(folder.path)
     if key is None:

@@ -25,7 +25,7 @@ from coreto.journal.sink import Sink, nowhere
 from coreto.launcher.config.role_config import ReferenceConfig, RoleConfig, ServerConfig
 from coreto.launcher.data.key_file import own_secret
 from coreto.launcher.data.lab_state import LabFile
-from coreto.launcher.lab.following import Following
+from coreto.launcher.lab.following import FollowerDriver
 from coreto.launcher.lab.reporting import KILL, START, Reporting
 from coreto.launcher.monitoring.host_monitor import HostMonitor
 from coreto.launcher.monitoring.notices import notice
@@ -76,7 +76,7 @@ def run_role(
     monitor = HostMonitor(options.command, folder, *_address_to_watch(config, options))
     if follower is None or folder is None:
         return _run(_OnScreen(config, describe, monitor), options)
-    following = partial(Following, LabFile(folder, _say_with_time), follower, options.client_rate)
+    following = partial(FollowerDriver, LabFile(folder, _say_with_time), follower, options.client_rate)
     return _run(_Joined(config, describe, monitor, journal_there(options, None), following), options)
 
 
@@ -120,7 +120,7 @@ class _Running:
     def __init__(self, config: RoleConfig) -> None:
         self._config = config
         self._key = config.key
-        self._over = stop_request.Flag()
+        self._over = stop_request.StoppableEvent()
 
     def run(self, journal: Sink) -> int:
         with ExitStack() as shutdown:
@@ -247,9 +247,9 @@ class _Joined(_OnScreen):
         describe: Described,
         monitor: HostMonitor,
         journal: str,
-        following: Callable[[Callable[[], None]], Following],
+        following: Callable[[Callable[[], None]], FollowerDriver],
     ) -> None:
-        """`following` makes the server's `Following` from its `on_change`."""
+        """`following` makes the server's `FollowerDriver` from its `on_change`."""
         super().__init__(config, describe, monitor)
         self._name = config.name
         self._journal = journal
@@ -258,7 +258,7 @@ class _Joined(_OnScreen):
         """The first machine that this server reports to."""
         self._was_ended = False
         """Whether a command has stopped the server since its latest start."""
-        self._start_again = stop_request.Flag()
+        self._start_again = stop_request.StoppableEvent()
 
     def sink(self) -> Sink:
         owner = own_secret(secret_file())
@@ -294,7 +294,7 @@ class _Joined(_OnScreen):
         following = self._following
         if self._gatekeeper:
             self._gatekeeper.teacher = following.teacher
-        if order := following.order():
+        if order := following.follow_command():
             self._role.send_command(encode_command(order))
         if following.host != self._host:
             self._host = following.host
@@ -338,7 +338,7 @@ class _Joined(_OnScreen):
         return DONE if isinstance(error, KilledError) else super()._failed(role, error)
 
     def with_hooks(self, hooks: RoleHooks) -> RoleHooks:
-        return hooks._replace(on_mark=self._reporting.marked, on_teacher=self._following.on_call)
+        return hooks._replace(on_mark=self._reporting.on_mark, on_teacher=self._following.on_call)
 
     def _on_command(self, order: bytes) -> None:
         """Carry out a command. Called in the thread that sends the events."""

@@ -48,11 +48,11 @@ from coreto.launcher.config.role_config import (
     ViewConfig,
     read_config,
 )
-from coreto.launcher.data.folder import SERVER_LOCK, FolderLock, used_on
+from coreto.launcher.data.folder import SERVER_LOCK, FolderLock, in_use_elsewhere_message
 from coreto.launcher.data.folder_contents import read_single
 from coreto.launcher.data.key_file import keep_key, own_secret
 from coreto.launcher.data.lab_state import read_lab_state
-from coreto.launcher.data.start_decision import Refuse, UsableServer, decide_server
+from coreto.launcher.data.start_decision import RefuseStart, UsableServer, decide_server
 from coreto.launcher.jetstream.nats import check_client
 from coreto.launcher.lab.first_machine import roles_at
 from coreto.launcher.offline.locked_folder import REFERENCE_LOCK
@@ -192,7 +192,7 @@ def _run_server(options: RoleOptions, name: str, folder: Path, key: ClusterKey |
         check_client(options.log)
     contents = read_single(folder)
     decision = decide_server(contents, name, options.genesis)
-    if isinstance(decision, Refuse):
+    if isinstance(decision, RefuseStart):
         is_damaged = isinstance(contents.single, StoreError)  # then a parent must not start this server again
         raise StoreError(decision.reason) if is_damaged else CommandError(decision.reason)
     if options.join is not None:
@@ -298,7 +298,7 @@ def _locked(folder: Path, lock: str, run: Callable[[], int]) -> int:
         ) from None
     if not taken:
         if machine := held.held_elsewhere():
-            raise CommandError(used_on(machine, folder))
+            raise CommandError(in_use_elsewhere_message(machine, folder))
         raise CommandError(
             _(
                 "Another program is using the folder {folder}: stop it, or choose another folder with --data.",

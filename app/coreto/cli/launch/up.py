@@ -32,9 +32,9 @@ from coreto.client.errors import ClientError, UnreachableError
 from coreto.journal.file import fan_out
 from coreto.journal.sink import Sink
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.cluster import Cluster, Outputs
+from coreto.launcher.cluster import Cluster, ClusterOutputs
 from coreto.launcher.config import addresses as ports
-from coreto.launcher.data.folder import DataFolder, used_on
+from coreto.launcher.data.folder import DataFolder, in_use_elsewhere_message
 from coreto.launcher.program import stop_request
 from coreto.launcher.program.gc_tuning import tune_garbage_collector
 from coreto.net.malloc_tuning import limit_arenas
@@ -127,8 +127,8 @@ def _invite(cluster: Cluster, options: UpOptions) -> None:
         say(line)
 
 
-def _outputs(sink: Sink, page: LivePage | None, notify: Callable[[str], None]) -> Outputs:
-    return Outputs(
+def _outputs(sink: Sink, page: LivePage | None, notify: Callable[[str], None]) -> ClusterOutputs:
+    return ClusterOutputs(
         notify, sink, page, lambda inner, ring, folder: Watch(inner, header("up"), alarm, ring, folder).record
     )
 
@@ -190,7 +190,7 @@ def _join(folder: DataFolder, options: UpOptions, script: TextIO | None) -> tupl
         found = stop_request.unless_stopped("find-cluster", ask)
     except UnreachableError:
         if machine := folder.in_use_elsewhere():
-            raise CommandError(used_on(machine, folder.path)) from None
+            raise CommandError(in_use_elsewhere_message(machine, folder.path)) from None
         raise CommandError(
             _(
                 "Another program is using the folder {folder} and does not answer: stop it, or choose another folder "

@@ -18,7 +18,7 @@ from coreto.cli.viewing.journal_output import header, journal_to
 from coreto.journal.event import Event
 from coreto.journal.new_file import open_new, write_new
 from coreto.journal.sink import Sink
-from coreto.launcher.program.signals import ending
+from coreto.launcher.program.signals import stop_interrupting
 from coreto.page.hosting.journal_page import write_page
 from coreto.page.tools.project_page import ProjectPage
 from coreto.prompt.tap.project_commands import Project, wait
@@ -45,7 +45,7 @@ def run(options: argparse.Namespace) -> int:
             try:
                 return _run(options, stack)
             finally:
-                ending()
+                stop_interrupting()
     except BuildError as error:
         if options.json:
             sentence = "\n".join([str(error), *error.lines])
@@ -91,7 +91,7 @@ def _run(options: argparse.Namespace, stack: ExitStack) -> int:
         project.show_page()
     with suppress(KeyboardInterrupt):  # the usual way to stop a project
         status = _attend(project, options) or status
-    ending()
+    stop_interrupting()
     started.finish()
     print_summary(tap.summary(), options.json)
     return status or (FAILED if started.ended.is_set() else DONE)

@@ -23,7 +23,7 @@ import msgspec
 import zmq
 
 from coreto.faults.fault import Request
-from coreto.launcher.admin.requests import AnyRequest, RefusalError
+from coreto.launcher.admin.requests import AnyRequest, RequestRefusedError
 from coreto.net.crash_log import explain
 from coreto.net.request_frames import UnframedError, split
 from coreto.net.sockets import Context, Socket, bound_socket, send
@@ -37,7 +37,7 @@ REPEAT_SECONDS = 60.0
 _WAKE = b"wake"
 
 
-class _Signed(msgspec.Struct):
+class _TokenField(msgspec.Struct):
     token: str = ""
 
 
@@ -48,21 +48,21 @@ class ControlWorker(Worker):
     def __init__(
         self,
         context: Context,
-        file: Path,
-        handle: Callable[[Request], dict[str, Any]],
+        control_file: Path,
+        handle_request: Callable[[Request], dict[str, Any]],
         on_tick: Callable[[float], None] = lambda now: None,
         on_files_scarce: Callable[[], None] = lambda: None,
-        say: Callable[[str], None] = lambda sentence: None,
+        notify: Callable[[str], None] = lambda message: None,
     ) -> None:
-        """`on_tick` is called at least once a second, with the monotonic time in seconds. `say` shows why it or a job
+        """`on_tick` is called at least once a second, with the monotonic time in seconds. `notify` shows why it or a job
         has failed."""
         super().__init__("control", context)
-        self._file = file
-        self._handle = handle
+        self._control_file = control_file
+        self._handle_request = handle_request
         self._jobs: deque[Callable[[], None]] = deque()
         self.on_files_scarce = on_files_scarce
         self._on_tick = on_tick
-        self._say = say
+        self._notify = notify
         self._reported_at: dict[str, float] = {}
         self._token = secrets.token_hex(16)
         self._address = ""
@@ -85,7 +85,7 @@ class ControlWorker(Worker):
     def announce(self) -> None:
         """Write the file with the address and the token; only its owner can read it."""
         content = json.dumps({"address": self._address, "token": self._token, "pid": os.getpid()})
-        write_whole(self._file, content.encode())
+        write_whole(self._control_file, content.encode())
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Run the jobs, call `on_tick`, and answer the requests that contain the token."""
@@ -94,36 +94,36 @@ class ControlWorker(Worker):
         self._run_job(partial(self._on_tick, now))
         for frames in self.receive(self._socket, DRAIN_MAX):
             try:
-                route, raw = split(frames)
-                signed = msgspec.msgpack.decode(raw, type=_Signed)
+                route, payload = split(frames)
+                credentials = msgspec.msgpack.decode(payload, type=_TokenField)
             except (UnframedError, *MALFORMED):
                 continue
-            if hmac.compare_digest(signed.token.encode(), self._token.encode()):
-                send(self._socket, (*route, msgspec.msgpack.encode(self._answer(raw))))
+            if hmac.compare_digest(credentials.token.encode(), self._token.encode()):
+                send(self._socket, (*route, msgspec.msgpack.encode(self._reply_to(payload))))
 
     def close(self) -> None:
         """Delete the file with the address and the token."""
         with suppress(OSError):  # clients also cope with the file that a killed cluster leaves
-            self._file.unlink(missing_ok=True)
+            self._control_file.unlink(missing_ok=True)
 
     def _run_job(self, job: Callable[[], None]) -> None:
         try:
             job()
         except Exception as error:  # of any kind: the cluster needs this thread
             now = time.monotonic()
-            self._reported_at = {what: at for what, at in self._reported_at.items() if now < at + REPEAT_SECONDS}
+            self._reported_at = {error_text: reported_at for error_text, reported_at in self._reported_at.items() if now < reported_at + REPEAT_SECONDS}
             if repr(error) not in self._reported_at:
                 self._reported_at[repr(error)] = now
-                self._say(str(explain(error)))
+                self._notify(str(explain(error)))
 
-    def _answer(self, raw: bytes) -> dict[str, Any]:
+    def _reply_to(self, payload: bytes) -> dict[str, Any]:
         try:
-            request = typed_decoder(AnyRequest, "msgpack")(raw)
+            request = typed_decoder(AnyRequest, "msgpack")(payload)
         except MALFORMED:
             return {"error": "unknown_request", "fields": {}}
         try:
-            return self._handle(request)
-        except RefusalError as refusal:
+            return self._handle_request(request)
+        except RequestRefusedError as refusal:
             return {"error": refusal.code, "fields": refusal.fields}
         except Exception as error:  # of any kind: only this request fails
             return {"error": "failed", "fields": {"reason": str(explain(error))}}

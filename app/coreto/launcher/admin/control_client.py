@@ -20,25 +20,25 @@ from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import Request
 from coreto.faults.roles import Restart
 from coreto.journal.events import AnyEvent, Event
-from coreto.launcher.admin.requests import EVENTS_TOLD_MAX, Events, Info, InForce, Open, Room
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events, Info, InForce, OpenToNetwork, NetworkAccess
 from coreto.launcher.data.key_file import read_key
-from coreto.launcher.monitoring.notices import awaiting
+from coreto.launcher.monitoring.notices import awaited_voters_notice
 from coreto.net.own_address import own_addresses
 from coreto.net.request_frames import DELIMITER
 from coreto.net.security import ClusterKey, is_open
 from coreto.net.sockets import AddressError, connected_socket, end_context, make_context
 from coreto.texts import N_, _
 
-ANSWER_MS = 3000
+INFO_TIMEOUT_MS = 3000
 """Maximum wait for the addresses of a running cluster, in milliseconds."""
-ASK_AGAIN = 0.1
+RETRY_SECONDS = 0.1
 """Seconds between two requests to a cluster that is still starting."""
-DONE_MS = 45_000
+RESULT_TIMEOUT_MS = 45_000
 """Maximum wait for the result of a request, in milliseconds."""
 
 PAGE_CLOSED = N_("The page has crashed too often, so it stays closed until you restart Coreto.")
 
-_SENTENCES = {
+_REFUSAL_MESSAGES = {
     "unknown_request": N_(
         "The running cluster does not know this command: it may use an older version of Coreto. Restart it."
     ),
@@ -86,7 +86,7 @@ class JournalClient(ABC):
 
     def events(
         self,
-        count: int = EVENTS_TOLD_MAX,
+        count: int = EVENTS_PER_REPLY_MAX,
         *,
         traffic: bool = False,
         index: int = 0,
@@ -98,43 +98,43 @@ class JournalClient(ABC):
         `traffic`: whether to include events about messages. `index`: only events about this log entry; 0 for all.
         `since` and `until`: the times of the first and the last event to return, in Unix seconds.
         """
-        told = self.ask(Events(count, traffic, index, since, until)).get("events")
-        events: list[Event] = msgspec.convert(told, list[AnyEvent])
+        raw_events = self.ask(Events(count, traffic, index, since, until)).get("events")
+        events: list[Event] = msgspec.convert(raw_events, list[AnyEvent])
         return events
 
     def ask(self, request: Request) -> dict[str, Any]:
         """Send a request and return the reply; raise `RefusedError` with an explanation if it is refused."""
-        answer = self._exchange(request, DONE_MS)
-        code = answer.get("error")
+        reply = self._exchange(request, RESULT_TIMEOUT_MS)
+        code = reply.get("error")
         if code is None:
-            return answer
-        fields = answer.get("fields")
-        if code not in _SENTENCES or not isinstance(fields, dict):
+            return reply
+        fields = reply.get("fields")
+        if code not in _REFUSAL_MESSAGES or not isinstance(fields, dict):
             raise ProtocolError(
                 _(
                     "The running cluster gave an unknown answer ({code}): it may use a different version of Coreto.",
                     code=code,
                 )
             )
-        raise RefusedError(_(_SENTENCES[code], **fields), str(code))
+        raise RefusedError(_(_REFUSAL_MESSAGES[code], **fields), str(code))
 
 
-class FarJournal(JournalClient):
+class RemoteJournalClient(JournalClient):
     """Reads the journal through the public port of `coreto up`."""
 
     def __init__(self, address: str, directory: Directory | None = None) -> None:
-        self._given = address
+        self._configured_address = address
         self._directory = directory or Directory()
 
     @property
     def _address(self) -> str:
-        return self._directory.address_of("journal", self._given)
+        return self._directory.address_of("journal", self._configured_address)
 
     def _exchange(self, request: Request, wait_ms: int) -> dict[str, Any]:
         host, _colon, port = self._address.removeprefix("tcp://").rpartition(":")
         try:
-            socket.create_connection((host, int(port)), ANSWER_MS / 1000).close()  # ZeroMQ does not report a refusal
-            return exchange(self._address, {}, request, ANSWER_MS)
+            socket.create_connection((host, int(port)), INFO_TIMEOUT_MS / 1000).close()  # ZeroMQ does not report a refusal
+            return exchange(self._address, {}, request, INFO_TIMEOUT_MS)
         except (OSError, AddressError, TimedOutError, msgspec.DecodeError):
             raise UnreachableError(
                 _(
@@ -149,30 +149,30 @@ class ControlClient(JournalClient):
     """Sends requests to the cluster of a data folder; every method may raise `ClientError`."""
 
     def __init__(self, file: Path) -> None:
-        self._file = file
+        self._control_file = file
 
     def info(self) -> dict[str, Any]:
         try:
-            return self._exchange(Info(), ANSWER_MS)
+            return self._exchange(Info(), INFO_TIMEOUT_MS)
         except TimedOutError:  # the cluster is paused, or was killed and left the file behind
             raise self._no_answer_error() from None
 
     def key(self) -> ClusterKey | None:
         """Return the key that the cluster requires now, or None while only this computer can reach it."""
-        return read_key(self._file.parent) if is_open(self.info()["broker"]) else None
+        return read_key(self._control_file.parent) if is_open(self.info()["broker"]) else None
 
-    def open(self, host: str = "", *, terminals: bool = False) -> Room:
-        """See `Open`."""
-        return msgspec.convert(self.ask(Open(host, terminals)), Room)
+    def open(self, host: str = "", *, terminals: bool = False) -> NetworkAccess:
+        """See `OpenToNetwork`."""
+        return msgspec.convert(self.ask(OpenToNetwork(host, terminals)), NetworkAccess)
 
     def wake(self, name: str) -> None:
         """Start a server of the folder if it rests (see `resting_servers`)."""
         if name in self.info().get("resting", ()):
             self.ask(Restart(name))
 
-    def other_addresses(self, room: Room) -> list[str]:
+    def other_addresses(self, access: NetworkAccess) -> list[str]:
         """Return the addresses of the cluster's computer, which is this one, that invitations do not show."""
-        return [host for host in own_addresses() if host != room.host]
+        return [host for host in own_addresses() if host != access.host]
 
     def wait_info(self, seconds: float, *, is_ready: bool = True) -> dict[str, Any]:
         """Return the addresses of the cluster when users can log in or, without `is_ready`, when it answers. If that
@@ -183,48 +183,48 @@ class ControlClient(JournalClient):
                 info = self.info()
                 if info["ready"] or not is_ready:
                     return info
-                raise UnreachableError(awaiting(self.open().awaited), "silence")
+                raise UnreachableError(awaited_voters_notice(self.open().awaited), "silence")
             except UnreachableError:
                 if time.monotonic() >= deadline:
                     raise
-            threading.Event().wait(ASK_AGAIN)
+            threading.Event().wait(RETRY_SECONDS)
 
     def is_running(self) -> bool:
         """Whether a cluster uses the folder. This is true even if the cluster does not answer."""
         from coreto.launcher.data.folder import DataFolder  # it loads the stores, which no request needs
 
-        return DataFolder(self._file.parent).is_in_use()
+        return DataFolder(self._control_file.parent).is_in_use()
 
     def _exchange(self, request: Request, wait_ms: int) -> dict[str, Any]:
-        address, token = self._where()
+        address, token = self._read_address_and_token()
         try:
             return exchange(address, {"token": token}, request, wait_ms)
         except TimedOutError:
-            sentence = _(
-                "The cluster with the data folder {folder} does not answer: try again.", folder=self._file.parent
+            message = _(
+                "The cluster with the data folder {folder} does not answer: try again.", folder=self._control_file.parent
             )
-            raise TimedOutError(sentence) from None
+            raise TimedOutError(message) from None
         except (AddressError, msgspec.DecodeError):
             raise self._no_answer_error() from None
 
-    def _where(self) -> tuple[str, str]:
+    def _read_address_and_token(self) -> tuple[str, str]:
         try:
-            found = json.loads(self._file.read_text("utf-8"))
-            return str(found["address"]), str(found["token"])
+            control_data = json.loads(self._control_file.read_text("utf-8"))
+            return str(control_data["address"]), str(control_data["token"])
         except (OSError, ValueError, KeyError, TypeError, RecursionError):
             raise self._no_answer_error() from None
 
     def _no_answer_error(self) -> UnreachableError:
-        from coreto.launcher.data.folder import DataFolder, used_on  # as in `is_running`
+        from coreto.launcher.data.folder import DataFolder, in_use_elsewhere_message  # as in `is_running`
 
-        if machine := DataFolder(self._file.parent).in_use_elsewhere():
-            return UnreachableError(used_on(machine, self._file.parent))
+        if machine := DataFolder(self._control_file.parent).in_use_elsewhere():
+            return UnreachableError(in_use_elsewhere_message(machine, self._control_file.parent))
         if self.is_running():
             return UnreachableError(
                 _(
                     "The cluster with the data folder {folder} is running, but does not answer: it may be starting "
                     "or paused, or have too many files open. Try again in a moment.",
-                    folder=self._file.parent,
+                    folder=self._control_file.parent,
                 ),
                 "silence",
             )
@@ -232,12 +232,12 @@ class ControlClient(JournalClient):
             _(
                 'No running cluster is using the folder {folder}: start one with `coreto up --data "{folder}"`, or '
                 "choose another folder with --data.",
-                folder=self._file.parent,
+                folder=self._control_file.parent,
             )
         )
 
 
-def exchange(address: str, signature: dict[str, Any], request: Request, wait_ms: int) -> dict[str, Any]:
+def exchange(address: str, credentials: dict[str, Any], request: Request, wait_ms: int) -> dict[str, Any]:
     """Send a request to the control endpoint and return the reply.
 
     Raise `TimedOutError` if no reply arrives in time, `AddressError` for an invalid address, or `DecodeError` for a
@@ -246,7 +246,7 @@ def exchange(address: str, signature: dict[str, Any], request: Request, wait_ms:
     context = make_context()
     try:
         with connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as dealer:
-            dealer.send_multipart((DELIMITER, msgspec.msgpack.encode({**signature, **msgspec.to_builtins(request)})))
+            dealer.send_multipart((DELIMITER, msgspec.msgpack.encode({**credentials, **msgspec.to_builtins(request)})))
             if not dealer.poll(wait_ms):
                 raise TimedOutError("")
             return dict(msgspec.msgpack.decode(dealer.recv_multipart()[-1], type=dict[str, Any]))

@@ -19,19 +19,19 @@ from coreto.faults.fault import Request
 from coreto.faults.links import AnyLinkFault, Heal, Inject
 from coreto.faults.roles import AnyRoleFault, RoleFault
 from coreto.journal.sink import Sink, nowhere
-from coreto.launcher.admin.requests import InForce, RefusalError
+from coreto.launcher.admin.requests import InForce, RequestRefusedError
 from coreto.net import role_commands
 from coreto.texts import ExplainedError
 
 FAULTS_MAX = 256
 """Maximum active network faults: faults that affect the messages between roles."""
-FOLLOWED_SECONDS = 2.0
+COMMAND_TIMEOUT = 2.0
 """Maximum seconds to wait until a command has been carried out."""
-HOLD_SECONDS = 3 * FOLLOWED_SECONDS
+HOLD_SECONDS = 3 * COMMAND_TIMEOUT
 """Maximum seconds without a comparison of clocks while several of them jump."""
 CLIENTS = "clients"
 """The name that stands for all clients of the broker, as one end of a link."""
-Links = dict[tuple[str, str, str, str], AnyLinkFault]
+LinkFaultsByKey = dict[tuple[str, str, str, str], AnyLinkFault]
 """Network faults, by their keys (see `_key_of`)."""
 
 
@@ -66,33 +66,33 @@ class FaultInjector:
     def __init__(
         self,
         roles: Mapping[str, ControlledRole],
-        servers: Callable[[], Collection[str]],
+        server_names: Callable[[], Collection[str]],
         start: Callable[[str], None],
         wipe: Callable[[str], None],
-        ended: Callable[[str], None],
-        note: Sink = nowhere,
+        on_stopped: Callable[[str], None],
+        record_event: Sink = nowhere,
     ) -> None:
         """`start` must start a role and wait until it is ready, or raise the role's error. `wipe` must delete the data
-        of a server. `ended` is called after a role has been stopped or killed on purpose. `note` is called with an
+        of a server. `on_stopped` is called after a role has been stopped or killed on purpose. `record_event` is called with an
         event for every fault."""
         self._roles = roles
-        self._servers = servers
+        self._server_names = server_names
         self._start = start
         self._wipe = wipe
-        self._ended = ended
-        self._note_event = note
+        self._on_stopped = on_stopped
+        self._record_event = record_event
         self._states: dict[str, State] = {}
-        self._faults: dict[str, dict[str, AnyRoleFault]] = {}
+        self._role_faults: dict[str, dict[str, AnyRoleFault]] = {}
         """The active faults, by the name of the role and the code of the fault."""
         self._injected_at: dict[tuple[str, str], float] = {}
         """When each of them was last injected, in monotonic seconds."""
-        self._numbers = itertools.count(1)
-        self._marks: dict[str, int] = {}
+        self._mark_numbers = itertools.count(1)
+        self._confirmed_marks: dict[str, int] = {}
         self._marks_changed = threading.Condition()
-        self._links: Links = {}
+        self._link_faults: LinkFaultsByKey = {}
 
     def handle(self, request: Request) -> dict[str, Any]:
-        """Carry out a request and return the reply; raise `RefusalError` if that is impossible."""
+        """Carry out a request and return the reply; raise `RequestRefusedError` if that is impossible."""
         match request:
             case InForce():
                 return dict(msgspec.to_builtins(self.in_force()))
@@ -100,99 +100,99 @@ class FaultInjector:
                 self._inject_role_faults([request] if request.name in self._roles else request.parts())
                 return {"done": True}
             case Inject(faults):
-                self._inject(faults)
-            case Heal(ways):
-                self._find_ends({name for way in ways for name in way})
-                kept = [fault for fault in self._links.values() if ways and (fault.source, fault.target) not in ways]
-                self._put({_key_of(fault): fault for fault in kept})
+                self._inject_link_faults(faults)
+            case Heal(directions):
+                self._check_role_names({name for direction in directions for name in direction})
+                remaining_faults = [fault for fault in self._link_faults.values() if directions and (fault.source, fault.target) not in directions]
+                self._set_link_faults({_key_of(fault): fault for fault in remaining_faults})
             case _:
-                raise RefusalError("unknown_request")
+                raise RequestRefusedError("unknown_request")
         self._wait_for_roles()
         return {"done": True}
 
-    def marked(self, name: str, number: int) -> None:
+    def on_mark(self, name: str, number: int) -> None:
         """Record that a role has carried out all commands up to the `Mark` with this number. May be called from any
         thread."""
         with self._marks_changed:
-            self._marks[name] = number
+            self._confirmed_marks[name] = number
             self._marks_changed.notify_all()
 
-    def compared(self, names: Iterable[str], began: float) -> None:
+    def on_clocks_compared(self, names: Iterable[str], round_started_at: float) -> None:
         """Handle the report that the coordinator has compared and corrected the clocks of these servers.
 
-        `began`: a monotonic time at or before the start of the comparison. A clock that jumped later may have been read
+        `round_started_at`: a monotonic time at or before the start of the comparison. A clock that jumped later may have been read
         before its jump.
         """
         for name in names:
-            faults = self._faults.get(name, {})
+            faults = self._role_faults.get(name, {})
             for code, fault in list(faults.items()):
                 # Equal times prove no order: on Windows this clock moves in steps of 16 ms.
-                if fault.ends_with_comparison and self._injected_at[name, code] < began:
+                if fault.ends_with_comparison and self._injected_at[name, code] < round_started_at:
                     faults.pop(code, None)
 
     def _wait_for_roles(self) -> None:
         """Wait until all commands to running roles have been carried out."""
-        number = next(self._numbers)
-        awake = [name for name in self._roles if self.state(name) == "running"]
-        for name in awake:
-            self._roles[name].send_command(role_commands.encode_command(role_commands.Mark(number)))
+        mark_number = next(self._mark_numbers)
+        running_names = [name for name in self._roles if self.state(name) == "running"]
+        for name in running_names:
+            self._roles[name].send_command(role_commands.encode_command(role_commands.Mark(mark_number)))
 
-        def is_settled() -> bool:
-            return all(self._marks.get(name, 0) >= number or not self._roles[name].is_alive() for name in awake)
+        def all_have_confirmed() -> bool:
+            return all(self._confirmed_marks.get(name, 0) >= mark_number or not self._roles[name].is_alive() for name in running_names)
 
         with self._marks_changed:
-            self._marks_changed.wait_for(is_settled, FOLLOWED_SECONDS)
+            self._marks_changed.wait_for(all_have_confirmed, COMMAND_TIMEOUT)
 
     # Called by the supervisor.
 
-    def judge_end(self, name: str) -> Literal["killed", "cut", "given up", "crashed"]:
+    def classify_exit(self, name: str) -> Literal["killed", "cut", "given up", "crashed"]:
         """Return why a role stopped, and update its state. The reason `cut` means that an injected fault stopped the
         role."""
-        old, is_cut = self.state(name), any(fault.harms == "life" for fault in self._faults_of(name))
-        self._set_state(name, "killed" if old == "killed" or is_cut else "down")
-        if old == "killed":
+        former_state, is_stopped_by_fault = self.state(name), any(fault.harms == "life" for fault in self._faults_of(name))
+        self._set_state(name, "killed" if former_state == "killed" or is_stopped_by_fault else "down")
+        if former_state == "killed":
             return "killed"
-        if is_cut:
+        if is_stopped_by_fault:
             return "cut"
-        return "given up" if old == "down" else "crashed"
+        return "given up" if former_state == "down" else "crashed"
 
     def restore_faults(self, name: str) -> None:
         """Apply the active faults to a restarted role."""
         self._set_state(name, "running")
-        if self._links:
-            self._roles[name].send_command(role_commands.encode_command(self._put_faults()))
+        if self._link_faults:
+            self._roles[name].send_command(role_commands.encode_command(self._link_faults_command()))
         for fault in self._faults_of(name):
             self._roles[name].send_command(role_commands.encode_command(fault))
 
     def forget(self, name: str) -> None:
         """Drop the state and the faults of a role that the cluster does not have any more."""
         self._states.pop(name, None)
-        self._faults.pop(name, None)
-        self._put({key: fault for key, fault in self._links.items() if name not in (fault.source, fault.target)})
+        self._role_faults.pop(name, None)
+        self._set_link_faults({key: fault for key, fault in self._link_faults.items() if name not in (fault.source, fault.target)})
 
     def _set_state(self, name: str, state: State) -> None:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
         self._states[name] = state
-        self._faults[name] = {fault.code(): fault for fault in self._faults_of(name) if fault.cure}
+        self._role_faults[name] = {fault.code(): fault for fault in self._faults_of(name) if fault.cure}
 
     # Called by faults.
 
     def send_fault(self, fault: RoleFault) -> None:
         """Apply a fault to its role, and remember it while it is active."""
-        faults, code = self._faults.setdefault(fault.name, {}), fault.code()
+        faults, code = self._role_faults.setdefault(fault.name, {}), fault.code()
         self._injected_at[fault.name, code] = time.monotonic()
-        total = fault.added_to(faults[code]) if code in faults else fault
-        if total.ends:
+        combined_fault = fault.added_to(faults[code]) if code in faults else fault
+        if combined_fault.ends:
             faults.pop(code, None)
         else:
-            faults[code] = cast(AnyRoleFault, total)
+            faults[code] = cast(AnyRoleFault, combined_fault)
         self._roles[fault.name].send_command(role_commands.encode_command(fault))
 
     def kill(self, name: str) -> None:
         self._states[name] = "killed"
         self._roles[name].kill()
         self._roles[name].join()
-        self._ended(name)
+        self._on_stopped(name)
 
     def restart(self, name: str, *, blank_disk: bool) -> None:
         """Start a role. If it is running, stop it first. If `blank_disk` is true, delete its data before the start."""
@@ -203,12 +203,12 @@ class FaultInjector:
                 self._wipe(name)
             except (OSError, ExplainedError) as error:
                 reason = getattr(error, "strerror", None) or str(error).removesuffix(".")
-                raise RefusalError("not_wiped", name=name, reason=reason) from error
+                raise RequestRefusedError("not_wiped", name=name, reason=reason) from error
         try:
             self._start(name)
         except Exception as error:
             self._states[name] = "down"
-            raise RefusalError("not_started", name=name, reason=str(error) or repr(error)) from error
+            raise RequestRefusedError("not_started", name=name, reason=str(error) or repr(error)) from error
 
     def _stop(self, name: str) -> None:
         role = self._roles[name]
@@ -216,7 +216,7 @@ class FaultInjector:
         role.resume()
         role.stop()
         role.join()
-        self._ended(name)
+        self._on_stopped(name)
 
     def pause(self, name: str) -> None:
         self._roles[name].pause()
@@ -225,16 +225,16 @@ class FaultInjector:
     def resume(self, name: str) -> None:
         """Resume a role, and apply the active faults to it."""
         self._roles[name].resume()
-        self._roles[name].send_command(role_commands.encode_command(self._put_faults()))
+        self._roles[name].send_command(role_commands.encode_command(self._link_faults_command()))
         self._states[name] = "running"
 
     def _inject_role_faults(self, faults: list[RoleFault]) -> None:
         """Inject all of these faults or none, and wait until they are in force."""
         for fault in faults:
-            self._admit(fault)
+            self._check_applicable(fault)
         with self._between_clock_rounds() if len(faults) > 1 and faults[0].ends_with_comparison else nullcontext():
             for fault in faults:
-                self._note_event(fault.event())  # first, because its effects may be reported before it returns
+                self._record_event(fault.event())  # first, because its effects may be reported before it returns
             for fault in faults:
                 fault.do(self)
             self._wait_for_roles()
@@ -249,83 +249,83 @@ class FaultInjector:
             self._send_to_servers(role_commands.HoldClockRounds(0.0))
 
     def _send_to_servers(self, command: Request) -> None:
-        for name in self._servers():
+        for name in self._server_names():
             if name in self._roles and self._roles[name].is_alive():
                 self._roles[name].send_command(role_commands.encode_command(command))
 
-    def _admit(self, fault: RoleFault) -> None:
-        role = self._find(fault.name)
+    def _check_applicable(self, fault: RoleFault) -> None:
+        role = self._role_named(fault.name)
         if fault.needs_running and not role.is_alive():
-            raise RefusalError("not_running", name=fault.name)
-        if fault.needs_server and fault.name not in self._servers():
-            raise RefusalError("no_server", name=fault.name, names=", ".join(self._servers()))
+            raise RequestRefusedError("not_running", name=fault.name)
+        if fault.needs_server and fault.name not in self._server_names():
+            raise RequestRefusedError("no_server", name=fault.name, names=", ".join(self._server_names()))
 
     # Links.
 
-    def _inject(self, faults: tuple[AnyLinkFault, ...]) -> None:
-        links = self._links | {_key_of(fault): fault for fault in self._on_links(faults)}
-        links = {place: fault for place, fault in links.items() if not fault.ends}
+    def _inject_link_faults(self, faults: tuple[AnyLinkFault, ...]) -> None:
+        links = self._link_faults | {_key_of(fault): fault for fault in self._without_impossible_links(faults)}
+        links = {key: fault for key, fault in links.items() if not fault.ends}
         if len(links) > FAULTS_MAX:
-            raise RefusalError("faults_many", limit=FAULTS_MAX)
-        self._put(links)
+            raise RequestRefusedError("faults_many", limit=FAULTS_MAX)
+        self._set_link_faults(links)
 
-    def _put(self, links: Links) -> None:
+    def _set_link_faults(self, links: LinkFaultsByKey) -> None:
         """Make `links` the only active network faults. Record which faults ended and which began."""
-        before, self._links = self._links, links
-        for place, fault in before.items():
-            if place not in links:
-                self._note_event(fault.event(on=False))
-        for place, fault in links.items():
-            if before.get(place) != fault:
-                self._note_event(fault.event(on=True))
-        line = role_commands.encode_command(self._put_faults())
+        former_links, self._link_faults = self._link_faults, links
+        for key, fault in former_links.items():
+            if key not in links:
+                self._record_event(fault.event(on=False))
+        for key, fault in links.items():
+            if former_links.get(key) != fault:
+                self._record_event(fault.event(on=True))
+        command = role_commands.encode_command(self._link_faults_command())
         for name, role in self._roles.items():
             # `resume` applies the faults to a paused role.
             if self.state(name) != "paused":
-                role.send_command(line)
+                role.send_command(command)
 
-    def _put_faults(self) -> role_commands.PutFaults:
-        return role_commands.PutFaults(tuple(self._links.values()))
+    def _link_faults_command(self) -> role_commands.PutFaults:
+        return role_commands.PutFaults(tuple(self._link_faults.values()))
 
-    def _on_links(self, faults: tuple[AnyLinkFault, ...]) -> list[AnyLinkFault]:
+    def _without_impossible_links(self, faults: tuple[AnyLinkFault, ...]) -> list[AnyLinkFault]:
         """Return the given faults, without those between roles that never exchange messages."""
-        self._find_ends({name for fault in faults for name in (fault.source, fault.target)})
-        found = [fault for fault in faults if self._is_link({fault.source, fault.target})]
-        if faults and not found:
-            raise RefusalError("no_link", source=faults[0].source, target=faults[0].target)
-        return found
+        self._check_role_names({name for fault in faults for name in (fault.source, fault.target)})
+        possible_faults = [fault for fault in faults if self._is_link({fault.source, fault.target})]
+        if faults and not possible_faults:
+            raise RequestRefusedError("no_link", source=faults[0].source, target=faults[0].target)
+        return possible_faults
 
-    def _find_ends(self, names: set[str]) -> None:
-        """Raise `RefusalError` if one of the names is not that of a role."""
+    def _check_role_names(self, names: set[str]) -> None:
+        """Raise `RequestRefusedError` if one of the names is not that of a role."""
         for name in names - {CLIENTS}:
-            self._find(name)
+            self._role_named(name)
 
-    def _is_link(self, ends: set[str]) -> bool:
+    def _is_link(self, end_names: set[str]) -> bool:
         """Whether faults can be injected between these two roles."""
-        servers = ends & set(self._servers())
-        others = ends - servers
+        servers = end_names & set(self._server_names())
+        non_servers = end_names - servers
         if servers:
-            return len(ends) == 2 and others <= {"broker", "proxy", "reference"}
-        if others == {CLIENTS, "broker"}:
+            return len(end_names) == 2 and non_servers <= {"broker", "proxy", "reference"}
+        if non_servers == {CLIENTS, "broker"}:
             return True
         # The proxy does not know its subscribers, so faults between it and the clients are impossible.
-        return "proxy" in others and any(name.startswith("view-") for name in others)
+        return "proxy" in non_servers and any(name.startswith("view-") for name in non_servers)
 
     # State.
 
     def in_force(self) -> FaultsInForce:
         roles = [RoleState(name, self.state(name), tuple(self._faults_of(name))) for name in self._roles]
-        return FaultsInForce(tuple(roles), tuple(self._links.values()))
+        return FaultsInForce(tuple(roles), tuple(self._link_faults.values()))
 
     def state(self, name: str) -> State:
         return self._states.get(name, "running")
 
     def _faults_of(self, name: str) -> list[AnyRoleFault]:
-        return list(self._faults.get(name, {}).values())
+        return list(self._role_faults.get(name, {}).values())
 
-    def _find(self, name: str) -> ControlledRole:
+    def _role_named(self, name: str) -> ControlledRole:
         if name not in self._roles:
-            raise RefusalError("role_unknown", name=name, names=", ".join(self._roles))
+            raise RequestRefusedError("role_unknown", name=name, names=", ".join(self._roles))
         return self._roles[name]
 
 

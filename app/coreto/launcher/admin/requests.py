@@ -23,7 +23,7 @@ class Events(Request, frozen=True, tag="events"):
     """Return the latest events, oldest first."""
 
     count: int
-    """Maximum number of events; the cluster returns at most `EVENTS_TOLD_MAX`."""
+    """Maximum number of events; the cluster returns at most `EVENTS_PER_REPLY_MAX`."""
     traffic: bool = False
     """Whether to include events about messages."""
     index: int = 0
@@ -42,9 +42,9 @@ class ShowPage(Request, frozen=True, tag="page"):
     """The lesson that the browser begins."""
 
 
-class Open(Request, frozen=True, tag="open"):
+class OpenToNetwork(Request, frozen=True, tag="open"):
     """Choose the address that invitations show, unless `host` is empty. With `terminals`, also let terminals and
-    servers of other machines in, as `--listen 0.0.0.0` does. Return a `Room`; the default request changes nothing."""
+    servers of other machines in, as `--listen 0.0.0.0` does. Return a `NetworkAccess`; the default request changes nothing."""
 
     host: str = ""
     terminals: bool = False
@@ -59,7 +59,7 @@ class Endpoints(msgspec.Struct, frozen=True):
     servers: dict[str, str]
 
 
-class Room(msgspec.Struct, frozen=True):
+class NetworkAccess(msgspec.Struct, frozen=True):
     """How other machines reach a cluster."""
 
     is_open: bool
@@ -72,13 +72,13 @@ class Room(msgspec.Struct, frozen=True):
     """Once another machine has replaced this one: the addresses of its roles (see `ServerList.roles`)."""
 
 
-EVENTS_TOLD_MAX = 2_000
+EVENTS_PER_REPLY_MAX = 2_000
 """Maximum events in one reply."""
 
-AnyRequest = Info | InForce | Events | ShowPage | Open | Inject | Heal | AnyRoleFault
+AnyRequest = Info | InForce | Events | ShowPage | OpenToNetwork | Inject | Heal | AnyRoleFault
 
 
-class RefusalError(Exception):
+class RequestRefusedError(Exception):
     """Raised if a request is refused. `launcher.admin.control_client` contains the error message for each `code`;
     `fields` are the values for its placeholders."""
 

@@ -53,37 +53,37 @@ class Addresses(msgspec.Struct, frozen=True):
     with_loopback: bool = False
     """Whether to listen on loopback besides `host`, so that this computer's own clients outlast that address."""
 
-    def bind(self, name: str, *ports: int) -> list[str]:
-        """Return the addresses to which the role `name` binds; `ports` are offsets from the base port."""
-        inside = [f"inproc://{name}"] if self.transport != "tcp" else []
-        outside = [self.tcp(port) for port in ports] if self.transport != "inproc" else []
-        return inside + [self.tcp(port, LOOPBACK) for port in ports if self.with_loopback] + outside
+    def bind(self, name: str, *offsets: int) -> list[str]:
+        """Return the addresses to which the role `name` binds; `offsets` are offsets from the base port."""
+        inproc_addresses = [f"inproc://{name}"] if self.transport != "tcp" else []
+        tcp_addresses = [self.tcp(offset) for offset in offsets] if self.transport != "inproc" else []
+        return inproc_addresses + [self.tcp(offset, LOOPBACK) for offset in offsets if self.with_loopback] + tcp_addresses
 
     @property
     def is_open(self) -> bool:
         """Whether other computers can reach the cluster."""
         return self.transport != "inproc" and not is_loopback(self.host)
 
-    def local(self, name: str, port: int) -> str:
+    def local(self, name: str, offset: int) -> str:
         """Return the address at which other roles on this computer can reach a role."""
-        return f"inproc://{name}" if self.transport != "tcp" else self.tcp(port, self.local_host)
+        return f"inproc://{name}" if self.transport != "tcp" else self.tcp(offset, self.local_host)
 
-    def for_clients(self, name: str, port: int) -> str:
+    def for_clients(self, name: str, offset: int) -> str:
         """Return the address at which clients on this computer can reach a role.
 
         Only clients in this process can use an `inproc` address.
         """
         # Only TCP connections reconnect.
-        return f"inproc://{name}" if self.transport == "inproc" else self.tcp(port, self.local_host)
+        return f"inproc://{name}" if self.transport == "inproc" else self.tcp(offset, self.local_host)
 
     @property
     def local_host(self) -> str:
         """The address by which programs on this computer reach the roles."""
         return LOOPBACK if self.host in EVERY_INTERFACE or self.with_loopback else self.host
 
-    def advertised(self, name: str, port: int) -> str:
+    def advertised(self, name: str, offset: int) -> str:
         """Return the address at which other computers can reach a role."""
-        return self.tcp(port, self.advertised_host) if self.transport != "inproc" else f"inproc://{name}"
+        return self.tcp(offset, self.advertised_host) if self.transport != "inproc" else f"inproc://{name}"
 
     @property
     def advertised_host(self) -> str:
@@ -98,10 +98,10 @@ class Addresses(msgspec.Struct, frozen=True):
             return RoomAddress(self.host, allows_fallback=False)
         return RoomAddress(self.preferred if has_address(self.preferred) else "")
 
-    def tcp(self, port: int, host: str = "") -> str:
+    def tcp(self, offset: int, host: str = "") -> str:
         """Return the TCP address for an offset from the base port. If `host` is empty, use the host to which the ports
         are bound."""
-        return f"tcp://{host or self.host}:{self.base_port + port}"
+        return f"tcp://{host or self.host}:{self.base_port + offset}"
 
 
 OFFSETS = (
@@ -113,21 +113,21 @@ OFFSETS = (
     *range(FIRST_SERVER + 1, FIRST_SERVER + SERVERS_MAX + 1),
 )
 """The offsets of all ports to which a cluster on one computer may bind."""
-STEP, STEPS_MAX = 100, 10
+BASE_PORT_STEP, STEPS_MAX = 100, 10
 """Distance between two tried base ports, and maximum number of steps."""
 ATTEMPTS = 100
 """Maximum port ranges that are tried."""
-LOWEST, HIGHEST = 10_000, 32_000
+RANDOM_BASE_MIN, RANDOM_BASE_MAX = 10_000, 32_000
 """Range for base ports: below the ports that systems assign to outgoing connections."""
 
-_chance = random.SystemRandom()
+_random = random.SystemRandom()
 
 
 def free_base_port(host: str) -> int:
     """Find a random range of free ports for a cluster on `host`, and return its base port. Raise `OSError` if none is
     found."""
     for _attempt in range(ATTEMPTS):
-        base = _chance.randrange(LOWEST, HIGHEST)
+        base = _random.randrange(RANDOM_BASE_MIN, RANDOM_BASE_MAX)
         if all(is_free(host, base + offset) for offset in OFFSETS):
             return base
     raise OSError(
@@ -138,15 +138,15 @@ def free_base_port(host: str) -> int:
 def next_base_port(host: str, base: int) -> int:
     """Return the first free base port from `base` upwards, or `base` if none is free."""
     for step in range(STEPS_MAX):
-        if all(is_free(host, base + step * STEP + offset) for offset in OFFSETS):
-            return base + step * STEP
+        if all(is_free(host, base + step * BASE_PORT_STEP + offset) for offset in OFFSETS):
+            return base + step * BASE_PORT_STEP
     return base
 
 
 def joining_command(command: str, host: str, base_port: int, *flags: str) -> str:
     """Return what somebody types on another machine to reach a cluster."""
-    base = () if base_port == BASE_PORT else ("--base-port", str(base_port))
-    return " ".join(["coreto", command, "--host", host, *base, *flags])
+    port_flags = () if base_port == BASE_PORT else ("--base-port", str(base_port))
+    return " ".join(["coreto", command, "--host", host, *port_flags, *flags])
 
 
 def claim(port: int, claims: ExitStack) -> bool:

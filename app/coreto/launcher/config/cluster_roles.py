@@ -21,7 +21,7 @@ from coreto.roles.server import ServerAddresses
 from coreto.store.server import BootstrapRecord
 from coreto.wire.dialect import Dialect, Publications
 
-TRANSLATED = "view-dialect"
+DIALECT_VIEW = "view-dialect"
 """The name of the view that uses the proxy's default port, if publications are in another dialect of the protocol."""
 
 
@@ -29,24 +29,24 @@ def role_configs(cluster: ClusterDescription) -> dict[str, RoleConfig]:
     """Return the roles of a cluster by name, in the order of their start. A replaced machine runs only servers."""
     assert cluster.data is not None, "the start has chosen a folder"
     folder = DataFolder(cluster.data)
-    shared = [] if cluster.successor else [*_shared_roles(cluster, folder), *_views(cluster)]
-    servers = [_server(cluster, folder, bootstrap_record) for bootstrap_record in cluster.running]
-    recorded = {"detailed": cluster.detailed, "heartbeats": cluster.heartbeats}
-    return {config.name: replace(config, **recorded) for config in (*shared, *servers)}
+    shared_roles = [] if cluster.successor else [*_shared_roles(cluster, folder), *_view_configs(cluster)]
+    servers = [_server_config(cluster, folder, identity) for identity in cluster.running]
+    journal_options = {"detailed": cluster.detailed, "heartbeats": cluster.heartbeats}
+    return {config.name: replace(config, **journal_options) for config in (*shared_roles, *servers)}
 
 
 def endpoints(cluster: ClusterDescription) -> Endpoints:
     """Return the addresses for clients on the cluster's own computer."""
     address = cluster.addresses.for_clients
-    servers = {bootstrap_record.name: address(*peer_port(bootstrap_record)) for bootstrap_record in cluster.running}
+    servers = {identity.name: address(*peer_port(identity)) for identity in cluster.running}
     return Endpoints(
         address("broker", ports.BROKER), address("xpub", cluster.xpub), address("reference", ports.REFERENCE), servers
     )
 
 
-def peer_port(bootstrap_record: BootstrapRecord) -> tuple[str, int]:
+def peer_port(identity: BootstrapRecord) -> tuple[str, int]:
     """Return a server's name among the `inproc` addresses, and its offset from the base port."""
-    return f"peer/{bootstrap_record.name}", ports.FIRST_SERVER + bootstrap_record.rank
+    return f"peer/{identity.name}", ports.FIRST_SERVER + identity.rank
 
 
 def _shared_roles(cluster: ClusterDescription, folder: DataFolder) -> list[RoleConfig]:
@@ -76,50 +76,50 @@ def _shared_roles(cluster: ClusterDescription, folder: DataFolder) -> list[RoleC
     ]
 
 
-def _views(cluster: ClusterDescription) -> list[RoleConfig]:
-    views = [(f"view-{form}", Dialect(publications=Publications(form)), ports.VIEWS[form]) for form in cluster.views]
+def _view_configs(cluster: ClusterDescription) -> list[RoleConfig]:
+    views = [(f"view-{view_format}", Dialect(publications=Publications(view_format)), ports.VIEWS[view_format]) for view_format in cluster.views]
     if cluster.is_translated and cluster.settings.dialect:
-        views.append((TRANSLATED, cluster.settings.dialect, ports.XPUB))
+        views.append((DIALECT_VIEW, cluster.settings.dialect, ports.XPUB))
     proxy = cluster.addresses.local("xpub", cluster.xpub)
     return [
-        ViewConfig(name=name, binds=tuple(cluster.addresses.bind(name, port)), proxy_sub=proxy, dialect=dialect)
-        for name, dialect, port in views
+        ViewConfig(name=name, binds=tuple(cluster.addresses.bind(name, offset)), proxy_sub=proxy, dialect=dialect)
+        for name, dialect, offset in views
     ]
 
 
-def _server(cluster: ClusterDescription, folder: DataFolder, bootstrap_record: BootstrapRecord) -> ServerConfig:
-    places, lab = cluster.addresses, cluster.lab
+def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: BootstrapRecord) -> ServerConfig:
+    cluster_addresses, lab = cluster.addresses, cluster.lab
 
-    def shared(name: str, port: int) -> str:
-        return places.tcp(port, cluster.successor) if cluster.successor else places.local(name, port)
+    def shared_role_address(name: str, offset: int) -> str:
+        return cluster_addresses.tcp(offset, cluster.successor) if cluster.successor else cluster_addresses.local(name, offset)
 
     asks_reference = lab is not None and bool(lab.successor or lab.has_joined)
     addresses = ServerAddresses(
-        bind=places.bind(*peer_port(bootstrap_record)),
-        advertise=_advertised(cluster, bootstrap_record),
-        reference=shared("reference", ports.REFERENCE),
-        broker=shared("backend", ports.BACKEND),
-        proxy=shared("xsub", ports.XSUB),
-        proxy_sub=shared("xpub", cluster.xpub),
-        peers={} if asks_reference else {peer.name: places.local(*peer_port(peer)) for peer in cluster.identities},
+        bind=cluster_addresses.bind(*peer_port(identity)),
+        advertise=_advertised_address(cluster, identity),
+        reference=shared_role_address("reference", ports.REFERENCE),
+        broker=shared_role_address("backend", ports.BACKEND),
+        proxy=shared_role_address("xsub", ports.XSUB),
+        proxy_sub=shared_role_address("xpub", cluster.xpub),
+        peers={} if asks_reference else {peer.name: cluster_addresses.local(*peer_port(peer)) for peer in cluster.identities},
         key=cluster.key,
         owner=cluster.owner if lab is None or lab.is_teachers else None,
         stream=cluster.stream,
-        roles={} if lab else {"proxy": places.for_clients("xpub", cluster.xpub)},
+        roles={} if lab else {"proxy": cluster_addresses.for_clients("xpub", cluster.xpub)},
     )
     return ServerConfig(
-        name=bootstrap_record.name,
+        name=identity.name,
         language=cluster.language,
         settings=cluster.settings,
         addresses=addresses,
-        folder=folder.server(bootstrap_record.name),
+        folder=folder.server(identity.name),
         has_launcher=True,
     )
 
 
-def _advertised(cluster: ClusterDescription, bootstrap_record: BootstrapRecord) -> str:
+def _advertised_address(cluster: ClusterDescription, identity: BootstrapRecord) -> str:
     """Like `Addresses.advertised`, but with the address that the description has settled on, even while it is away."""
-    places = cluster.addresses
-    if places.is_open and not places.advertise and places.host in EVERY_INTERFACE:
-        return places.tcp(peer_port(bootstrap_record)[1], places.preferred)
-    return places.advertised(*peer_port(bootstrap_record))
+    cluster_addresses = cluster.addresses
+    if cluster_addresses.is_open and not cluster_addresses.advertise and cluster_addresses.host in EVERY_INTERFACE:
+        return cluster_addresses.tcp(peer_port(identity)[1], cluster_addresses.preferred)
+    return cluster_addresses.advertised(*peer_port(identity))

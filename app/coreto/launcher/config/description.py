@@ -26,11 +26,11 @@ from coreto.wire.dialect import PLAIN, Format
 EVERYWHERE = "0.0.0.0"
 
 
-class LabPart(msgspec.Struct, frozen=True):
+class LabMembership(msgspec.Struct, frozen=True):
     """This machine's part in a lab, as its data folder remembers it."""
 
     key: ClusterKey
-    order: Follow
+    follow_command: Follow
     """What this machine's servers are told about the first machine."""
     successor: str = ""
     """The address of the machine that has replaced this one, or an empty string."""
@@ -77,20 +77,18 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     """The names of those among them that do not run (see `resting_servers`)."""
     stream: tuple[str, ...] = ()
     """The addresses of the NATS servers that store the log, if there are any."""
-    lab: LabPart | None = None
+    lab: LabMembership | None = None
     """None while other machines cannot reach the cluster."""
 
     @property
     def cluster_id(self) -> str:
         """The id that most servers have. `coreto recover` may have moved a single one to another cluster."""
-        return Counter(bootstrap_record.cluster for bootstrap_record in self.identities).most_common(1)[0][0]
+        return Counter(identity.cluster for identity in self.identities).most_common(1)[0][0]
 
     @property
     def running(self) -> tuple[BootstrapRecord, ...]:
         """The servers of the folder that should run."""
-        return tuple(
-            bootstrap_record for bootstrap_record in self.identities if bootstrap_record.name not in self.resting
-        )
+        return tuple(identity for identity in self.identities if identity.name not in self.resting)
 
     @property
     def key(self) -> ClusterKey | None:
@@ -103,7 +101,7 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def successor_roles(self) -> dict[str, str]:
         """The addresses of the successor's roles (see `ServerList.roles`); empty without a successor."""
-        return self.lab.order.roles if self.lab and self.lab.successor else {}
+        return self.lab.follow_command.roles if self.lab and self.lab.successor else {}
 
     @property
     def is_translated(self) -> bool:
@@ -126,5 +124,5 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     def moved(self, host: str) -> Self:
         """Return this cluster at another address of this machine."""
         has_one_network = self.addresses.is_open and self.addresses.host not in EVERY_INTERFACE
-        listen = host if has_one_network else self.addresses.host
-        return replace(self, addresses=replace(self.addresses, host=listen, preferred=host, advertise=""))
+        listen_host = host if has_one_network else self.addresses.host
+        return replace(self, addresses=replace(self.addresses, host=listen_host, preferred=host, advertise=""))

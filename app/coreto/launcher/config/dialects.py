@@ -26,72 +26,72 @@ _REPLY_KEYS = (
     "name", "rank", "addr", "replica", "coordinator", "epoch", "election", "role", "servers",
 )  # fmt: skip
 """The keys of replies, besides those of requests and publications."""
-_OURS = Path(__file__).parents[2] / "wire" / "dialects"
+_BUILT_IN_FOLDER = Path(__file__).parents[2] / "wire" / "dialects"
 
 
 def dialect_names() -> list[str]:
-    return sorted(file.stem for file in _OURS.glob(f"*{SUFFIX}"))
+    return sorted(file.stem for file in _BUILT_IN_FOLDER.glob(f"*{SUFFIX}"))
 
 
 def dialect_text(name: str) -> str:
     """Return the TOML source of a dialect that comes with the program."""
-    return (_OURS / (name + SUFFIX)).read_text("utf-8")
+    return (_BUILT_IN_FOLDER / (name + SUFFIX)).read_text("utf-8")
 
 
-def find_dialect(wanted: str, *, strict: bool = True) -> dict[str, Any]:
+def find_dialect(name_or_path: str, *, strict: bool = True) -> dict[str, Any]:
     """Read a dialect, by name or from a file. Raise `DialectError` if the dialect cannot be used or, with `strict`, if
     one of its entries would never translate anything."""
     # Most clusters have no dialect, and start faster without the reader.
     from coreto.texts.toml_file import MissingFileError, TomlError, TomlFile, read_toml_file
 
-    if wanted in dialect_names():
-        return TomlFile(dialect_text(wanted), wanted).values
+    if name_or_path in dialect_names():
+        return TomlFile(dialect_text(name_or_path), name_or_path).values
     try:
-        file = read_toml_file(Path(wanted), BYTES_MAX, name=wanted)
+        file = read_toml_file(Path(name_or_path), BYTES_MAX, name=name_or_path)
         dialect = file.convert(Dialect)
-        file.refuse(_meaningless(dialect) if strict else ())
+        file.refuse(_useless_entries(dialect) if strict else ())
     except MissingFileError:
         names = ", ".join(dialect_names())
         raise DialectError(
-            _("there is no dialect or file called '{wanted}'; the dialects are {names}", wanted=wanted, names=names)
+            _("there is no dialect or file called '{wanted}'; the dialects are {names}", wanted=name_or_path, names=names)
         ) from None
     except TomlError as error:
         raise DialectError(str(error)) from None
     return file.values
 
 
-def _meaningless(dialect: Dialect) -> Iterator[Difference]:
+def _useless_entries(dialect: Dialect) -> Iterator[Difference]:
     """Yield each entry that would never translate anything, because Coreto's side of it is no word of Coreto."""
-    stamps = {"service", "data", "timestamp", "clock", "id"}
-    asked = {*stamps, *ALIASES, "level", "min_index", "address", "limit", "time", "topic", "rename", "remove"}
-    asked |= {field for kind in get_args(AnyRequest) for field in kind.__struct_fields__}
+    envelope_keys = {"service", "data", "timestamp", "clock", "id"}
+    request_keys = {*envelope_keys, *ALIASES, "level", "min_index", "address", "limit", "time", "topic", "rename", "remove"}
+    request_keys |= {field for request_type in get_args(AnyRequest) for field in request_type.__struct_fields__}
     sample = Publication("", False, "", "", 0, 0, "", 0.0, 0)
-    published = {key for direct in (False, True) for key in publication_maps(replace(sample, direct=direct))[1]}
+    publication_keys = {key for direct in (False, True) for key in publication_maps(replace(sample, direct=direct))[1]}
     tables: tuple[tuple[str, str, Collection[str]], ...] = (
-        ("requests", "services", READERS), ("requests", "keys", asked),
-        ("replies", "status", ("sucesso", "OK", "erro")), ("replies", "keys", {*asked, *published, *_REPLY_KEYS}),
-        ("publications", "services", ("publish", "message")), ("publications", "keys", published),
+        ("requests", "services", READERS), ("requests", "keys", request_keys),
+        ("replies", "status", ("sucesso", "OK", "erro")), ("replies", "keys", {*request_keys, *publication_keys, *_REPLY_KEYS}),
+        ("publications", "services", ("publish", "message")), ("publications", "keys", publication_keys),
     )  # fmt: skip
-    for table, name, words in tables:
-        for left, right in getattr(getattr(dialect, table), name).items():
-            ours, theirs = (right, left) if table == "requests" else (left, right)
-            if ours in words:
+    for section, table_name, coreto_words in tables:
+        for left, right in getattr(getattr(dialect, section), table_name).items():
+            coreto_word, dialect_word = (right, left) if section == "requests" else (left, right)
+            if coreto_word in coreto_words:
                 continue
-            if theirs in words:
-                yield (table, name, left), _("the two sides are swapped: write {line}", line=f'{right} = "{left}"')
+            if dialect_word in coreto_words:
+                yield (section, table_name, left), _("the two sides are swapped: write {line}", line=f'{right} = "{left}"')
             else:
-                known = ", ".join(sorted(words))
-                yield (table, name, left), _("Coreto has no '{word}' here. It has: {known}", word=ours, known=known)
+                choices = ", ".join(sorted(coreto_words))
+                yield (section, table_name, left), _("Coreto has no '{word}' here. It has: {known}", word=coreto_word, known=choices)
 
 
-def join_dialects(wanted: Iterable[str], publications: str | None) -> Dialect | None:
+def join_dialects(names_or_paths: Iterable[str], publications: str | None) -> Dialect | None:
     """Combine several dialects and the format of publications into one dialect. Return None if it would not change any
     message."""
-    values = [find_dialect(one, strict=False) for one in wanted]
+    layers = [find_dialect(name_or_path, strict=False) for name_or_path in names_or_paths]
     if publications is not None:
-        values.append({"publications": {"format": publications}})
-    made = read_dialect(values)
-    return made if made != Dialect(about=made.about) else None
+        layers.append({"publications": {"format": publications}})
+    dialect = read_dialect(layers)
+    return dialect if dialect != Dialect(about=dialect.about) else None
 
 
 def about(dialect: Dialect, language: str) -> str:

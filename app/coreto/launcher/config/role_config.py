@@ -118,21 +118,21 @@ def command_of(config: RoleConfig) -> str:
     return str(config.__struct_config__.tag)
 
 
-def orders_between(old: RoleConfig, new: RoleConfig) -> list[Request] | None:
+def commands_between(old: RoleConfig, new: RoleConfig) -> list[Request] | None:
     """Return the commands that take a running role from one configuration to another, or None if it must be restarted.
 
     A role can begin to record messages, and a server that listens on every interface can advertise another one. No
     socket can change its address or its key.
     """
-    orders: list[Request] = []
+    commands: list[Request] = []
     if new.detailed and not old.detailed:
-        orders.append(RecordMessages())
+        commands.append(RecordMessages())
         old = replace(old, detailed=True)
     if isinstance(old, ServerConfig) and isinstance(new, ServerConfig) and old.addresses != new.addresses:
-        former, host = host_of(old.addresses.advertise), host_of(new.addresses.advertise)
-        orders.append(HostChanged(former, host))
+        former_host, host = host_of(old.addresses.advertise), host_of(new.addresses.advertise)
+        commands.append(HostChanged(former_host, host))
         old = replace(old, addresses=replace(old.addresses, advertise=with_host(old.addresses.advertise, host)))
-    return orders if old == new else None
+    return commands if old == new else None
 
 
 def write_config(config: RoleConfig) -> bytes:
@@ -144,6 +144,6 @@ def write_config(config: RoleConfig) -> bytes:
 def read_config(line: bytes) -> RoleConfig:
     """Parse what `write_config` returned; raise `msgspec.DecodeError` for anything else."""
     config: RoleConfig = msgspec.json.decode(
-        line, type=RoleConfig, dec_hook=lambda kind, digits: Path(os.fsdecode(bytes.fromhex(digits)))
+        line, type=RoleConfig, dec_hook=lambda _type, hex_path: Path(os.fsdecode(bytes.fromhex(hex_path)))
     )
     return config

@@ -58,18 +58,18 @@ BEFORE_UPGRADE = "before-upgrade-"
 BACKUP_MANIFEST = "backup.json"
 ERASED = "erased"
 _LOCK, _RETIRED = "lock", "retired"
-_OF_A_LAB = (KEY_FILE, TEACHER_KEY_FILE, LAB_FILE)
+_LAB_FILES = (KEY_FILE, TEACHER_KEY_FILE, LAB_FILE)
 SERVER_LOCK = "server.lock"
 """The lock file of a server that was started with `coreto server`."""
 SINGLE_NEW, SINGLE_OLD = "server.new", "server.old-"
 """Like `servers.new` and `servers.old-`, in the folder of `coreto server`."""
-_MACHINE = ".machine"
-_OURS = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_OF_A_LAB})
-_OUR_PREFIXES = (
-    *(_OLD, BEFORE_UPGRADE, f".{BEFORE_UPGRADE}", _LOCK + _MACHINE),
+_MACHINE_SUFFIX = ".machine"
+_OWN_NAMES = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_LAB_FILES})
+_OWN_PREFIXES = (
+    *(_OLD, BEFORE_UPGRADE, f".{BEFORE_UPGRADE}", _LOCK + _MACHINE_SUFFIX),
     *(FILE_NAME, SERVER_LOCK, SINGLE_NEW, SINGLE_OLD),
 )
-_STRAY = frozenset(
+_SYSTEM_FILES = frozenset(
     {".ds_store", ".localized", ".directory", ".spotlight-v100", ".fseventsd", ".trashes", "__macosx", "icon\r"}
     | {"thumbs.db", "desktop.ini", "system volume information", "$recycle.bin", "lost+found", "@eadir"}
 )
@@ -127,9 +127,9 @@ class DataFolder:
         cannot be used."""
         try:
             make_folder(self.path)
-            foreign = sorted(entry.name for entry in self.path.iterdir() if not _is_ours(entry.name))
-            foreign = [name for name in foreign if not _is_stray(name)]
-            if BACKUP_MANIFEST in foreign and not self._lock.path.exists():
+            unknown_names = sorted(entry.name for entry in self.path.iterdir() if not _is_own_name(entry.name))
+            unknown_names = [name for name in unknown_names if not _is_system_file(name)]
+            if BACKUP_MANIFEST in unknown_names and not self._lock.path.exists():
                 raise FolderError(
                     _(
                         'The folder {folder} is a backup: make a cluster from it with `coreto restore "{folder}" '
@@ -137,22 +137,22 @@ class DataFolder:
                         folder=self.path,
                     )
                 )
-            if foreign and not self._lock.path.exists():
+            if unknown_names and not self._lock.path.exists():
                 raise FolderError(
                     _(
                         "The folder {folder} contains other files ({name}) and was left unchanged: choose an empty "
                         "folder with --data.",
                         folder=self.path,
-                        name=foreign[0],
+                        name=unknown_names[0],
                     )
                 )
-            taken = self._lock.take()
-            if taken:
+            has_lock = self._lock.take()
+            if has_lock:
                 self.control.unlink(missing_ok=True)  # a killed cluster leaves it behind
                 self._make_private()
                 self._finish_replacing()
                 self.has_finished_erasing = self.finish_erasing()
-            return taken
+            return has_lock
         except OSError as error:
             raise FolderError(
                 _(
@@ -178,13 +178,13 @@ class DataFolder:
         """Release the lock, so that another cluster can use the folder."""
         self._lock.release()
 
-    def refuse_retired(self, bootstrap_record: BootstrapRecord) -> None:
+    def refuse_retired(self, identity: BootstrapRecord) -> None:
         """Raise `RetiredError` if a server may have texts that were erased."""
-        if bootstrap_record.cluster.encode() in self._retired().split():
-            problem = _("The files of {name} are from before `coreto erase`", name=bootstrap_record.name)
+        if identity.cluster.encode() in self._retired_cluster_ids().split():
+            problem = _("The files of {name} are from before `coreto erase`", name=identity.name)
             raise RetiredError(problem, Sentence("server_left_out"))
 
-    def _retired(self) -> bytes:
+    def _retired_cluster_ids(self) -> bytes:
         file = self.path / _RETIRED
         return file.read_bytes() if file.is_file() else b""
 
@@ -196,13 +196,13 @@ class DataFolder:
 
     def bookmarks(self) -> dict[str, Bookmark]:
         """Return how far each intact server has read the NATS stream, by the name of its folder."""
-        found = {}
+        bookmarks = {}
         for folder in self.server_folders():
             with suppress(StoreError, DamageError):
                 if read_bootstrap_record(folder) is not None:
                     with inspected(folder) as store:
-                        found[folder.name] = bookmark_of(store)
-        return found
+                        bookmarks[folder.name] = bookmark_of(store)
+        return bookmarks
 
     def has_run(self) -> bool:
         """Whether any server has ever been started. If a file cannot be read, assume so."""
@@ -219,9 +219,9 @@ class DataFolder:
         """Create `count` servers in a folder that has none, and return them."""
         identities = new_identities(count)
         staging = self.clear_staging()
-        for bootstrap_record in identities:
-            with opened(staging / bootstrap_record.name) as store:
-                store.store_bootstrap_record(bootstrap_record)
+        for identity in identities:
+            with opened(staging / identity.name) as store:
+                store.store_bootstrap_record(identity)
         shutil.rmtree(self.path / SERVERS, ignore_errors=True)
         move(staging, self.path / SERVERS)
         sync_directory(self.path)
@@ -229,15 +229,15 @@ class DataFolder:
 
     def create_identity(self, name: str, rank: int, relative: BootstrapRecord) -> BootstrapRecord:
         """Create a server in an empty data folder, as a new replica in the cluster of the server `relative`."""
-        bootstrap_record = BootstrapRecord(name, secrets.token_hex(16), relative.cluster, relative.initial_config, rank)
+        identity = BootstrapRecord(name, secrets.token_hex(16), relative.cluster, relative.initial_config, rank)
         with opened(self.server(name)) as store:
-            store.store_bootstrap_record(bootstrap_record)
-        return bootstrap_record
+            store.store_bootstrap_record(identity)
+        return identity
 
     def _make_private(self) -> None:
         """Remove other users' access to files that an earlier version created."""
         make_private(self.path)
-        for entry in filter(lambda entry: _is_ours(entry.name), self.path.iterdir()):
+        for entry in filter(lambda entry: _is_own_name(entry.name), self.path.iterdir()):
             for path in (entry, *entry.rglob("*")):
                 make_private(path)
 
@@ -268,15 +268,15 @@ class DataFolder:
     def finish_erasing(self) -> bool:
         """If the servers come from `coreto erase`, delete all older files, and refuse the old servers from now on.
         Return whether that was still to do."""
-        note = self.path / SERVERS / ERASED
-        if not note.is_file():
+        marker = self.path / SERVERS / ERASED
+        if not marker.is_file():
             return False
-        write_whole(self.path / _RETIRED, self._retired() + note.read_bytes() + b"\n")
+        write_whole(self.path / _RETIRED, self._retired_cluster_ids() + marker.read_bytes() + b"\n")
         for folder in self.earlier_copies():
             delete_copy(folder)
         sync_directory(self.path)
-        note.unlink()
-        sync_directory(note.parent)
+        marker.unlink()
+        sync_directory(marker.parent)
         return True
 
     def wipe_role(self, folder: Path) -> None:
@@ -296,22 +296,22 @@ class DataFolder:
             move(self.path / SERVERS, self.clear_staging())
             sync_directory(self.path)
         for entry in self.path.iterdir():
-            if entry.name != self._lock.path.name and entry.is_dir() and _is_ours(entry.name):
+            if entry.name != self._lock.path.name and entry.is_dir() and _is_own_name(entry.name):
                 shutil.rmtree(entry)
-        for file in (self.prompt_history, *(self.path / name for name in _OF_A_LAB)):
+        for file in (self.prompt_history, *(self.path / name for name in _LAB_FILES)):
             file.unlink(missing_ok=True)
 
     def _finish_replacing(self) -> None:
         """If the new servers are complete, replace the old ones with them. This also finishes a replacement that was
         interrupted."""
-        following, current = self.path / _NEXT, self.path / SERVERS
-        if not following.exists():
+        new_servers, current_servers = self.path / _NEXT, self.path / SERVERS
+        if not new_servers.exists():
             return
-        if current.exists():
-            numbers = [entry.name.removeprefix(_OLD) for entry in self.path.glob(f"{_OLD}*")]
-            number = max((int(text) for text in numbers if text.isdigit()), default=0) + 1
-            move(current, self.path / f"{_OLD}{number}")
-        move(following, current)
+        if current_servers.exists():
+            suffixes = [entry.name.removeprefix(_OLD) for entry in self.path.glob(f"{_OLD}*")]
+            number = max((int(suffix) for suffix in suffixes if suffix.isdigit()), default=0) + 1
+            move(current_servers, self.path / f"{_OLD}{number}")
+        move(new_servers, current_servers)
         sync_directory(self.path)
 
 
@@ -330,10 +330,10 @@ def delete_copy(folder: Path) -> None:
 def cluster_around(folder: Path) -> tuple[Path, str] | None:
     """If `folder` belongs to a server or to the reference of a cluster, return the data folder of the cluster and the
     name of the role. Otherwise return None."""
-    for role in (folder.resolve(), folder.absolute()):  # the folder of a server may be a link to another disk
-        for cluster in map(DataFolder, role.parents[:2]):
-            if role in (cluster.reference, cluster.server(role.name)) and (cluster.path / _LOCK).exists():
-                return cluster.path, role.name
+    for role_folder in (folder.resolve(), folder.absolute()):  # the folder of a server may be a link to another disk
+        for cluster in map(DataFolder, role_folder.parents[:2]):
+            if role_folder in (cluster.reference, cluster.server(role_folder.name)) and (cluster.path / _LOCK).exists():
+                return cluster.path, role_folder.name
     return None
 
 
@@ -348,12 +348,12 @@ def new_identities(count: int) -> list[BootstrapRecord]:
 
 def bookmark_of(store: ServerStore) -> Bookmark:
     """Return how far a stopped server has read the NATS stream."""
-    place, index = store.stream_position()
+    stream_sequence, index = store.stream_position()
     batch = store.log.batch_at(index)
     if batch is None:
-        return Bookmark(place)
-    before = store.log.batch_at(batch.first - 1)
-    return Bookmark(place, chain_at(batch, index, before.chain if before else 0))
+        return Bookmark(stream_sequence)
+    previous_batch = store.log.batch_at(batch.first - 1)
+    return Bookmark(stream_sequence, chain_at(batch, index, previous_batch.chain if previous_batch else 0))
 
 
 def _may_be_server(entry: Path) -> bool:
@@ -361,22 +361,22 @@ def _may_be_server(entry: Path) -> bool:
 
     File managers and programs that synchronise add their own files and folders.
     """
-    if entry.name.startswith((".", "@", "$")) or entry.name.casefold() in _STRAY:
+    if entry.name.startswith((".", "@", "$")) or entry.name.casefold() in _SYSTEM_FILES:
         return False
     if entry.is_symlink():
         return True
     return entry.is_dir() and (_SERVER_NAME.fullmatch(entry.name) is not None or (entry / FILE_NAME).exists())
 
 
-def _is_stray(name: str) -> bool:
-    return name.casefold() in _STRAY or name.startswith("._")
+def _is_system_file(name: str) -> bool:
+    return name.casefold() in _SYSTEM_FILES or name.startswith("._")
 
 
-def _is_ours(name: str) -> bool:
-    return name in _OURS or name.startswith(_OUR_PREFIXES)
+def _is_own_name(name: str) -> bool:
+    return name in _OWN_NAMES or name.startswith(_OWN_PREFIXES)
 
 
-def used_on(machine: str, folder: Path) -> str:
+def in_use_elsewhere_message(machine: str, folder: Path) -> str:
     """Return the error message for a folder that a program on another machine has locked."""
     return _(
         "Coreto on the machine {machine} is using the folder {folder}, which both machines share. To chat in its "
@@ -398,7 +398,7 @@ class FolderLock:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self._signature = path.with_name(path.name + _MACHINE)
+        self._machine_file = path.with_name(path.name + _MACHINE_SUFFIX)
         """Not in the lock file itself: Windows lets nobody read a locked range."""
         self._file: IO[bytes] | None = None
         self._is_signed = False
@@ -410,14 +410,14 @@ class FolderLock:
         make_private(self.path)  # any user who can open the file can lock it
         with ExitStack() as stack:
             file = stack.enter_context(self.path.open("ab"))
-            for left in reversed(range(TAKE_TRIES)):
+            for tries_left in reversed(range(TAKE_TRIES)):
                 if try_lock(file):
                     self._file = file
                     stack.pop_all()
                     with suppress(OSError):
-                        self._signature.unlink()  # a killed program leaves it behind
+                        self._machine_file.unlink()  # a killed program leaves it behind
                     return True
-                if left:
+                if tries_left:
                     threading.Event().wait(TAKE_PAUSE)
         return False
 
@@ -434,20 +434,20 @@ class FolderLock:
         if self._file is not None:
             if self._is_signed:
                 with suppress(OSError):
-                    self._signature.unlink()
+                    self._machine_file.unlink()
             self._file.close()
             self._file, self._is_signed = None, False
 
     def sign(self) -> None:
         """Leave this machine's name beside the lock that we hold. The machines of a lab often share one home."""
         with suppress(OSError):  # the servers report a full disk
-            write_whole(self._signature, socket.gethostname().encode())
+            write_whole(self._machine_file, socket.gethostname().encode())
             self._is_signed = True
 
     def held_elsewhere(self) -> str:
         """Return the name of the machine that holds the lock, if that is known to be another one."""
         try:
-            machine = printable(read_file(self._signature, MACHINE_BYTES_MAX).strip())
+            machine = printable(read_file(self._machine_file, MACHINE_BYTES_MAX).strip())
         except (OSError, UnreadableError):
             return ""
         return machine if machine != socket.gethostname() and self.is_held() else ""

@@ -23,7 +23,7 @@ def read_contents(folder: DataFolder) -> FolderContents:
     servers = {path.name: _read_server(path, folder) for path in folder.server_folders()}
     usable = [server for server in servers.values() if isinstance(server, UsableServer)]
     # `coreto key` makes a join code before the first start. Beside wiped servers, it is all that release 0.2 left.
-    traces = [LAB_FILE, TEACHER_KEY_FILE, *([KEY_FILE] if servers else [])]
+    lab_files = [LAB_FILE, TEACHER_KEY_FILE, *([KEY_FILE] if servers else [])]
     contents = FolderContents(
         folder.path,
         usable=tuple(sorted(usable, key=lambda server: server.bootstrap_record.rank)),
@@ -31,7 +31,7 @@ def read_contents(folder: DataFolder) -> FolderContents:
         blank=tuple(name for name, server in servers.items() if server is None),
         single=_read_server(folder.path, folder),
         has_stream=folder.stream.exists(),
-        has_lab_files=any((folder.path / name).exists() for name in traces),
+        has_lab_files=any((folder.path / name).exists() for name in lab_files),
     )
     if not usable:
         return contents
@@ -52,14 +52,14 @@ def _read_server(path: Path, folder: DataFolder) -> UsableServer | StoreError | 
         return None
     try:
         with inspected(path) as store:
-            bootstrap_record = store.bootstrap_record()
-            if bootstrap_record is None:
+            identity = store.bootstrap_record()
+            if identity is None:
                 return None
-            folder.refuse_retired(bootstrap_record)
+            folder.refuse_retired(identity)
             with suppress(DamageError, DiskError):
-                index, config = [(0, bootstrap_record.initial_config), *store.log.configs()][-1]
-                return UsableServer(bootstrap_record, config, index, store.was_started(), not store.log.is_blank())
+                index, config = [(0, identity.initial_config), *store.log.configs()][-1]
+                return UsableServer(identity, config, index, store.was_started(), not store.log.is_blank())
             # The server repairs a damaged log from the others when it starts.
-            return UsableServer(bootstrap_record, bootstrap_record.initial_config, was_started=True, has_log=True)
+            return UsableServer(identity, identity.initial_config, was_started=True, has_log=True)
     except StoreError as error:
         return error

@@ -19,7 +19,7 @@ TEACHER_KEY_FILE = "teacher.key"
 KEY_BYTES_MAX = 1_000
 """Maximum size of a key file, in bytes."""
 SECRET_BYTES = 32
-_OTHERS = stat.S_IRWXG | stat.S_IRWXO
+_GROUP_AND_OTHERS = stat.S_IRWXG | stat.S_IRWXO
 
 
 class KeyFileError(ExplainedError):
@@ -40,7 +40,7 @@ def read_key(folder: Path, name: str = KEY_FILE) -> ClusterKey | None:
     file = folder / name
     try:
         mode, code = file.stat().st_mode, read_file(file, KEY_BYTES_MAX)
-        if os.name == "posix" and mode & _OTHERS and has_modes(folder):
+        if os.name == "posix" and mode & _GROUP_AND_OTHERS and has_modes(folder):
             raise KeyFileError(
                 _("Other people can read the cluster key in {file}: run `chmod 600 {file}`, then try again.", file=file)
             )
@@ -51,7 +51,7 @@ def read_key(folder: Path, name: str = KEY_FILE) -> ClusterKey | None:
         raise KeyFileError(_("The cluster key in {file} cannot be read: put the right file back.", file=file)) from None
 
 
-def exposure(folder: Path) -> str:
+def key_exposure_warning(folder: Path) -> str:
     """Return a warning if the disk cannot keep the key in this folder from other users, or else an empty string."""
     if has_modes(folder):
         return ""

@@ -37,24 +37,24 @@ def read_lab_state(folder: Path, cluster: str) -> LabState | None:
     """Return what a folder remembers of this cluster, or None. Raise `ExplainedError` if the file is unusable."""
     file = folder / LAB_FILE
     try:
-        found = msgspec.json.decode(read_file(file, BYTES_MAX), type=LabState)
+        state = msgspec.json.decode(read_file(file, BYTES_MAX), type=LabState)
     except FileNotFoundError:
         return None
     except OSError as error:
-        sentence = _(
+        message = _(
             "{file} cannot be read ({error}): remove the cause, and try again.", file=file, error=error.strerror
         )
-        raise ExplainedError(sentence) from None
+        raise ExplainedError(message) from None
     except (UnreadableError, msgspec.DecodeError):
-        found = None
-    if found is None or found.format > FORMAT:
+        state = None
+    if state is None or state.format > FORMAT:
         raise ExplainedError(
             _(
                 "{file} is damaged, or from a newer version. It holds no messages: delete it, and start again.",
                 file=file,
             )
         )
-    return found if found.first.cluster == cluster else None
+    return state if state.first.cluster == cluster else None
 
 
 def write_lab_state(folder: Path, state: LabState) -> None:
@@ -76,9 +76,9 @@ def write_lab_state(folder: Path, state: LabState) -> None:
 class LabFile:
     """Stores the state of a running program, which goes on if that fails."""
 
-    def __init__(self, folder: Path, say: Callable[[str], None], stored: LabState | None = None) -> None:
+    def __init__(self, folder: Path, notify: Callable[[str], None], stored: LabState | None = None) -> None:
         self._folder = folder
-        self._say = say
+        self._notify = notify
         self._stored = stored
         self._has_failed = False
 
@@ -89,7 +89,7 @@ class LabFile:
                 write_lab_state(self._folder, state)
         except ExplainedError as error:
             if not self._has_failed:
-                self._say(str(error))
+                self._notify(str(error))
             self._has_failed = True
             return False
         self._stored, self._has_failed = state, False

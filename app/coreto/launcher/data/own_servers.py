@@ -10,10 +10,10 @@ from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.start_decision import (
     FolderContents,
-    Found,
-    FoundFromCopy,
-    Refuse,
-    Resume,
+    CreateCluster,
+    CreateFromCopy,
+    RefuseStart,
+    ResumeServers,
     TakeOver,
     UpFlags,
     decide_up,
@@ -34,26 +34,26 @@ class OwnServers(NamedTuple):
     """Their names, or some words for all of them if no log here has the names."""
 
 
-def prepare_servers(folder: DataFolder, wanted: ClusterDescription, say: Callable[[str], None]) -> OwnServers:
+def prepare_servers(folder: DataFolder, description: ClusterDescription, notify: Callable[[str], None]) -> OwnServers:
     """Carry out what `decide_up` decides for a locked folder. Raise `StartError` for a refusal."""
     contents = read_contents(folder)
-    match decide_up(contents, UpFlags(wanted.servers, wants_stream=bool(wanted.log))):
-        case Found():
-            return OwnServers(tuple(folder.bootstrap_cluster(wanted.servers)))
-        case FoundFromCopy():
-            return OwnServers(tuple(_found_from_copy(folder, wanted.servers)))
-        case Resume() as resume:
-            identities = _resume(folder, contents, resume, say)
-        case Refuse(reason=reason):
+    match decide_up(contents, UpFlags(description.servers, wants_stream=bool(description.log))):
+        case CreateCluster():
+            return OwnServers(tuple(folder.bootstrap_cluster(description.servers)))
+        case CreateFromCopy():
+            return OwnServers(tuple(_create_from_copy(folder, description.servers)))
+        case ResumeServers() as resume:
+            identities = _resume(folder, contents, resume, notify)
+        case RefuseStart(reason=reason):
             raise StartError(reason)
         case TakeOver():
             raise AssertionError("`with_lab` has taken over already")
-    if len(identities) > wanted.servers:
-        say(
+    if len(identities) > description.servers:
+        notify(
             _(
                 "This folder has a cluster of {count} servers: starting all of them, not {asked}.",
                 count=len(identities),
-                asked=wanted.servers,
+                asked=description.servers,
             )
         )
     if not contents.knows_voters and contents.needs_other_machines:
@@ -61,10 +61,10 @@ def prepare_servers(folder: DataFolder, wanted: ClusterDescription, say: Callabl
     return OwnServers(tuple(identities), tuple(voter.name for voter in contents.voters_elsewhere))
 
 
-def _found_from_copy(folder: DataFolder, count: int) -> list[BootstrapRecord]:
+def _create_from_copy(folder: DataFolder, count: int) -> list[BootstrapRecord]:
     try:
         identities, _last = populate(
-            folder.clear_staging(), folder.path / FILE_NAME, lambda share: None, single=False, count=count
+            folder.clear_staging(), folder.path / FILE_NAME, lambda fraction: None, single=False, count=count
         )
         folder.replace_servers()
         folder.retire_single_server()
@@ -76,15 +76,15 @@ def _found_from_copy(folder: DataFolder, count: int) -> list[BootstrapRecord]:
 
 
 def _resume(
-    folder: DataFolder, contents: FolderContents, resume: Resume, say: Callable[[str], None]
+    folder: DataFolder, contents: FolderContents, resume: ResumeServers, notify: Callable[[str], None]
 ) -> list[BootstrapRecord]:
     for warning in resume.warnings:
-        say(warning)
-    if contents.has_restored_copy:  # `_found_from_copy` was interrupted before its last step
+        notify(warning)
+    if contents.has_restored_copy:  # `_create_from_copy` was interrupted before its last step
         folder.retire_single_server()
-    upgrade(folder.path, say)
+    upgrade(folder.path, notify)
     identities = contents.identities
     for name, rank in resume.new_servers:
         identities.append(folder.create_identity(name, rank, contents.relative))
-        say(_("{name} has no data here: it is copying everything from the other servers.", name=name))
-    return sorted(identities, key=lambda bootstrap_record: bootstrap_record.rank)
+        notify(_("{name} has no data here: it is copying everything from the other servers.", name=name))
+    return sorted(identities, key=lambda identity: identity.rank)

@@ -7,13 +7,13 @@ The dangerous decision is to found a cluster. An empty cluster with the key and 
 the real one, and turns its servers away. So `coreto up` founds one only in a folder that shows no trace of another.
 
     the folder holds                          coreto up             coreto up --take-over
-    nothing, or only a join code              Found                 TakeOver
-    usable servers                            Resume                TakeOver
-    … but too few voters are left             Refuse                TakeOver
-    no usable server, and the files of a lab  Refuse                TakeOver
-    only unusable servers, or only a stream   Refuse                Refuse
-    a server of `coreto server`               Refuse                Refuse
-    … that was restored, and never started    FoundFromCopy         Refuse
+    nothing, or only a join code              CreateCluster         TakeOver
+    usable servers                            ResumeServers         TakeOver
+    … but too few voters are left             RefuseStart           TakeOver
+    no usable server, and the files of a lab  RefuseStart           TakeOver
+    only unusable servers, or only a stream   RefuseStart           RefuseStart
+    a server of `coreto server`               RefuseStart           RefuseStart
+    … that was restored, and never started    CreateFromCopy        RefuseStart
 
 A refusal never advises wiping a server, unless a majority of the voters is known to be intact.
 """
@@ -74,27 +74,27 @@ class FolderContents(msgspec.Struct, frozen=True):
     @property
     def relative(self) -> BootstrapRecord:
         """A server of the folder's cluster. `coreto recover` may have moved a single server to another one."""
-        cluster = Counter(bootstrap_record.cluster for bootstrap_record in self.identities).most_common(1)[0][0]
-        return next(bootstrap_record for bootstrap_record in self.identities if bootstrap_record.cluster == cluster)
+        cluster = Counter(identity.cluster for identity in self.identities).most_common(1)[0][0]
+        return next(identity for identity in self.identities if identity.cluster == cluster)
 
     @property
     def config(self) -> Config:
         """The latest voters that a server of the folder's cluster has stored."""
-        ours = [server for server in self.usable if server.bootstrap_record.cluster == self.relative.cluster]
-        return max(ours, key=lambda server: server.config_index).config
+        cluster_servers = [server for server in self.usable if server.bootstrap_record.cluster == self.relative.cluster]
+        return max(cluster_servers, key=lambda server: server.config_index).config
 
     @property
     def own_names(self) -> set[str]:
         """The servers that belong in this folder. The first voters do, even if their folders are lost."""
         founders = () if self.lab and self.lab.has_joined else self.relative.initial_config.voters
         voters = {voter.name for voter in self.config.voters} & {voter.name for voter in founders}
-        return voters | {bootstrap_record.name for bootstrap_record in self.identities} | {*self.unusable, *self.blank}
+        return voters | {identity.name for identity in self.identities} | {*self.unusable, *self.blank}
 
     @property
     def voters_elsewhere(self) -> list[Voter]:
         """The voters that keep their data in other folders, usually on other machines."""
-        own = self.own_names
-        return [voter for voter in self.config.voters if voter.name not in own]
+        own_names = self.own_names
+        return [voter for voter in self.config.voters if voter.name not in own_names]
 
     @property
     def needs_other_machines(self) -> bool:
@@ -116,9 +116,7 @@ class FolderContents(msgspec.Struct, frozen=True):
     @property
     def replicas_with_data(self) -> set[str]:
         """The ids of the usable servers, and of the voters in other folders, which probably have their data."""
-        return {bootstrap_record.replica for bootstrap_record in self.identities} | {
-            voter.replica for voter in self.voters_elsewhere
-        }
+        return {identity.replica for identity in self.identities} | {voter.replica for voter in self.voters_elsewhere}
 
     @property
     def has_majority(self) -> bool:
@@ -133,15 +131,15 @@ class UpFlags(msgspec.Struct, frozen=True):
     takes_over: bool = False
 
 
-class Found(msgspec.Struct, frozen=True):
+class CreateCluster(msgspec.Struct, frozen=True):
     """Begin a new, empty cluster."""
 
 
-class FoundFromCopy(msgspec.Struct, frozen=True):
+class CreateFromCopy(msgspec.Struct, frozen=True):
     """Begin a cluster with the log of a restored single server."""
 
 
-class Resume(msgspec.Struct, frozen=True):
+class ResumeServers(msgspec.Struct, frozen=True):
     """Run the servers that are there, and create the missing ones as learners (replication.md M1, M5)."""
 
     new_servers: tuple[tuple[str, int], ...] = ()
@@ -149,7 +147,7 @@ class Resume(msgspec.Struct, frozen=True):
     warnings: tuple[str, ...] = ()
 
 
-class Join(msgspec.Struct, frozen=True):
+class JoinCluster(msgspec.Struct, frozen=True):
     """Become a new server of a running cluster."""
 
 
@@ -157,45 +155,41 @@ class TakeOver(msgspec.Struct, frozen=True):
     """Replace the first machine of a running lab. The folder then has a usable server, and the start resumes."""
 
 
-class Refuse(msgspec.Struct, frozen=True):
+class RefuseStart(msgspec.Struct, frozen=True):
     """Change nothing."""
 
     reason: str
 
 
-def decide_up(contents: FolderContents, flags: UpFlags) -> Found | FoundFromCopy | Resume | TakeOver | Refuse:
+def decide_up(contents: FolderContents, flags: UpFlags) -> CreateCluster | CreateFromCopy | ResumeServers | TakeOver | RefuseStart:
     """Decide what `coreto up` does."""
     if contents.single is not None and not contents.usable:
         return _decide_up_on_single(contents, contents.single, flags)
-    if flags.takes_over and (contents.usable or contents.has_lab_files or not _has_remains(contents)):
+    if flags.takes_over and (contents.usable or contents.has_lab_files or not _has_cluster_remains(contents)):
         return TakeOver()
     if not contents.usable:
         return _decide_without_servers(contents)
     has_run = any(server.was_started or server.has_log for server in contents.usable)
     if flags.wants_stream and not contents.has_stream and (has_run or contents.unusable):
-        return Refuse(_keeps_log_on_disks(contents.path))
-    lost = sorted(
-        contents.own_names
-        - {bootstrap_record.name for bootstrap_record in contents.identities}
-        - contents.unusable.keys()
-    )
-    warnings = tuple(_advice(contents, name) for name in contents.unusable)
+        return RefuseStart(_log_on_disks_message(contents.path))
+    lost_names = sorted(contents.own_names - {identity.name for identity in contents.identities} - contents.unusable.keys())
+    warnings = tuple(_unusable_server_message(contents, name) for name in contents.unusable)
     # Voters in other folders may know of later changes. Without them, what is here is all that there is.
-    is_certain = bool(lost or warnings) or not (contents.voters_elsewhere or contents.lab)
+    is_certain = bool(lost_names or warnings) or not (contents.voters_elsewhere or contents.lab)
     if is_certain and contents.knows_voters and not contents.has_majority:
-        return Refuse(" ".join(warnings) or _too_few_left(contents))
-    return Resume(_new_servers(contents, lost, flags.servers), warnings)
+        return RefuseStart(" ".join(warnings) or _too_few_voters_message(contents))
+    return ResumeServers(_new_servers(contents, lost_names, flags.servers), warnings)
 
 
-def decide_server(contents: FolderContents, name: str, genesis: int) -> Found | Resume | Join | Refuse:
+def decide_server(contents: FolderContents, name: str, genesis: int) -> CreateCluster | ResumeServers | JoinCluster | RefuseStart:
     """Decide what `coreto server --name NAME --genesis N` does; `genesis` is 0 without that flag."""
     server = contents.single
     if server is None:
-        return Found() if genesis else Join()
+        return CreateCluster() if genesis else JoinCluster()
     if isinstance(server, StoreError):
-        return Refuse(server.advising(Sentence("wipe_joined_server", {"folder": str(contents.path)})))
+        return RefuseStart(server.advising(Sentence("wipe_joined_server", {"folder": str(contents.path)})))
     if server.bootstrap_record.name != name:
-        return Refuse(
+        return RefuseStart(
             _(
                 "The folder {folder} belongs to the server {name}: start it with --name {name}, or choose "
                 "another folder with --data.",
@@ -205,50 +199,50 @@ def decide_server(contents: FolderContents, name: str, genesis: int) -> Found | 
         )
     founders = [voter.replica for voter in server.bootstrap_record.initial_config.voters]
     if genesis and (len(founders) != genesis or server.bootstrap_record.replica not in founders):
-        return Refuse(
+        return RefuseStart(
             _(
                 "The folder {folder} has the data of another cluster, but --genesis starts a new one: leave out "
                 "--genesis to go on with that cluster, or choose a new folder with --data.",
                 folder=contents.path,
             )
         )
-    return Resume()
+    return ResumeServers()
 
 
-def _has_remains(contents: FolderContents) -> bool:
+def _has_cluster_remains(contents: FolderContents) -> bool:
     return bool(contents.unusable) or contents.has_stream
 
 
-def _decide_without_servers(contents: FolderContents) -> Found | Refuse:
+def _decide_without_servers(contents: FolderContents) -> CreateCluster | RefuseStart:
     for problem in contents.unusable.values():
         if not isinstance(problem, DamagedFileError):  # the disk may be full, or the file from a newer version
-            return Refuse(str(problem))
+            return RefuseStart(str(problem))
     if contents.has_lab_files:
         problems = [problem.advising(Sentence("server_left_out")) for problem in contents.unusable.values()]
-        return Refuse(" ".join([*problems, lab_without_servers(contents.path)]))
+        return RefuseStart(" ".join([*problems, lab_without_servers(contents.path)]))
     if contents.unusable:
-        return Refuse(_advice(contents, next(iter(contents.unusable))))
+        return RefuseStart(_unusable_server_message(contents, next(iter(contents.unusable))))
     if contents.has_stream:
-        return Refuse(
+        return RefuseStart(
             _(
                 "The servers in {folder} have no data, but its NATS stream may still hold messages, so no new cluster "
                 "was made there. Put the servers' folders back, or choose another folder with --data.",
                 folder=contents.path,
             )
         )
-    return Found()
+    return CreateCluster()
 
 
 def _decide_up_on_single(
     contents: FolderContents, server: UsableServer | StoreError, flags: UpFlags
-) -> FoundFromCopy | Refuse:
+) -> CreateFromCopy | RefuseStart:
     folder = contents.path
     if isinstance(server, StoreError):
-        return Refuse(server.advising(Sentence("wipe_joined_server", {"folder": str(folder)})))
+        return RefuseStart(server.advising(Sentence("wipe_joined_server", {"folder": str(folder)})))
     # Nobody else can know a cluster whose only voter has never run, so a new one takes nothing from anybody.
     if contents.has_restored_copy and not flags.takes_over:
-        return Refuse(_keeps_log_on_disks(folder)) if flags.wants_stream else FoundFromCopy()
-    return Refuse(
+        return RefuseStart(_log_on_disks_message(folder)) if flags.wants_stream else CreateFromCopy()
+    return RefuseStart(
         _(
             "The folder {folder} belongs to the single server {name}: start it with `coreto server --name {name} "
             '--data "{folder}" --host HOST`. If the rest of its cluster is lost for good, run `coreto recover '
@@ -259,20 +253,18 @@ def _decide_up_on_single(
     )
 
 
-def _new_servers(contents: FolderContents, lost: list[str], count: int) -> tuple[tuple[str, int], ...]:
+def _new_servers(contents: FolderContents, lost_names: list[str], count: int) -> tuple[tuple[str, int], ...]:
     """Return those that lost their data, and as many others as there must be for `count` servers in all."""
-    own = contents.own_names
-    taken = own | {voter.name for voter in contents.config.voters}
-    unused = (name for number in itertools.count(1) if (name := f"s{number}") not in taken)
-    ranks = {voter.name: rank for rank, voter in enumerate(contents.relative.initial_config.voters, 1)}
-    higher = itertools.count(
-        1 + max(*ranks.values(), *(bootstrap_record.rank for bootstrap_record in contents.identities))
-    )
-    names = [*lost, *itertools.islice(unused, max(0, count - len(own)))]
-    return tuple((name, ranks.get(name) or next(higher)) for name in names)
+    own_names = contents.own_names
+    used_names = own_names | {voter.name for voter in contents.config.voters}
+    unused_names = (name for number in itertools.count(1) if (name := f"s{number}") not in used_names)
+    founder_ranks = {voter.name: rank for rank, voter in enumerate(contents.relative.initial_config.voters, 1)}
+    unused_ranks = itertools.count(1 + max(*founder_ranks.values(), *(identity.rank for identity in contents.identities)))
+    names = [*lost_names, *itertools.islice(unused_names, max(0, count - len(own_names)))]
+    return tuple((name, founder_ranks.get(name) or next(unused_ranks)) for name in names)
 
 
-def _advice(contents: FolderContents, name: str) -> str:
+def _unusable_server_message(contents: FolderContents, name: str) -> str:
     """Return what is wrong with an unusable server, and what to do."""
     if contents.has_majority:
         remedy = Sentence("wipe_one_server", {"name": name, "folder": str(contents.path)})
@@ -295,7 +287,7 @@ def lab_without_servers(folder: Path) -> str:
     )
 
 
-def _keeps_log_on_disks(folder: Path) -> str:
+def _log_on_disks_message(folder: Path) -> str:
     return _(
         "The servers in {folder} keep the log on their own disks: leave out --log, move the log with `coreto move-log "
         '--to jetstream --data "{folder}"`, or choose another folder with --data.',
@@ -303,13 +295,13 @@ def _keeps_log_on_disks(folder: Path) -> str:
     )
 
 
-def _too_few_left(contents: FolderContents) -> str:
-    present = contents.replicas_with_data
-    lost = sorted({voter.name for voter in contents.config.voters if voter.replica not in present})
+def _too_few_voters_message(contents: FolderContents) -> str:
+    replicas_with_data = contents.replicas_with_data
+    lost_names = sorted({voter.name for voter in contents.config.voters if voter.replica not in replicas_with_data})
     return _(
         "The data of {names} is missing in {folder}, and the other servers are too few to continue without it. If "
         "these folders were moved, move them back; if they are lost, run `coreto recover --new-cluster --data "
         '"{folder}"`.',
-        names=", ".join(lost),
+        names=", ".join(lost_names),
         folder=contents.path,
     )

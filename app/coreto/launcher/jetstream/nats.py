@@ -44,13 +44,13 @@ OWN = ("jetstream",)
 """Given instead of addresses, this means: run the NATS servers on this computer."""
 CLIENT, CLIENT_MIN = "nats-py", (2, 17)
 """Older versions of the client send the password in plain text if a `tls://` server does not insist on TLS."""
-STREAMS = "*/jetstream/*/streams/*"
+STREAM_FOLDERS = "*/jetstream/*/streams/*"
 """Matches the folders in which NATS stores the streams."""
 ADDRESSES_BYTES_MAX = 65_536
 CHECK_SECONDS = 30.0
-LOOK_SECONDS = 0.1
+POLL_SECONDS = 0.1
 """Seconds between two checks whether a server must be started."""
-FIRST_SECONDS = 20.0
+FIRST_STREAM_TIMEOUT = 20.0
 """If the servers of a new cluster have no stream after this many seconds, restart them once. NATS 2.10 sometimes elects
 its first leader without one of the servers. Only a restart lets that server join."""
 
@@ -76,12 +76,12 @@ def check_client(urls: Sequence[str] = ()) -> None:
         from nats.aio.client import __version__ as version
 
         if tuple(map(int, re.findall(r"\d+", version)[:2])) < CLIENT_MIN:
-            sentence = _(
+            message = _(
                 "Version {version} of the NATS client may connect to tls:// without encryption: run `{command}` first.",
                 version=version,
                 command=command,
             )
-            raise NatsError(sentence)
+            raise NatsError(message)
 
 
 def end_orphans(folder: Path) -> None:
@@ -97,15 +97,15 @@ class LogStream:
         self,
         folder: Path,
         addresses: Addresses,
-        marked: Callable[[str, int], None] = lambda name, number: None,
-        say: Callable[[str], None] = lambda sentence: None,
+        on_mark: Callable[[str, int], None] = lambda name, number: None,
+        notify: Callable[[str], None] = lambda message: None,
     ) -> None:
         """`folder`: the folder for the files of the NATS servers on this computer. It exists only if the log is in a
         stream."""
         self._folder = folder
-        self._base = addresses.base_port
-        self._marked = marked
-        self._say = say
+        self._base_port = addresses.base_port
+        self._on_mark = on_mark
+        self._notify = notify
         self.urls: tuple[str, ...] = ()
         """The addresses of the NATS servers. There are none if the log is not in a stream."""
         self.file = folder / "addresses"
@@ -116,45 +116,45 @@ class LogStream:
         self._closed = self._thread.stopping
         self._is_verified = False
 
-    def open(self, wanted: Sequence[str]) -> None:
+    def open(self, requested_urls: Sequence[str]) -> None:
         """Find the NATS servers, and start those on this computer; raise `NatsError` if something is missing.
 
-        `wanted`: the addresses of the NATS servers, or `OWN` to run them on this computer. If it is empty, an existing
+        `requested_urls`: the addresses of the NATS servers, or `OWN` to run them on this computer. If it is empty, an existing
         cluster keeps the servers that it has.
         """
-        if not wanted and not self._folder.exists():
+        if not requested_urls and not self._folder.exists():
             return
         end_orphans(self._folder)
-        recorded = self._recorded(must=not wanted)
-        place = tuple(wanted) or recorded
-        check_client(place)
-        if place == OWN:
-            self._start_own()
+        recorded_location = self._read_location(required=not requested_urls)
+        location = tuple(requested_urls) or recorded_location
+        check_client(location)
+        if location == OWN:
+            self._start_own_servers()
         else:
-            self.urls = place
-        if recorded in ((), place):
-            self._record()
+            self.urls = location
+        if recorded_location in ((), location):
+            self._write_location()
 
-    def open_for(self, cluster: str, wanted: Sequence[str], read: Sequence[Bookmark]) -> None:
+    def open_for(self, cluster: str, requested_urls: Sequence[str], bookmarks: Sequence[Bookmark]) -> None:
         """Open the stream of a cluster that is about to start, and say what the user should know about it. Raise an
         `ExplainedError` if the stream does not continue the log; then the folder remains as it was.
 
-        `read`: how far each server has read the stream; empty if the cluster has never run.
+        `bookmarks`: how far each server has read the stream; empty if the cluster has never run.
         """
-        is_new, recorded = not self._folder.exists(), self._recorded()
-        is_elsewhere = recorded not in ((), OWN) and not any(self._folder.glob(STREAMS))
-        if tuple(wanted) == OWN and is_elsewhere and read:
+        is_new, recorded_location = not self._folder.exists(), self._read_location()
+        is_elsewhere = recorded_location not in ((), OWN) and not any(self._folder.glob(STREAM_FOLDERS))
+        if tuple(requested_urls) == OWN and is_elsewhere and bookmarks:
             raise NatsError(
                 _(
                     "The log of this cluster is in NATS at {address}: leave out --log. To move it here, run `coreto "
                     "move-log --to disk --data FOLDER`, and then `coreto move-log --to jetstream --data FOLDER`.",
-                    address=without_logins(recorded),
+                    address=without_logins(recorded_location),
                 )
             )
         try:
-            self.open(wanted)
+            self.open(requested_urls)
             if self.urls:
-                self._verify(cluster, read, recorded)
+                self._verify(cluster, bookmarks, recorded_location)
         except BaseException:
             self.close()
             if is_new:
@@ -164,7 +164,7 @@ class LogStream:
     def stream(self, cluster: str) -> Stream:
         from coreto.roles.nats_offline import RUNNING, STARTING, Stream  # only this needs the NATS client
 
-        return Stream(self.urls, cluster, STARTING if self.servers else RUNNING, self._check_own)
+        return Stream(self.urls, cluster, STARTING if self.servers else RUNNING, self._check_own_servers)
 
     def close(self) -> None:
         """Stop the servers on this computer."""
@@ -177,47 +177,47 @@ class LogStream:
 
     # Where the log is.
 
-    def _recorded(self, *, must: bool = False) -> tuple[str, ...]:
+    def _read_location(self, *, required: bool = False) -> tuple[str, ...]:
         """Return where the log was at the last start: addresses, `OWN`, or nothing."""
         has_own = (self._folder / NAMES[0]).exists()
         try:
             urls = read_addresses(read_file(self.file, ADDRESSES_BYTES_MAX))
         except (OSError, ValueError):
-            if must and not has_own:
-                sentence = _("{file} does not say where the log is: add --log with the addresses.", file=self.file)
-                raise NatsError(sentence) from None
+            if required and not has_own:
+                message = _("{file} does not say where the log is: add --log with the addresses.", file=self.file)
+                raise NatsError(message) from None
             return OWN if has_own else ()
         return OWN if has_own and re.fullmatch(rf"nats://{USER}:\w+@{LOOPBACK}:\d+", urls[0]) else urls
 
-    def _record(self) -> None:
+    def _write_location(self) -> None:
         make_folder(self._folder)
         write_whole(self.file, "\n".join([*self.urls, ""]).encode())
 
-    def _verify(self, cluster: str, read: Sequence[Bookmark], recorded: Sequence[str]) -> None:
+    def _verify(self, cluster: str, bookmarks: Sequence[Bookmark], recorded_location: Sequence[str]) -> None:
         from coreto.roles.nats_offline import NoStreamError
 
-        is_moved = recorded not in ((), OWN if self.servers else self.urls)
+        is_moved = recorded_location not in ((), OWN if self.servers else self.urls)
         try:
-            is_blank = not any(mark.place for mark in read)
-            info = self.stream(cluster).describe(read, may_create=is_blank and not (is_moved and read))
+            is_blank = not any(bookmark.place for bookmark in bookmarks)
+            info = self.stream(cluster).describe(bookmarks, may_create=is_blank and not (is_moved and bookmarks))
         except NoStreamError as error:
             if error.reason.code != "stream_missing" or not is_moved:
                 raise
-            sentence = _(
+            message = _(
                 "NATS at {address} does not have the log of this cluster: leave out --log.",
                 address=without_logins(self.urls),
             )
-            raise NatsError(sentence) from None
-        self._record()
+            raise NatsError(message) from None
+        self._write_location()
         self._is_verified = True
-        for sentence in _risks(info, is_own=bool(self.servers)):
-            self._say(sentence)
+        for message in _risk_warnings(info, is_own=bool(self.servers)):
+            self._notify(message)
         for name in self.servers:
-            self._say_failure(name)
+            self._report_failure(name)
 
     # The servers of this machine.
 
-    def _start_own(self) -> None:
+    def _start_own_servers(self) -> None:
         program = find_program()
         if program is None:
             raise NatsError(
@@ -227,44 +227,44 @@ class LogStream:
                     program=PROGRAM,
                 )
             )
-        wanted = [self._base + offset + number for offset in (NATS, NATS_INNER) for number in range(len(NAMES))]
-        if busy := [port for port in wanted if not is_free(LOOPBACK, port)]:
+        needed_ports = [self._base_port + offset + number for offset in (NATS, NATS_INNER) for number in range(len(NAMES))]
+        if busy_ports := [port for port in needed_ports if not is_free(LOOPBACK, port)]:
             raise NatsError(
                 _(
                     "The NATS servers cannot start, because another program uses their ports ({ports}): stop that "
                     "program, or choose other ports with --base-port.",
-                    ports=", ".join(map(str, busy)),
+                    ports=", ".join(map(str, busy_ports)),
                 )
             )
         password = self._password()
-        settings = [self._write(number, password) for number in range(len(NAMES))]
-        _check(program, settings[0])
+        settings_files = [self._write_settings(number, password) for number in range(len(NAMES))]
+        _check_settings(program, settings_files[0])
         self.urls = tuple(self._url(NATS + number, password) for number in range(len(NAMES)))
         for name in NAMES:
-            self.servers[name] = NatsServer(program, self._folder / name, self._marked)
+            self.servers[name] = NatsServer(program, self._folder / name, self._on_mark)
             self.servers[name].start()
         self._thread.start("nats", self._keep_running)
 
     def _password(self) -> str:
         """Return the password of the last start, because servers that joined still use it. Else create one."""
         with suppress(OSError, ValueError, LookupError, TypeError):
-            former = json.loads((self._folder / NAMES[0] / SETTINGS).read_bytes())["authorization"]["password"]
-            if re.fullmatch(r"[0-9a-f]{32}", former):
-                return str(former)
+            former_password = json.loads((self._folder / NAMES[0] / SETTINGS).read_bytes())["authorization"]["password"]
+            if re.fullmatch(r"[0-9a-f]{32}", former_password):
+                return str(former_password)
         return secrets.token_hex(16)
 
     def _keep_running(self) -> None:
         """Keep the servers running; they end when this thread does."""
-        is_late_at = time.monotonic() + FIRST_SECONDS
+        stream_deadline = time.monotonic() + FIRST_STREAM_TIMEOUT
         while True:
             for name, server in self.servers.items():
                 if not server.start_if_needed() and self._is_verified:
-                    self._say_failure(name)
-            if self._closed.wait(LOOK_SECONDS):
+                    self._report_failure(name)
+            if self._closed.wait(POLL_SECONDS):
                 return
-            if time.monotonic() >= is_late_at:
-                is_late_at = inf
-                if not any(self._folder.glob(STREAMS)):
+            if time.monotonic() >= stream_deadline:
+                stream_deadline = inf
+                if not any(self._folder.glob(STREAM_FOLDERS)):
                     self._restart()
 
     def _restart(self) -> None:
@@ -274,37 +274,37 @@ class LogStream:
             if not self._closed.is_set():
                 server.start()
 
-    def _check_own(self) -> None:
+    def _check_own_servers(self) -> None:
         """Raise `NatsError` if too few servers are left. A new stream needs all of them."""
-        failed = [name for name, server in self.servers.items() if server.failure]
-        if len(failed) > (1 if any(self._folder.glob(STREAMS)) else 0):
-            raise NatsError(self._failure(failed[0]))
+        failed_names = [name for name, server in self.servers.items() if server.failure]
+        if len(failed_names) > (1 if any(self._folder.glob(STREAM_FOLDERS)) else 0):
+            raise NatsError(self._failure_message(failed_names[0]))
 
-    def _say_failure(self, name: str) -> None:
+    def _report_failure(self, name: str) -> None:
         if self.servers[name].failure:
-            self._say(self._failure(name))
+            self._notify(self._failure_message(name))
 
-    def _failure(self, name: str) -> str:
+    def _failure_message(self, name: str) -> str:
         reason = self.servers[name].failure
         return _("The NATS server {name} cannot start, and stays down: {reason}", name=name, reason=reason)
 
     def _url(self, offset: int, password: str) -> str:
-        return f"nats://{USER}:{password}@{LOOPBACK}:{self._base + offset}"
+        return f"nats://{USER}:{password}@{LOOPBACK}:{self._base_port + offset}"
 
-    def _write(self, number: int, password: str) -> Path:
+    def _write_settings(self, number: int, password: str) -> Path:
         folder = self._folder / NAMES[number]
         make_folder(folder)
-        allowed = {"user": USER, "password": password}
+        authorization = {"user": USER, "password": password}
         settings = {
             "server_name": NAMES[number],
-            "listen": f"{LOOPBACK}:{self._base + NATS + number}",
-            "authorization": allowed,
+            "listen": f"{LOOPBACK}:{self._base_port + NATS + number}",
+            "authorization": authorization,
             "jetstream": {"store_dir": folder.as_posix(), "sync_interval": "always"},
             "cluster": {
                 "name": USER,
-                "listen": f"{LOOPBACK}:{self._base + NATS_INNER + number}",
-                "authorization": allowed,
-                "routes": [self._url(NATS_INNER + place, password) for place in range(len(NAMES))],
+                "listen": f"{LOOPBACK}:{self._base_port + NATS_INNER + number}",
+                "authorization": authorization,
+                "routes": [self._url(NATS_INNER + peer_number, password) for peer_number in range(len(NAMES))],
             },
             "log_file": (folder / LOG).as_posix(),
             "log_size_limit": 1_000_000,
@@ -315,17 +315,17 @@ class LogStream:
         return path
 
 
-def _check(program: str, settings: Path) -> None:
+def _check_settings(program: str, settings: Path) -> None:
     """Raise `NatsError` if the installed NATS server does not accept these settings."""
     command = [program, "-t", "-c", str(settings)]
     try:
-        done = subprocess.run(command, capture_output=True, timeout=CHECK_SECONDS, check=False)
+        result = subprocess.run(command, capture_output=True, timeout=CHECK_SECONDS, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         reason = str(error)
     else:
-        if not done.returncode:
+        if not result.returncode:
             return
-        reason = done.stderr.decode(errors="replace").strip().rpartition("\n")[2] or str(done.returncode)
+        reason = result.stderr.decode(errors="replace").strip().rpartition("\n")[2] or str(result.returncode)
     raise NatsError(
         _(
             "The installed {program} is older than version 2.10, or does not accept the settings that Coreto gives "
@@ -336,30 +336,30 @@ def _check(program: str, settings: Path) -> None:
     )
 
 
-def _risks(info: StreamInfo, *, is_own: bool) -> Iterable[str]:
+def _risk_warnings(info: StreamInfo, *, is_own: bool) -> Iterable[str]:
     """Yield sentences about how the stream can lose or refuse messages."""
     from coreto.roles.nats_api import REPLICAS
 
     config = info.config
-    count = config.num_replicas or 1
-    if count < REPLICAS:
+    replica_count = config.num_replicas or 1
+    if replica_count < REPLICAS:
         yield _(
             "Copies of the log in NATS: {count} instead of {wanted}. Acknowledged messages can be lost if a disk "
             "fails, and also in a power cut unless `sync_interval` is `always`.",
-            count=count,
+            count=replica_count,
             wanted=REPLICAS,
         )
     elif not is_own:
         yield _(
             "An acknowledged message is stored on most of the {count} NATS servers that keep the log. If all of them "
             "lose power at once, it survives only if their `sync_interval` is `always`.",
-            count=count,
+            count=replica_count,
         )
-    sizes = {"max_bytes": config.max_bytes, "max_msgs": config.max_msgs}
+    size_limits = {"max_bytes": config.max_bytes, "max_msgs": config.max_msgs}
     limits = {"max_age": config.max_age, "max_msgs_per_subject": config.max_msgs_per_subject}
-    limits |= sizes if config.discard != "new" else {}
-    if dropping := [name for name, limit in limits.items() if limit and limit > 0]:
-        yield str(Sentence("stream_drops", {"stream": config.name or "", "limits": ", ".join(dropping)}))
+    limits |= size_limits if config.discard != "new" else {}
+    if dropping_limits := [name for name, limit in limits.items() if limit and limit > 0]:
+        yield str(Sentence("stream_drops", {"stream": config.name or "", "limits": ", ".join(dropping_limits)}))
     elif config.max_bytes and config.max_bytes > 0:
         yield _(
             "The NATS stream holds at most {size} MiB; after that, NATS refuses new messages until its `max_bytes` is "

@@ -19,12 +19,12 @@ from contextlib import suppress
 from pathlib import Path
 
 from coreto.launcher.data.folder import FolderLock, try_lock
-from coreto.launcher.supervision.spawn import apart, wait_or_kill
+from coreto.launcher.supervision.spawn import detached_options, wait_or_kill
 from coreto.net.role_commands import Mark, decode_command
 from coreto.texts.user_text import excerpt
 
 PROGRAM = "nats-server"
-OTHER_PLACES = ("/usr/local/sbin", "/usr/sbin", "/opt/homebrew/bin")
+EXTRA_SEARCH_PATH = ("/usr/local/sbin", "/usr/sbin", "/opt/homebrew/bin")
 """Folders that may be missing in PATH. Debian installs the program for administrators."""
 STOP_SECONDS = 4.0
 """Maximum seconds until a server has stopped; after that it is killed."""
@@ -37,62 +37,62 @@ _KILL = getattr(signal, "SIGKILL", signal.SIGTERM)
 
 
 def find_program() -> str | None:
-    return shutil.which(PROGRAM) or shutil.which(PROGRAM, path=os.pathsep.join(OTHER_PLACES))
+    return shutil.which(PROGRAM) or shutil.which(PROGRAM, path=os.pathsep.join(EXTRA_SEARCH_PATH))
 
 
 class NatsServer:
     """A NATS server on this computer. It can be paused, killed and restarted."""
 
-    def __init__(self, program: str, folder: Path, marked: Callable[[str, int], None]) -> None:
-        """`folder` has the name of the server, and contains its settings. `marked` is called to confirm each `Mark`
+    def __init__(self, program: str, folder: Path, on_mark: Callable[[str, int], None]) -> None:
+        """`folder` has the name of the server, and contains its settings. `on_mark` is called to confirm each `Mark`
         command, with the name of this server and the number of the command."""
         self._program = program
         self._folder = folder
-        self._marked = marked
+        self._on_mark = on_mark
         self._process: subprocess.Popen[bytes] | None = None
-        self._is_wanted = False
-        self._changing = threading.Lock()
-        self._began = threading.Event()
-        self._began_at = 0.0
-        self._failures = 0
+        self._should_run = False
+        self._lock = threading.Lock()
+        self._started = threading.Event()
+        self._started_at = 0.0
+        self._failure_count = 0
         self.failure = ""
         """Why the server stays down, in its own words; empty if it does not."""
 
     def start(self) -> None:
         """Make the next call to `start_if_needed` start the process."""
-        self._began.clear()
-        self._failures, self.failure = 0, ""
-        self._is_wanted = True
+        self._started.clear()
+        self._failure_count, self.failure = 0, ""
+        self._should_run = True
 
     def wait_ready(self) -> bool:
         """Wait until the process has started; return False if it does not start in time."""
-        return self._began.wait(STOP_SECONDS)
+        return self._started.wait(STOP_SECONDS)
 
     def start_if_needed(self) -> bool:
         """Start the process if it should be running but is not, for example after a crash. Return False once, at the
         moment when the server is given up."""
-        with self._changing:
-            if not self._is_wanted or self.is_alive():
+        with self._lock:
+            if not self._should_run or self.is_alive():
                 return True
             has_failed = self._process is not None and self._process.returncode > 0
-            self._failures = (
-                self._failures + 1 if has_failed and time.monotonic() < self._began_at + FAILURE_SECONDS else 0
+            self._failure_count = (
+                self._failure_count + 1 if has_failed and time.monotonic() < self._started_at + FAILURE_SECONDS else 0
             )
             try:
-                if self._failures < FAILURES_MAX:
+                if self._failure_count < FAILURES_MAX:
                     self._spawn()
                     return True
                 self.failure = self._last_error()
             except OSError as error:
                 self.failure = str(error)
-            self._is_wanted = False
+            self._should_run = False
             return False
 
     def send_command(self, message: bytes) -> None:
         """Confirm a `Mark` command. Ignore all others, because a NATS server needs none of them."""
-        order = decode_command(message)
-        if isinstance(order, Mark):
-            self._marked(self._folder.name, order.number)
+        command = decode_command(message)
+        if isinstance(command, Mark):
+            self._on_mark(self._folder.name, command.number)
 
     def pause(self) -> None:
         self._signal("SIGSTOP")
@@ -101,11 +101,11 @@ class NatsServer:
         self._signal("SIGCONT")
 
     def kill(self) -> None:
-        self._end("SIGKILL")
+        self._stop_with_signal("SIGKILL")
 
     def stop(self) -> None:
         self.resume()
-        self._end("SIGTERM")
+        self._stop_with_signal("SIGTERM")
 
     def join(self) -> bool:
         """Wait until the process has exited. Kill it if that takes too long."""
@@ -122,46 +122,46 @@ class NatsServer:
         return self._process.pid if self._process is not None else 0
 
     def _spawn(self) -> None:
-        command = [*_ending_with_us(), self._program, "-c", str(self._folder / SETTINGS)]
+        command = [*_die_with_parent_prefix(), self._program, "-c", str(self._folder / SETTINGS)]
         (self._folder / _PID).unlink(missing_ok=True)
         with (self._folder / _OUTPUT).open("wb") as output:
             try_lock(output)
-            quiet = subprocess.DEVNULL
-            self._process = subprocess.Popen(command, stdin=quiet, stdout=quiet, stderr=output, **apart())
+            devnull = subprocess.DEVNULL
+            self._process = subprocess.Popen(command, stdin=devnull, stdout=devnull, stderr=output, **detached_options())
         (self._folder / _PID).write_text(str(self._process.pid), "ascii")
-        self._began_at = time.monotonic()
-        self._began.set()
+        self._started_at = time.monotonic()
+        self._started.set()
 
     def _last_error(self) -> str:
         for name, pattern in ((_OUTPUT, r"\A\s*(.+)"), (LOG, r"\[(?:FTL|ERR)\] (.+)")):
             with suppress(OSError), (self._folder / name).open("rb") as file:
                 file.seek(max(0, file.seek(0, os.SEEK_END) - _TAIL_BYTES))
-                if found := re.findall(pattern, file.read().decode(errors="replace")):
-                    return excerpt(found[-1].strip(), 200)
+                if error_lines := re.findall(pattern, file.read().decode(errors="replace")):
+                    return excerpt(error_lines[-1].strip(), 200)
         return f"exit status {self._process.returncode if self._process else '?'}"
 
-    def _end(self, name: str) -> None:
-        with self._changing:
-            self._is_wanted = False
-            self._signal(name)
+    def _stop_with_signal(self, signal_name: str) -> None:
+        with self._lock:
+            self._should_run = False
+            self._signal(signal_name)
 
-    def _signal(self, name: str) -> None:
-        number = getattr(signal, name, signal.SIGTERM if name == "SIGKILL" else None)  # Windows has few signals
-        if self._process is not None and number is not None:
-            self._process.send_signal(number)
+    def _signal(self, signal_name: str) -> None:
+        signal_number = getattr(signal, signal_name, signal.SIGTERM if signal_name == "SIGKILL" else None)  # Windows has few signals
+        if self._process is not None and signal_number is not None:
+            self._process.send_signal(signal_number)
 
 
 def end_orphan(folder: Path) -> None:
     """End the server that an earlier program has left running in `folder`, if there is one. The caller must hold the
     lock of the data folder."""
-    for number in (signal.SIGTERM, _KILL):  # a paused process reacts only to the second
+    for signal_number in (signal.SIGTERM, _KILL):  # a paused process reacts only to the second
         if not _is_running(folder):
             return
         with suppress(OSError, ValueError):
             if (pid := int((folder / _PID).read_text("ascii"))) > 0:
-                os.kill(pid, number)
-        until = time.monotonic() + STOP_SECONDS
-        while _is_running(folder) and time.monotonic() < until:
+                os.kill(pid, signal_number)
+        deadline = time.monotonic() + STOP_SECONDS
+        while _is_running(folder) and time.monotonic() < deadline:
             threading.Event().wait(0.05)
 
 
@@ -175,7 +175,7 @@ def _is_running(folder: Path) -> bool:
     return False
 
 
-def _ending_with_us() -> Sequence[str]:
+def _die_with_parent_prefix() -> Sequence[str]:
     """Return a command prefix that makes a program exit when the thread that started it ends.
 
     Return an empty prefix if the system has no such command.

@@ -17,16 +17,16 @@ class StreamTroubles:
         self._lock = threading.Lock()
         self._by_server: dict[str, StreamTrouble] = {}
 
-    def note(self, event: StreamTrouble) -> bool:
+    def record(self, event: StreamTrouble) -> bool:
         """Keep a report. Return whether it is news: a problem that no server had, or the end of the last problem."""
         with self._lock:
-            before = {one.reason for one in self._by_server.values()}
+            known_reasons = {report.reason for report in self._by_server.values()}
             self._by_server.pop(event.name, None)
             if not event.reason:
-                return bool(before) and not self._by_server
+                return bool(known_reasons) and not self._by_server
             if len(self._by_server) < SERVERS_MAX:
                 self._by_server[event.name] = event
-            return event.reason not in before
+            return event.reason not in known_reasons
 
     def forget(self, name: str) -> None:
         """Drop the report of a server that has stopped."""
@@ -36,4 +36,4 @@ class StreamTroubles:
     def in_force(self) -> tuple[StreamTrouble, ...]:
         """Return one report for each different problem."""
         with self._lock:
-            return tuple({one.reason: one for one in self._by_server.values()}.values())
+            return tuple({report.reason: report for report in self._by_server.values()}.values())

@@ -21,7 +21,7 @@ from coreto.net.security import TEACHER_ID, ClusterKey, inner_address
 from coreto.net.sockets import AddressError, Context, connected_socket, send
 from coreto.wire.server_list import take_server_list
 
-ANSWER_MS = 2000
+REPLY_TIMEOUT_MS = 2000
 """Maximum wait for the reply to a question or a call, in milliseconds."""
 _ROLE_PORTS = {"broker": ports.BROKER, "proxy": ports.XPUB, "reference": ports.REFERENCE, "journal": ports.JOURNAL}
 
@@ -44,27 +44,25 @@ def ask_whom_they_follow(context: Context, key: ClusterKey, servers: Mapping[str
     with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:
         replies = pool.map(lambda address: _exchange(context, address, WHOM_DO_YOU_FOLLOW, key), servers.values())
         answers = dict(zip(servers, map(decode_command, replies), strict=True))
-    return {name: first for name, first in answers.items() if isinstance(first, FirstMachine)}
+    return {name: first_machine for name, first_machine in answers.items() if isinstance(first_machine, FirstMachine)}
 
 
 def _exchange(
     context: Context, address: str, message: bytes, key: ClusterKey, teacher: ClusterKey | None = None
 ) -> bytes:
     """Return the reply from a server's port for peers; it is empty if none arrives."""
-    name = TEACHER_ID + secrets.token_bytes(16) if teacher else b""
+    connection_name = TEACHER_ID + secrets.token_bytes(16) if teacher else b""
     try:
-        inner = inner_address(address, key)
-        socket = connected_socket(
-            context, zmq.DEALER, inner, queue_until_connected=True, key=key, teacher=teacher, routing_id=name
-        )
+        peer_address = inner_address(address, key)
+        socket = connected_socket(context, zmq.DEALER, peer_address, queue_until_connected=True, key=key, teacher=teacher, name=connection_name)
     except (AddressError, ValueError):
         return b""
     with socket:
         send(socket, [message])
-        return socket.recv() if socket.poll(ANSWER_MS) else b""
+        return socket.recv() if socket.poll(REPLY_TIMEOUT_MS) else b""
 
 
-class Caller:
+class LabServerCaller:
     """Finds, asks and calls the servers of a lab. Its methods wait for the network, and belong to one thread."""
 
     def __init__(self, context: Context, key: ClusterKey, teacher: ClusterKey) -> None:
@@ -72,42 +70,42 @@ class Caller:
         self._key = key
         self._teacher = teacher
         self._directory = Directory()
-        self._known: dict[str, str] = {}
+        self._known_names: dict[str, str] = {}
         """The name at each address that has answered, the latest last. The coordinator forgets a learner that has lost
         us."""
-        self._asked: dict[str, str] = {}
+        self._surveyed_addresses: dict[str, str] = {}
         """The addresses of the latest survey, by name."""
         self.is_stopped = False
         """Set this from any thread, and a survey ends early."""
 
-    def survey(self, own: Sequence[str], seeds: Sequence[str]) -> Survey:
-        """`own`: the addresses of this machine's servers. `seeds`: other addresses that may lead to the lab."""
-        voters = self._ask_voters(own)
-        live = {server.address: server.name for server in self._directory.ask_servers(self._context, [*own, *seeds])}
-        silent = [(address, name) for address, name in self._known.items() if address not in live]
-        self._known = dict([*silent, *live.items()][-JOINED_MAX:])
-        names = self._known | {address: name for name, address in voters.items()}
-        self._asked = {}
-        for address in [] if self.is_stopped else listening(list(names)):
+    def survey(self, own_addresses: Sequence[str], seeds: Sequence[str]) -> Survey:
+        """`own_addresses`: the addresses of this machine's servers. `seeds`: other addresses that may lead to the lab."""
+        voters = self._ask_voters(own_addresses)
+        live_names = {server.address: server.name for server in self._directory.ask_servers(self._context, [*own_addresses, *seeds])}
+        silent_servers = [(address, name) for address, name in self._known_names.items() if address not in live_names]
+        self._known_names = dict([*silent_servers, *live_names.items()][-JOINED_MAX:])
+        names_by_address = self._known_names | {address: name for name, address in voters.items()}
+        self._surveyed_addresses = {}
+        for address in [] if self.is_stopped else listening(list(names_by_address)):
             # Any server may claim a voter's name. Its answer counts as the voter's only at the voter's address.
-            name = names[address]
-            self._asked[name if voters.get(name, address) == address else f"{name} at {address}"] = address
-        return Survey(ask_whom_they_follow(self._context, self._key, self._asked), voters)
+            name = names_by_address[address]
+            self._surveyed_addresses[name if voters.get(name, address) == address else f"{name} at {address}"] = address
+        return Survey(ask_whom_they_follow(self._context, self._key, self._surveyed_addresses), voters)
 
     def call(self, calls: Sequence[CallServer]) -> None:
         """Send calls to servers that the latest survey has named."""
 
         def call_one(call: CallServer) -> None:
-            _exchange(self._context, self._asked[call.server], encode_command(call.first), self._key, self._teacher)
+            _exchange(self._context, self._surveyed_addresses[call.server], encode_command(call.first), self._key, self._teacher)
 
         with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:
             list(pool.map(call_one, calls))
 
-    def _ask_voters(self, own: Sequence[str]) -> dict[str, str]:
+    def _ask_voters(self, own_addresses: Sequence[str]) -> dict[str, str]:
         """Return the voters' addresses by name. Only our own servers are trusted to know them."""
-        for address in listening(own):
+        for address in listening(own_addresses):
             with suppress(ClientError):
-                data = ask_direct(self._context, address, "status", timeout_ms=SERVER_TIMEOUT_MS, entrances=True).data
-                if listed := take_server_list(data):
-                    return listed.servers
+                status = ask_direct(self._context, address, "status", timeout_ms=SERVER_TIMEOUT_MS, entrances=True).data
+                if server_list := take_server_list(status):
+                    return server_list.servers
         return {}

@@ -13,13 +13,13 @@ from coreto.launcher.lab.first_machine import roles_at
 from coreto.net.role_commands import Follow, decode_command
 
 
-class Following:
+class FollowerDriver:
     """Stores which first machine the server follows, and derives its orders from that. May be used from any thread."""
 
     def __init__(
         self, file: LabFile, follower: FirstMachineFollower, own_rate: float | None, on_change: Callable[[], None]
     ) -> None:
-        """`own_rate`: the server's `--client-rate`. `on_change` is called when `order` or `host` may have changed."""
+        """`own_rate`: the server's `--client-rate`. `on_change` is called when `follow_command` or `host` may have changed."""
         self._file = file
         self._follower = follower
         self._own_rate = own_rate
@@ -36,12 +36,12 @@ class Following:
         """The public half of the teacher's key, if it is known."""
         return self._follower.first.teacher.encode() if self._follower.first else b""
 
-    def order(self) -> Follow | None:
+    def follow_command(self) -> Follow | None:
         """Return what the server must be told, now and after each restart."""
-        if (first := self._follower.first) is None:
+        if (first_machine := self._follower.first) is None:
             return None
-        rate = first.client_rate if self._own_rate is None else self._own_rate
-        return Follow(self.host if self._has_moved else "", roles_at(first.host, first.base_port), rate, first)
+        rate = first_machine.client_rate if self._own_rate is None else self._own_rate
+        return Follow(self.host if self._has_moved else "", roles_at(first_machine.host, first_machine.base_port), rate, first_machine)
 
     def on_greeting(self, first: FirstMachine) -> None:
         self._handle(lambda follower: follower.on_greeting(first))
@@ -52,11 +52,11 @@ class Following:
             self._handle(lambda follower: follower.on_call(caller, time.monotonic()))
         return b""
 
-    def _handle(self, message: Callable[[FirstMachineFollower], Sequence[StoreFirstMachine | Reconnect]]) -> None:
+    def _handle(self, transition: Callable[[FirstMachineFollower], Sequence[StoreFirstMachine | Reconnect]]) -> None:
         """A message whose description cannot be stored counts as lost (T2). The first machine calls again."""
         with self._lock:
             follower = copy.copy(self._follower)
-            for effect in message(follower):
+            for effect in transition(follower):
                 if isinstance(effect, Reconnect):
                     self._has_moved = True
                 elif not self._file.store(LabState(effect.first)):

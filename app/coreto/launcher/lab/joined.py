@@ -37,7 +37,7 @@ JOINED_MAX = 128
 """Maximum joined servers at the same time."""
 REPORT_TIMEOUT = 5.0
 """A server that has not reported for this many seconds counts as having left."""
-LIVES_MAX = 1024
+INCARNATIONS_MAX = 1024
 """Maximum report numbers that are remembered, one for each run of a joined server."""
 REQUESTS_RATE = 5.0
 """Maximum requests per second from one connection; further ones get no reply."""
@@ -48,29 +48,29 @@ PAUSE_FACTOR = 3.0
 DRAIN_MAX = 64
 
 
-class Listener(Protocol):
+class ReportListener(Protocol):
     """Receives the reports of joined servers; all methods may be called from any thread."""
 
     def on_event(self, event: Event) -> None:
         """Record an event."""
 
-    def marked(self, name: str, number: int) -> None:
+    def on_mark(self, name: str, number: int) -> None:
         """Record that a server has carried out all commands up to the `Mark` with this number."""
 
-    def changed(self, name: str) -> None:
+    def on_server_changed(self, name: str) -> None:
         """Handle a change of a joined server: it joined, started, stopped or left."""
 
     def answer(self, request: Events | InForce) -> dict[str, Any]:
         """Answer a request for the journal or the active faults; the sender is not authenticated."""
 
 
-class JoinedServer:
+class JoinedServerHandle:
     """Controls a joined server, so that faults can be injected into it. `join` and `wait_ready` wait for a report, so
     the thread that receives the reports must not call them."""
 
-    def __init__(self, name: str, command: Callable[[bytes], None]) -> None:
+    def __init__(self, name: str, send_command: Callable[[bytes], None]) -> None:
         self.name = name
-        self._send = command
+        self._send = send_command
         self._is_running = False
         self._changed = threading.Condition()
 
@@ -115,11 +115,11 @@ class JoinedServer:
             return self._changed.wait_for(lambda: self._is_running == is_running, STOP_SECONDS)
 
 
-class _Contact(msgspec.Struct):
-    server: JoinedServer
+class _ReportingServer(msgspec.Struct):
+    server: JoinedServerHandle
     life: str
     connection: bytes
-    heard: float = 0.0
+    last_report_at: float = 0.0
 
 
 class JoinedServers(Worker):
@@ -131,26 +131,26 @@ class JoinedServers(Worker):
         addresses: Sequence[str],
         key: ClusterKey | None,
         owner: OwnerSecret | None,
-        taken: Collection[str],
-        listener: Listener,
+        reserved_names: Collection[str],
+        listener: ReportListener,
     ) -> None:
-        """`taken`: names that a joined server cannot have."""
+        """`reserved_names`: names that a joined server cannot have."""
         super().__init__("journal", context)
         self._addresses = addresses
         self._key = key
         self._owner = None if key else owner
-        self._taken = taken
+        self._reserved_names = reserved_names
         self._listener = listener
-        self._contacts: dict[str, _Contact] = {}
-        self._numbers: OrderedDict[str, int] = OrderedDict()
+        self._contacts: dict[str, _ReportingServer] = {}
+        self._last_report_numbers: OrderedDict[str, int] = OrderedDict()
         """The number of the latest report of each run. A server may repeat a report much later."""
-        self._public: Socket | None = None
+        self._public_socket: Socket | None = None
         """The port for programs without the key, or None if the cluster has no key."""
-        self._limit: RateLimit[None] = RateLimit(REQUESTS_RATE)
+        self._rate_limit: RateLimit[None] = RateLimit(REQUESTS_RATE)
         self._requests: deque[tuple[Socket, Route, Events | InForce]] = deque(maxlen=REQUESTS_MAX)
-        self._next_answer = 0.0
+        self._next_reply_at = 0.0
 
-    def find(self, name: str) -> JoinedServer | None:
+    def find(self, name: str) -> JoinedServerHandle | None:
         """Return a joined server, or None if it has left. May be called from any thread."""
         contact = self._contacts.get(name)
         return contact.server if contact else None
@@ -160,29 +160,29 @@ class JoinedServers(Worker):
         if self._key is None:
             inner = inner_socket(self._context, zmq.ROUTER, self._addresses, "--base-port", None, guard=self.guard)
             inner.router_handover = True  # a server reconnects, perhaps before its old connection is closed here
-            self._inner = self.listen(inner)
+            self._report_socket = self.listen(inner)
         else:
             inner, public = bind_port_pair(self._context, self._addresses, "--base-port", self._key, self.guard)
-            self._inner, self._public = self.listen(inner), self.listen(public)
+            self._report_socket, self._public_socket = self.listen(inner), self.listen(public)
 
     def deadline(self, now: float) -> float:
         """Return the time at which the next request may be answered. There is a pause after each reply."""
-        return self._next_answer if self._requests else super().deadline(now)
+        return self._next_reply_at if self._requests else super().deadline(now)
 
     def turn(self, ready: set[Socket], now: float) -> None:
         """Receive reports, answer requests, and find out which servers have left."""
-        for frames in self.receive(self._inner, DRAIN_MAX):
+        for frames in self.receive(self._report_socket, DRAIN_MAX):
             if len(frames) == 2:
                 self._on_report(frames[0], frames[1], now)
             else:
-                self._on_request(self._inner, frames, now)
-        if self._public is not None:
-            for frames in self.receive(self._public, DRAIN_MAX):
-                self._on_request(self._public, frames, now)
-        if self._requests and now >= self._next_answer:
+                self._on_request(self._report_socket, frames, now)
+        if self._public_socket is not None:
+            for frames in self.receive(self._public_socket, DRAIN_MAX):
+                self._on_request(self._public_socket, frames, now)
+        if self._requests and now >= self._next_reply_at:
             self._answer_next(now)
         for name, contact in list(self._contacts.items()):
-            if now >= contact.heard + REPORT_TIMEOUT:
+            if now >= contact.last_report_at + REPORT_TIMEOUT:
                 self._forget(name)
 
     def on_message(self, message: bytes) -> None:
@@ -190,64 +190,64 @@ class JoinedServers(Worker):
         name, _newline, command = message.partition(b"\n")
         contact = self._contacts.get(name.decode())
         if contact is not None:
-            send(self._inner, (contact.connection, command))
+            send(self._report_socket, (contact.connection, command))
 
-    def _on_report(self, connection: bytes, raw: bytes, now: float) -> None:
+    def _on_report(self, connection: bytes, payload: bytes, now: float) -> None:
         try:
-            report = msgspec.json.decode(raw, type=EventBatch)
+            report = msgspec.json.decode(payload, type=EventBatch)
         except MALFORMED:
             return
         if self._owner is not None and not self._owner.is_valid_peer_id(connection, self._addresses):
             return
-        contact = self._contact(report, connection)
+        contact = self._find_or_add_contact(report, connection)
         if contact is None:
             return
-        contact.connection, contact.heard = connection, now
-        if report.number > self._numbers.get(report.life, -1):
-            self._numbers[report.life] = report.number
-            if len(self._numbers) > LIVES_MAX:
-                self._numbers.popitem(last=False)
+        contact.connection, contact.last_report_at = connection, now
+        if report.number > self._last_report_numbers.get(report.life, -1):
+            self._last_report_numbers[report.life] = report.number
+            if len(self._last_report_numbers) > INCARNATIONS_MAX:
+                self._last_report_numbers.popitem(last=False)
             for line in report.lines:
                 self._on_line(contact.server, bytes(line))
             if contact.server.is_alive() != report.is_running:
                 contact.server.set_running(is_running=report.is_running)
-                self._listener.changed(report.name)
-        send(self._inner, (connection, encode_command(ReportConfirmed(report.number, time.time()))))
+                self._listener.on_server_changed(report.name)
+        send(self._report_socket, (connection, encode_command(ReportConfirmed(report.number, time.time()))))
         if report.ends:
             self._forget(report.name)
 
-    def _contact(self, report: EventBatch, connection: bytes) -> _Contact | None:
+    def _find_or_add_contact(self, report: EventBatch, connection: bytes) -> _ReportingServer | None:
         """Return what we know about the server that sent a report, or None if the report is refused."""
-        known = self._contacts.get(report.name)
-        if known is not None:
-            return known if known.life == report.life else None
-        if report.name in self._taken or len(self._contacts) >= JOINED_MAX:
+        known_contact = self._contacts.get(report.name)
+        if known_contact is not None:
+            return known_contact if known_contact.life == report.life else None
+        if report.name in self._reserved_names or len(self._contacts) >= JOINED_MAX:
             return None
         prefix = report.name.encode() + b"\n"
-        server = JoinedServer(report.name, lambda command: self.send_command(prefix + command))
-        self._contacts[report.name] = made = _Contact(server, report.life, connection)
-        return made
+        server = JoinedServerHandle(report.name, lambda command: self.send_command(prefix + command))
+        self._contacts[report.name] = new_contact = _ReportingServer(server, report.life, connection)
+        return new_contact
 
-    def _on_line(self, server: JoinedServer, raw: bytes) -> None:
-        match read_line(raw):
+    def _on_line(self, server: JoinedServerHandle, line: bytes) -> None:
+        match read_line(line):
             case Event(lane=lane) as event if lane == server.name:
                 self._listener.on_event(event)
             case ChildMarked(number):
-                self._listener.marked(server.name, number)
+                self._listener.on_mark(server.name, number)
             case _:
                 return
 
     def _forget(self, name: str) -> None:
         self._contacts.pop(name).server.set_running(is_running=False)
-        self._listener.changed(name)
+        self._listener.on_server_changed(name)
 
     def _on_request(self, socket: Socket, frames: Frames, now: float) -> None:
         try:
-            route, raw = split(frames)
-            request = _requests.decode(raw)
+            route, payload = split(frames)
+            request = _request_decoder.decode(payload)
         except (UnframedError, *MALFORMED):
             return
-        if self._limit.admits(route[0], now):
+        if self._rate_limit.admits(route[0], now):
             self._requests.append((socket, route, request))
 
     def _answer_next(self, now: float) -> None:
@@ -258,7 +258,7 @@ class JoinedServers(Worker):
             log_crash(error)
             reply = msgspec.msgpack.encode({"error": "failed", "fields": {"reason": type(error).__name__}})
         send(socket, (*route, reply))
-        self._next_answer = now + (1 + PAUSE_FACTOR) * (time.monotonic() - now)
+        self._next_reply_at = now + (1 + PAUSE_FACTOR) * (time.monotonic() - now)
 
 
-_requests: msgspec.msgpack.Decoder[Events | InForce] = msgspec.msgpack.Decoder(Events | InForce)
+_request_decoder: msgspec.msgpack.Decoder[Events | InForce] = msgspec.msgpack.Decoder(Events | InForce)

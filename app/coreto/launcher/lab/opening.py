@@ -12,32 +12,32 @@ from msgspec.structs import replace
 
 from coreto.core.take_over import CallServer, Claimant, FirstMachine, StepDown, StoreFirstMachine, Survey
 from coreto.launcher.config.addresses import Addresses
-from coreto.launcher.config.description import LabPart
+from coreto.launcher.config.description import LabMembership
 from coreto.launcher.data.key_file import TEACHER_KEY_FILE, own_key
 from coreto.launcher.data.lab_state import LabFile, LabState, read_lab_state
-from coreto.launcher.lab.first_machine import Caller, new_tie_break, roles_at, sealing_key
+from coreto.launcher.lab.first_machine import LabServerCaller, new_tie_break, roles_at, sealing_key
 from coreto.net.role_commands import Follow
 from coreto.net.security import ZapHandler
 from coreto.net.sockets import Context
 
 
-class Opening:
+class ClaimantDriver:
     """The part of `coreto up` that faces the other machines of a lab. It belongs to the control thread, and leaves
     every wait for the network to a thread of its own."""
 
     def __init__(
-        self, context: Context, folder: Path, cluster: str, on_survey: Callable[[], None], say: Callable[[str], None]
+        self, context: Context, folder: Path, cluster: str, on_survey: Callable[[], None], notify: Callable[[str], None]
     ) -> None:
         """`on_survey` is called in that thread when `poll` has answers to handle. Raise `ExplainedError` if a key or
         the lab's state cannot be read."""
         self._on_survey = on_survey
-        self._key, teacher = own_key(folder), own_key(folder, TEACHER_KEY_FILE)
-        founder = LabState(FirstMachine(cluster, "", 0, 0.0, "", (1, new_tie_break())))
-        stored = read_lab_state(folder, cluster)
-        self._file, self._state = LabFile(folder, say, stored), stored or founder
-        self._claimant = Claimant(StoreFirstMachine(self._state.first, self._state.is_replaced), sealing_key(teacher))
-        self._caller = Caller(context, self._key, teacher)
-        self._thread = ThreadPoolExecutor(1, "coreto-caller")
+        self._key, teacher_key = own_key(folder), own_key(folder, TEACHER_KEY_FILE)
+        initial_state = LabState(FirstMachine(cluster, "", 0, 0.0, "", (1, new_tie_break())))
+        stored_state = read_lab_state(folder, cluster)
+        self._file, self._state = LabFile(folder, notify, stored_state), stored_state or initial_state
+        self._claimant = Claimant(StoreFirstMachine(self._state.first, self._state.is_replaced), sealing_key(teacher_key))
+        self._caller = LabServerCaller(context, self._key, teacher_key)
+        self._executor = ThreadPoolExecutor(1, "coreto-caller")
         self._survey: Future[Survey] | None = None
         self._calls: deque[Future[None]] = deque()
         self._gatekeeper = ZapHandler(context, self._key)
@@ -48,42 +48,42 @@ class Opening:
         return self._state.first
 
     @property
-    def part(self) -> LabPart:
+    def membership(self) -> LabMembership:
         state, first = self._state, self._state.first
-        order = Follow("", roles_at(first.host, first.base_port), first.client_rate, first)
+        follow_command = Follow("", roles_at(first.host, first.base_port), first.client_rate, first)
         successor = first.host if state.is_replaced else ""
-        return LabPart(self._key, order, successor, state.has_joined, state.is_teachers and not state.is_replaced)
+        return LabMembership(self._key, follow_command, successor, state.has_joined, state.is_teachers and not state.is_replaced)
 
     def describe(self, addresses: Addresses, client_rate: float) -> None:
         """Remember where this machine listens, and tell the servers soon."""
         self._state = replace(self._state, listen=addresses.host)
-        self._perform(self._claimant.on_address(addresses.advertised_host, addresses.base_port, float(client_rate)))
+        self._carry_out_effects(self._claimant.on_address(addresses.advertised_host, addresses.base_port, float(client_rate)))
 
     def hurry(self) -> None:
         self._claimant.hurry()
 
-    def poll(self, own: Sequence[str], seeds: Sequence[str], connected: Collection[str], now: float) -> None:
+    def poll(self, own_addresses: Sequence[str], seeds: Sequence[str], connected: Collection[str], now: float) -> None:
         """End the current round if its answers have arrived, or begin the next one if it is due. For the arguments, see
-        `Caller.survey` and `Claimant.on_survey`."""
+        `LabServerCaller.survey` and `Claimant.on_survey`."""
         while self._calls and self._calls[0].done():
             self._calls.popleft().result()  # raises its error
         if self._survey is not None and self._survey.done():
             survey, self._survey = self._survey, None
-            self._perform(self._claimant.on_survey(survey.result(), connected, now))
+            self._carry_out_effects(self._claimant.on_survey(survey.result(), connected, now))
         elif self._survey is None and now >= self._claimant.deadline:
-            self._survey = self._thread.submit(self._caller.survey, own, seeds)
-            self._survey.add_done_callback(lambda done: self._on_survey())
+            self._survey = self._executor.submit(self._caller.survey, own_addresses, seeds)
+            self._survey.add_done_callback(lambda _future: self._on_survey())
 
     def stop_calling(self) -> None:
         self._caller.is_stopped = True
-        self._thread.shutdown(cancel_futures=True)
+        self._executor.shutdown(cancel_futures=True)
 
     def close(self) -> None:
         self.stop_calling()
         self._gatekeeper.stop()
 
-    def _perform(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
-        """`StepDown` needs nothing here: the supervisor carries it out when it gets the new `part`. That is
+    def _carry_out_effects(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
+        """`StepDown` needs nothing here: the supervisor carries it out when it gets the new `membership`. That is
         safe even if it cannot be stored."""
         for effect in effects:
             if isinstance(effect, StoreFirstMachine):
@@ -91,4 +91,4 @@ class Opening:
         if not self._file.store(self._state):
             return  # the next round tries again, and repeats the calls
         if calls := [effect for effect in effects if isinstance(effect, CallServer)]:
-            self._calls.append(self._thread.submit(self._caller.call, calls))
+            self._calls.append(self._executor.submit(self._caller.call, calls))

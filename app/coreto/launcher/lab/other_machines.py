@@ -15,11 +15,11 @@ from coreto.journal.events import Event
 from coreto.launcher.admin.requests import Events, InForce
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.cluster_roles import endpoints, role_configs
-from coreto.launcher.config.description import ClusterDescription, LabPart
-from coreto.launcher.data.key_file import exposure
+from coreto.launcher.config.description import ClusterDescription, LabMembership
+from coreto.launcher.data.key_file import key_exposure_warning
 from coreto.launcher.lab.joined import JoinedServers
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
-from coreto.launcher.monitoring.notices import replaced_by
+from coreto.launcher.monitoring.notices import replaced_notice
 from coreto.launcher.supervision.restarts import Restarts
 from coreto.launcher.supervision.supervisor import Supervisor
 from coreto.net.role_commands import encode_command
@@ -28,7 +28,7 @@ from coreto.net.sockets import Context
 from coreto.net.threads import ThreadError
 
 if TYPE_CHECKING:
-    from coreto.launcher.lab.opening import Opening
+    from coreto.launcher.lab.opening import ClaimantDriver
 
 
 class OtherMachines:
@@ -42,91 +42,91 @@ class OtherMachines:
         submit: Callable[[Callable[[], None]], None],
         on_failure: Callable[[ThreadError], object],
     ) -> None:
-        """`submit` runs a job in the control thread. For `on_failure`, see `Outputs`."""
+        """`submit` runs a job in the control thread. For `on_failure`, see `ClusterOutputs`."""
         self._on_failure = on_failure
         self._restarts = Restarts()
         self._context = context
         self._supervisor = supervisor
         self._events = events
         self._submit = submit
-        self._opening: Opening | None = None
-        self._described: tuple[ports.Addresses, float] | None = None
+        self._claimant: ClaimantDriver | None = None
+        self._announced: tuple[ports.Addresses, float] | None = None
         """The addresses and the client rate that `lab.json` has."""
         self._successor = ""
         self._journal: JoinedServers | None = None
-        self._journal_place: tuple[str, ClusterKey | None] | None = None
+        self._journal_binding: tuple[str, ClusterKey | None] | None = None
 
     def prepare(self, cluster: ClusterDescription) -> ClusterDescription:
         """Return the description with this machine's part in the lab, if it is open. Raise `ExplainedError` if the keys
         or the journal's port cannot be used."""
         cluster = replace(cluster, lab=self._enter_lab(cluster) if cluster.addresses.is_open else None)
         has_journal = cluster.addresses.transport != "inproc" and not cluster.successor
-        place = (cluster.addresses.tcp(ports.JOURNAL), cluster.key) if has_journal else None
-        if place != self._journal_place:
+        binding = (cluster.addresses.tcp(ports.JOURNAL), cluster.key) if has_journal else None
+        if binding != self._journal_binding:
             self._close_journal()
-            if place is not None:
-                taken = {*role_configs(cluster), *cluster.resting}
-                journal = JoinedServers(self._context, [place[0]], cluster.key, cluster.owner, taken, self)
+            if binding is not None:
+                reserved_names = {*role_configs(cluster), *cluster.resting}
+                journal = JoinedServers(self._context, [binding[0]], cluster.key, cluster.owner, reserved_names, self)
                 journal.on_failure = self._journal_failed
                 journal.start()
-                self._journal, self._journal_place = journal, place
+                self._journal, self._journal_binding = journal, binding
         return cluster
 
     def follow(self, cluster: ClusterDescription) -> None:
         """Tell the other machines about a description that the roles match now."""
         if cluster.lab is None:
             self._leave_lab()
-        if self._opening is None:
+        if self._claimant is None:
             return
         for name in self._supervisor.joined:
             self._send_first_machine(name)
         if cluster.successor != self._successor:
             self._successor = cluster.successor
-            self._events.say(replaced_by(cluster.successor))
+            self._events.notify(replaced_notice(cluster.successor))
             self._events.ready.set()
 
     def check_take_over(self, cluster: ClusterDescription) -> ClusterDescription:
         """Return the description that fits what the calls have found out: another machine may have taken over."""
-        if self._opening is None or cluster.lab is None:
+        if self._claimant is None or cluster.lab is None:
             return cluster
-        own, seeds = list(endpoints(cluster).servers.values()), [cluster.lab.order.roles["broker"], *cluster.seeds]
-        self._opening.poll(own, seeds, self._supervisor.server_names(), time.monotonic())
-        return replace(cluster, lab=self._opening.part)
+        own_addresses, seeds = list(endpoints(cluster).servers.values()), [cluster.lab.follow_command.roles["broker"], *cluster.seeds]
+        self._claimant.poll(own_addresses, seeds, self._supervisor.server_names(), time.monotonic())
+        return replace(cluster, lab=self._claimant.membership)
 
     def stop(self) -> None:
         """Stop calling and listening. Call this before the roles stop."""
-        if self._opening is not None:
-            self._opening.stop_calling()
+        if self._claimant is not None:
+            self._claimant.stop_calling()
         self._close_journal()
 
     def close(self) -> None:
         """Stop checking keys. Call this after the roles have stopped."""
         self._leave_lab()
 
-    def _enter_lab(self, cluster: ClusterDescription) -> LabPart:
+    def _enter_lab(self, cluster: ClusterDescription) -> LabMembership:
         assert cluster.data is not None
-        if self._opening is None:
-            from coreto.launcher.lab.opening import Opening  # a cluster on one computer starts faster without it
+        if self._claimant is None:
+            from coreto.launcher.lab.opening import ClaimantDriver  # a cluster on one computer starts faster without it
 
-            self._opening = Opening(self._context, cluster.data, cluster.cluster_id, self._wake, self._events.say)
-            if warning := exposure(cluster.data):
-                self._events.say(warning)
-        if self._described != (cluster.addresses, cluster.settings.client_rate):
-            self._opening.describe(cluster.addresses, cluster.settings.client_rate)
-            self._described = cluster.addresses, cluster.settings.client_rate
-        return self._opening.part
+            self._claimant = ClaimantDriver(self._context, cluster.data, cluster.cluster_id, self._wake_control_thread, self._events.notify)
+            if warning := key_exposure_warning(cluster.data):
+                self._events.notify(warning)
+        if self._announced != (cluster.addresses, cluster.settings.client_rate):
+            self._claimant.describe(cluster.addresses, cluster.settings.client_rate)
+            self._announced = cluster.addresses, cluster.settings.client_rate
+        return self._claimant.membership
 
-    def _wake(self) -> None:
+    def _wake_control_thread(self) -> None:
         self._submit(lambda: None)  # the control thread calls `check_take_over` after its jobs
 
     def _leave_lab(self) -> None:
-        opening, self._opening, self._described = self._opening, None, None
-        if opening is not None:
-            opening.close()
+        claimant, self._claimant, self._announced = self._claimant, None, None
+        if claimant is not None:
+            claimant.close()
 
     def _journal_failed(self, failure: ThreadError) -> None:
         if self._restarts.admit("journal", time.monotonic()):
-            self._events.say(str(failure))
+            self._events.notify(str(failure))
             self._submit(self._restart_journal)
         else:
             self._on_failure(failure)
@@ -137,39 +137,39 @@ class OtherMachines:
         self.prepare(self._supervisor.description)
 
     def _close_journal(self) -> None:
-        journal, self._journal, self._journal_place = self._journal, None, None
+        journal, self._journal, self._journal_binding = self._journal, None, None
         if journal is not None:
             journal.stop()
             journal.join()
         self._supervisor.joined.clear()
 
-    # The `Listener` of the joined servers.
+    # The `ReportListener` of the joined servers.
 
     def on_event(self, event: Event) -> None:
         self._supervisor.on_event(event)
 
-    def marked(self, name: str, number: int) -> None:
-        self._supervisor.marked(name, number)
+    def on_mark(self, name: str, number: int) -> None:
+        self._supervisor.on_mark(name, number)
 
-    def changed(self, name: str) -> None:
+    def on_server_changed(self, name: str) -> None:
         self._submit(partial(self._joined_changed, name))
 
-    def answer(self, question: Events | InForce) -> dict[str, Any]:
+    def answer(self, request: Events | InForce) -> dict[str, Any]:
         # The sender is not authenticated, so the reply must not contain anything private.
-        if isinstance(question, InForce):
+        if isinstance(request, InForce):
             return dict(msgspec.to_builtins(self._supervisor.snapshot.faults))
-        if question.traffic:
+        if request.traffic:
             self._submit(self._supervisor.record_heartbeats)
-        return {"events": msgspec.to_builtins(self._events.select(question))}
+        return {"events": msgspec.to_builtins(self._events.select(request))}
 
     def _joined_changed(self, name: str) -> None:
         server = self._journal.find(name) if self._journal else None
         self._supervisor.joined_changed(name, server)
-        if server is None and self._opening is not None:
-            self._opening.hurry()
+        if server is None and self._claimant is not None:
+            self._claimant.hurry()
         elif server is not None and server.is_alive():
             self._send_first_machine(name)
 
     def _send_first_machine(self, name: str) -> None:
-        if self._opening is not None:
-            self._supervisor.joined[name].send_command(encode_command(self._opening.first))
+        if self._claimant is not None:
+            self._supervisor.joined[name].send_command(encode_command(self._claimant.first))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from coreto.journal.events import AddressChanged, Event
 from coreto.journal.sink import Sink
-from coreto.launcher.admin.requests import Open, RefusalError
+from coreto.launcher.admin.requests import OpenToNetwork, RequestRefusedError
 from coreto.launcher.config.addresses import Addresses
 from coreto.launcher.config.description import ClusterDescription
 from coreto.launcher.monitoring.host_monitor import HostMonitor
@@ -19,10 +19,10 @@ from coreto.net.own_address import EVERY_INTERFACE, LOOPBACK, is_address, own_ad
 class OwnNetwork:
     """Watches this computer, and turns an invitation or a new address into the next description."""
 
-    def __init__(self, addresses: Addresses, folder: Path, note: Sink) -> None:
+    def __init__(self, addresses: Addresses, folder: Path, record_event: Sink) -> None:
         self._addresses = addresses
         self._folder = folder
-        self._note = note
+        self._record_event = record_event
         self._monitor = self._new_monitor()
 
     def follow(self, addresses: Addresses) -> None:
@@ -33,7 +33,7 @@ class OwnNetwork:
 
     @property
     def host(self) -> str:
-        """The address for invitations (see `Room`)."""
+        """The address for invitations (see `NetworkAccess`)."""
         return self._addresses.advertised_host if self._addresses.is_open else self._room_address.current()
 
     @property
@@ -43,32 +43,32 @@ class OwnNetwork:
     def poll(self, cluster: ClusterDescription, now: float) -> ClusterDescription:
         """Record what has changed on this computer. Return the description that fits its address now."""
         for event in self._monitor.poll(now):
-            self._note(event)
+            self._record_event(event)
             if isinstance(event, AddressChanged) and event.host not in ("", event.former):
                 cluster = cluster.moved(event.host)
         return cluster
 
-    def choose(self, cluster: ClusterDescription, request: Open) -> ClusterDescription:
-        """Return the description with the address that the user has chosen, or raise `RefusalError`."""
+    def choose(self, cluster: ClusterDescription, request: OpenToNetwork) -> ClusterDescription:
+        """Return the description with the address that the user has chosen, or raise `RequestRefusedError`."""
         if not request.host or request.host == self.host:
             return cluster
         if request.host not in (hosts := own_addresses()):
-            raise RefusalError("not_own_address", host=request.host, hosts=", ".join(hosts))
+            raise RequestRefusedError("not_own_address", host=request.host, hosts=", ".join(hosts))
         self._room_address.choose(request.host)
         return cluster.moved(request.host)
 
     def open(self, cluster: ClusterDescription, joined: Collection[str]) -> ClusterDescription:
-        """Return the description that lets other machines in, or raise `RefusalError`."""
+        """Return the description that lets other machines in, or raise `RequestRefusedError`."""
         if cluster.addresses.is_open:
             return cluster
         if cluster.addresses.transport == "inproc" or cluster.with_foreign:
-            raise RefusalError(
+            raise RequestRefusedError(
                 "cannot_open", flag="--foreign-servers" if cluster.with_foreign else "--transport inproc"
             )
         if joined:
-            raise RefusalError("joined_without_key", names=", ".join(joined))
+            raise RequestRefusedError("joined_without_key", names=", ".join(joined))
         if not (host := self.host):
-            raise RefusalError("no_network")
+            raise RequestRefusedError("no_network")
         return cluster.opened(host)
 
     @cached_property
@@ -77,9 +77,9 @@ class OwnNetwork:
         return self._addresses.room_address()
 
     def _new_monitor(self) -> HostMonitor:
-        places = self._addresses
-        is_everywhere = places.host in EVERY_INTERFACE
+        addresses = self._addresses
+        listens_everywhere = addresses.host in EVERY_INTERFACE
         # A name or an address that the user has given to others is not checked.
-        is_watched = places.is_open and not places.advertise and (is_everywhere or is_address(places.host))
-        host, address = (places.advertised_host, self._room_address) if is_watched else (LOOPBACK, None)
+        is_watched = addresses.is_open and not addresses.advertise and (listens_everywhere or is_address(addresses.host))
+        host, address = (addresses.advertised_host, self._room_address) if is_watched else (LOOPBACK, None)
         return HostMonitor("cluster", self._folder, host, follows=True, address=address)

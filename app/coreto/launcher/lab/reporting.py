@@ -46,15 +46,15 @@ ALONE_SECONDS = 10.0
 """After this many seconds without a confirmation, a server ends its injected faults."""
 LINES_MAX = 10_000
 """Maximum lines that wait for a report; the oldest are dropped first."""
-LINES_EACH = 1_000
+LINES_PER_REPORT = 1_000
 """Maximum lines of one report."""
-MESSAGES_EACH = 300
+MESSAGES_PER_REPORT = 300
 """Maximum events about messages in one report; further ones are dropped."""
-READINGS = 60
+READINGS_MAX = 60
 """Maximum readings of the other clock that are compared."""
 DRAIN_MAX = 64
-LIFE_BYTES = 4
-_NEWS = b""
+INCARNATION_BYTES = 4
+_WAKE = b""
 """The command that wakes the thread; any other is the address of a new first machine."""
 
 Line = AnyEvent | ChildMarked
@@ -75,7 +75,7 @@ class EventBatch(msgspec.Struct, frozen=True):
 
 
 class Reporting(Worker):
-    """The connection of a joined server to `coreto up`. `record` and `marked` may be called from any thread."""
+    """The connection of a joined server to `coreto up`. `record` and `on_mark` may be called from any thread."""
 
     def __init__(
         self,
@@ -89,24 +89,24 @@ class Reporting(Worker):
         """`address`: the address of the journal in `coreto up`. `on_command` gets each command, in this worker's
         thread."""
         super().__init__(f"{name}-reporting", context)
-        self._server = name
+        self._server_name = name
         self._address = address
         self._key = key
         self._owner = owner
         self._on_command = on_command
-        self._life = secrets.token_hex(LIFE_BYTES)
+        self._incarnation = secrets.token_hex(INCARNATION_BYTES)
         self._lines: deque[Line] = deque(maxlen=LINES_MAX)
-        self._room = MESSAGES_EACH
+        self._message_budget = MESSAGES_PER_REPORT
         """Number of events about messages that may still be recorded before the next report."""
         self._is_running = False
-        self._awaits_news = False
+        self._is_idle = False
         """Whether the thread sleeps because there is nothing to report."""
-        self._report = EventBatch(name, self._life, 0)
+        self._report = EventBatch(name, self._incarnation, 0)
         """The latest report. The first one only requests the time."""
         self._is_confirmed = False
-        self._sent_at, self._heard_at = float("-inf"), time.monotonic()
-        self._clock = OtherClock()
-        self._is_known = False
+        self._sent_at, self._confirmed_at = float("-inf"), time.monotonic()
+        self._clock = RemoteClock()
+        self._is_registered = False
         self.on_contact: Callable[[], None] = lambda: None
         """Called in this worker's thread when `coreto up` first confirms that it knows of the running server."""
         self.on_alone: Callable[[], None] = lambda: None
@@ -114,16 +114,16 @@ class Reporting(Worker):
         self.is_alone = False
 
     def record(self, event: Event) -> None:
-        """Add an event to the next report. After `MESSAGES_EACH` events about messages, further ones are dropped until
+        """Add an event to the next report. After `MESSAGES_PER_REPORT` events about messages, further ones are dropped until
         that report is sent."""
         if isinstance(event, Traffic):
-            if self._room <= 0:
+            if self._message_budget <= 0:
                 return
-            self._room -= 1
+            self._message_budget -= 1
         self._lines.append(cast(AnyEvent, event))
         self._wake()
 
-    def marked(self, number: int) -> None:
+    def on_mark(self, number: int) -> None:
         """Report that the server has carried out all commands up to the `Mark` with this number."""
         self._lines.append(ChildMarked(number))
         self._wake()
@@ -139,29 +139,29 @@ class Reporting(Worker):
         self._wake()
 
     def _wake(self) -> None:
-        if self._awaits_news:
-            self._awaits_news = False
-            self.send_command(_NEWS)
+        if self._is_idle:
+            self._is_idle = False
+            self.send_command(_WAKE)
 
     def open(self) -> None:
-        inner = inner_address(self._address, self._key)
-        name = self._owner.new_peer_id(inner) if self._owner and not self._key else b""
-        self._socket = self.listen(connected_socket(self._context, zmq.DEALER, inner, key=self._key, routing_id=name))
+        journal_address = inner_address(self._address, self._key)
+        connection_name = self._owner.new_peer_id(journal_address) if self._owner and not self._key else b""
+        self._socket = self.listen(connected_socket(self._context, zmq.DEALER, journal_address, key=self._key, routing_id=connection_name))
 
     def on_message(self, message: bytes) -> None:
         """Report to the computer with this address from now on."""
-        if message == _NEWS:
+        if message == _WAKE:
             return
         self._address = with_host(self._address, message.decode())
-        self._clock, self._is_known = OtherClock(), False
+        self._clock, self._is_registered = RemoteClock(), False
         self.drop(self._socket)
         self.open()
 
     def deadline(self, now: float) -> float:
         """Return the time at which the next report is due."""
-        self._awaits_news = self._is_confirmed  # before the look for news, which another thread may add meanwhile
+        self._is_idle = self._is_confirmed  # before the look for news, which another thread may add meanwhile
         if self._is_confirmed and (self._lines or self.is_running != self._report.is_running):
-            self._awaits_news = False
+            self._is_idle = False
             return self._sent_at + REPORT_SECONDS
         return self._sent_at + REPEAT_SECONDS
 
@@ -174,9 +174,9 @@ class Reporting(Worker):
             else:
                 self._on_command(frames[-1])
         if now >= self.deadline(now):
-            self._send_next(now) if self._is_confirmed else self._send(now)
-        if now >= self._heard_at + ALONE_SECONDS:
-            self._heard_at = now
+            self._send_next_report(now) if self._is_confirmed else self._send_report(now)
+        if now >= self._confirmed_at + ALONE_SECONDS:
+            self._confirmed_at = now
             self._end_faults()
             if not self.is_alone:
                 self.is_alone = True
@@ -184,58 +184,58 @@ class Reporting(Worker):
 
     def close(self) -> None:
         self._socket.linger = int(REPORT_SECONDS * 1000)
-        self._send_next(time.monotonic(), ends=True)
+        self._send_next_report(time.monotonic(), ends=True)
 
-    def _on_confirmed(self, confirmed: ReportConfirmed, now: float) -> None:
-        if confirmed.number != self._report.number or self._is_confirmed:
+    def _on_confirmed(self, confirmation: ReportConfirmed, now: float) -> None:
+        if confirmation.number != self._report.number or self._is_confirmed:
             return
-        if self._report.is_running and not self._is_known:
-            self._is_known = True
+        if self._report.is_running and not self._is_registered:
+            self._is_registered = True
             self.on_contact()
-        self._clock.read(self._sent_at, confirmed.time, now)
-        self._is_confirmed, self._heard_at, self.is_alone = True, now, False
+        self._clock.read(self._sent_at, confirmation.time, now)
+        self._is_confirmed, self._confirmed_at, self.is_alone = True, now, False
 
-    def _send_next(self, now: float, *, ends: bool = False) -> None:
+    def _send_next_report(self, now: float, *, ends: bool = False) -> None:
         number = self._report.number + 1
-        self._report = EventBatch(self._server, self._life, number, self.is_running, self._take_lines(), ends)
-        self._room = MESSAGES_EACH
-        self._send(now)
+        self._report = EventBatch(self._server_name, self._incarnation, number, self.is_running, self._take_lines(), ends)
+        self._message_budget = MESSAGES_PER_REPORT
+        self._send_report(now)
 
-    def _send(self, now: float) -> None:
+    def _send_report(self, now: float) -> None:
         self._is_confirmed, self._sent_at = False, now
         send(self._socket, (msgspec.json.encode(self._report),))
 
     def _take_lines(self) -> list[msgspec.Raw]:
-        count = min(len(self._lines), LINES_EACH)
+        count = min(len(self._lines), LINES_PER_REPORT)
         lines = (self._lines.popleft() for _number in range(count))
-        corrected = (self._clock.correct(line) if isinstance(line, Event) else line for line in lines)
-        return [msgspec.Raw(msgspec.json.encode(line)) for line in corrected]
+        corrected_lines = (self._clock.correct(line) if isinstance(line, Event) else line for line in lines)
+        return [msgspec.Raw(msgspec.json.encode(line)) for line in corrected_lines]
 
     def _end_faults(self) -> None:
         self._on_command(RESUME)
-        for command in (PutFaults(()), SlowDisk(self._server, 0.0), Drift(self._server, 0.0)):
+        for command in (PutFaults(()), SlowDisk(self._server_name, 0.0), Drift(self._server_name, 0.0)):
             self._on_command(encode_command(command))
 
 
-class OtherClock:
+class RemoteClock:
     """The wall clock of another computer."""
 
     def __init__(self) -> None:
-        self._readings: deque[tuple[float, float]] = deque(maxlen=READINGS)
+        self._readings: deque[tuple[float, float]] = deque(maxlen=READINGS_MAX)
         """Round trip, and how far the other clock is ahead of ours; in seconds."""
-        self._last = 0.0
+        self._last_event_time = 0.0
 
-    def read(self, sent: float, theirs: float, received: float) -> None:
+    def read(self, sent_at: float, remote_time: float, received_at: float) -> None:
         """Estimate how far the other computer's clock is ahead of ours.
 
-        `theirs`: the Unix time in its reply. `sent` and `received`: when we sent the request and received the reply, on
+        `remote_time`: the Unix time in its reply. `sent_at` and `received_at`: when we sent the request and received the reply, on
         our monotonic clock.
         """
-        ours = time.time() - time.monotonic() + (sent + received) / 2
-        self._readings.append((received - sent, theirs - ours))
+        local_time = time.time() - time.monotonic() + (sent_at + received_at) / 2
+        self._readings.append((received_at - sent_at, remote_time - local_time))
 
     def correct(self, event: Event) -> Event:
         """Return the event with its time converted to the other computer's clock."""
-        ahead = min(self._readings)[1] if self._readings else 0.0
-        self._last = max(self._last, event.time + ahead)
-        return msgspec.structs.replace(event, time=self._last)
+        offset = min(self._readings)[1] if self._readings else 0.0
+        self._last_event_time = max(self._last_event_time, event.time + offset)
+        return msgspec.structs.replace(event, time=self._last_event_time)

@@ -25,19 +25,19 @@ from coreto.net.sockets import Context
 
 POLL_SECONDS = 2.0
 """Seconds between two requests for the voters."""
-ANSWER_MS = 250
+STATUS_TIMEOUT_MS = 250
 """Maximum wait for the status of a server on this machine."""
 
 
-def resting_among(own: Sequence[str], founders: Collection[str], voters: Collection[str]) -> set[str]:
-    """Return the servers of `own` that rest. `founders`: the cluster's first voters.
+def resting_among(own_names: Sequence[str], founders: Collection[str], voters: Collection[str]) -> set[str]:
+    """Return the servers of `own_names` that rest. `founders`: the cluster's first voters.
 
     If all would rest, the first one runs, because phones and the teacher's prompt use only this machine's servers.
     """
-    if set(voters) <= set(own):
+    if set(voters) <= set(own_names):
         return set()
-    removed = [name for name in own if name in founders and name not in voters]
-    return set(removed[1:] if len(removed) == len(own) else removed)
+    removed_names = [name for name in own_names if name in founders and name not in voters]
+    return set(removed_names[1:] if len(removed_names) == len(own_names) else removed_names)
 
 
 def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
@@ -46,11 +46,11 @@ def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
     A server that is still copying the log reports former voters, and a coordinator that removes itself must run until
     another one is elected.
     """
-    found = {
+    voter_sets = {
         frozenset(status["voters"] if status.get("coordinator") and status["commit"] == status["last"] else ())
         for status in statuses
     }
-    return found.pop() if len(found) == 1 else frozenset()
+    return voter_sets.pop() if len(voter_sets) == 1 else frozenset()
 
 
 class RestingServers:
@@ -58,12 +58,12 @@ class RestingServers:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._woken: set[str] = set()
+        self._woken_names: set[str] = set()
         """The servers that the user has started. They run until they are removed again, or Coreto ends."""
-        self._proposed: frozenset[str] = frozenset()
+        self._proposed_voters: frozenset[str] = frozenset()
         """The voters of the latest change that a coordinator has reported."""
         self._had_voters_elsewhere = False
-        self._next_poll = 0.0
+        self._next_poll_at = 0.0
 
     def read(self, cluster: ClusterDescription) -> ClusterDescription:
         """Return the description that fits the logs in its folder. Call this while no server runs."""
@@ -72,49 +72,49 @@ class RestingServers:
         assert cluster.data is not None
         contents = read_contents(DataFolder(cluster.data))
         self._had_voters_elsewhere = contents.needs_other_machines
-        own = [
+        own_names = [
             server.bootstrap_record.name for server in sorted(contents.usable, key=lambda server: -server.config_index)
         ]
-        blank = {
+        blank_names = {
             server.bootstrap_record.name for server in contents.usable if not server.has_log
         }  # these first copy the log
-        return _with_voters(cluster, own, [voter.name for voter in contents.config.voters], blank)
+        return _with_resting_servers(cluster, own_names, [voter.name for voter in contents.config.voters], blank_names)
 
     def on_event(self, event: Event) -> None:
         """May be called from any thread."""
         if isinstance(event, MembersChanged):
             # A server may be promoted and removed again between two polls.
-            before, self._proposed = self._proposed, frozenset(event.voters)
-            self._woken.difference_update(before - self._proposed)
+            former_voters, self._proposed_voters = self._proposed_voters, frozenset(event.voters)
+            self._woken_names.difference_update(former_voters - self._proposed_voters)
 
     def poll(self, cluster: ClusterDescription, now: float, is_running: Callable[[str], bool]) -> ClusterDescription:
         """Return the description that fits the committed voters."""
-        if now < self._next_poll or not _may_rest(cluster) or not (self._proposed or self._had_voters_elsewhere):
+        if now < self._next_poll_at or not _may_rest(cluster) or not (self._proposed_voters or self._had_voters_elsewhere):
             return cluster
-        self._next_poll = now + POLL_SECONDS
-        running = {name: address for name, address in endpoints(cluster).servers.items() if is_running(name)}
-        if not (voters := agreed_voters([self._status(address) for address in running.values()])):
+        self._next_poll_at = now + POLL_SECONDS
+        running_addresses = {name: address for name, address in endpoints(cluster).servers.items() if is_running(name)}
+        if not (voters := agreed_voters([self._status(address) for address in running_addresses.values()])):
             return cluster
-        own = sorted((server.name for server in cluster.identities), key=lambda name: name not in running)
-        return _with_voters(cluster, own, voters, self._woken)
+        own_names = sorted((server.name for server in cluster.identities), key=lambda name: name not in running_addresses)
+        return _with_resting_servers(cluster, own_names, voters, self._woken_names)
 
     def wake(self, cluster: ClusterDescription, name: str) -> ClusterDescription:
         """Return the description in which a resting server runs."""
-        self._woken.add(name)
+        self._woken_names.add(name)
         return replace(cluster, resting=tuple(other for other in cluster.resting if other != name))
 
     def _status(self, address: str) -> dict[str, Any]:
         try:
-            return ask_direct(self._context, address, "status", timeout_ms=ANSWER_MS).data
+            return ask_direct(self._context, address, "status", timeout_ms=STATUS_TIMEOUT_MS).data
         except ClientError:
             return {}
 
 
-def _with_voters(
-    cluster: ClusterDescription, own: Sequence[str], voters: Collection[str], awake: set[str]
+def _with_resting_servers(
+    cluster: ClusterDescription, own_names: Sequence[str], voters: Collection[str], must_run: set[str]
 ) -> ClusterDescription:
     founders = [voter.name for voter in cluster.identities[0].initial_config.voters]
-    return replace(cluster, resting=tuple(sorted(resting_among(own, founders, voters) - awake)))
+    return replace(cluster, resting=tuple(sorted(resting_among(own_names, founders, voters) - must_run)))
 
 
 def _may_rest(cluster: ClusterDescription) -> bool:

@@ -36,15 +36,15 @@ def take_over(
     tried. If this raises `ExplainedError`, the folder is unchanged.
     """
     directory = Directory()
-    live = directory.ask_servers(context, [f"tcp://{host}:{base_port + port}" for port in ports.SERVER_PORTS])
-    if not live:
+    live_servers = directory.ask_servers(context, [f"tcp://{host}:{base_port + offset}" for offset in ports.SERVER_PORTS])
+    if not live_servers:
         raise UnreachableError(
             _("No server answers at {host}: give --take-over the address of a machine whose server runs.", host=host)
         )
-    newcomer = _ask_members(context, live, key)
+    newcomer = _ask_members(context, live_servers, key)
     contents = read_contents(folder)
     identities = contents.identities
-    if any(bootstrap_record.cluster != newcomer.cluster for bootstrap_record in identities):
+    if any(identity.cluster != newcomer.cluster for identity in identities):
         raise FolderError(
             _(
                 "The folder {folder} already contains a cluster and was left unchanged: choose another folder with "
@@ -52,31 +52,31 @@ def take_over(
                 folder=folder.path,
             )
         )
-    before = read_lab_state(folder.path, newcomer.cluster)
-    own = before.first if before else FirstMachine(newcomer.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
-    answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live})
+    former_state = read_lab_state(folder.path, newcomer.cluster)
+    own_claim = former_state.first if former_state else FirstMachine(newcomer.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
+    answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live_servers})
     voters = directory.latest.servers if directory.latest else {}
-    first, teacher = _claim(Survey(answers, voters), own, teacher, folder)
+    first_machine, teacher = _next_first_machine(Survey(answers, voters), own_claim, teacher, folder)
     if teacher is not None:
         keep_key(folder.path, teacher, TEACHER_KEY_FILE)
     keep_key(folder.path, key)
-    has_joined = not identities or (before is not None and before.has_joined)
-    write_lab_state(folder.path, LabState(first, has_joined=has_joined, is_teachers=teacher is not None))
+    has_joined = not identities or (former_state is not None and former_state.has_joined)
+    write_lab_state(folder.path, LabState(first_machine, has_joined=has_joined, is_teachers=teacher is not None))
     if not identities:
-        _add_learner(folder, contents, newcomer, live, set(directory.servers), base_port)
-    return live, teacher is not None
+        _add_learner(folder, contents, newcomer, live_servers, set(directory.servers), base_port)
+    return live_servers, teacher is not None
 
 
-def _ask_members(context: Context, live: list[ListedServer], key: ClusterKey) -> ClusterDiscovery:
-    coordinator = next((server for server in live if server.coordinator), None)
+def _ask_members(context: Context, live_servers: list[ListedServer], key: ClusterKey) -> ClusterDiscovery:
+    coordinator = next((server for server in live_servers if server.coordinator), None)
     if coordinator is None:
         raise ExplainedError(
             _(
                 "The servers that answer ({names}) have no coordinator. Start a majority of the voters, and try "
                 "again. If they run at new addresses, restart them with --host {host}. If they are lost, stop "
                 "the others, and run `coreto recover --new-cluster --data FOLDER` on one of their machines.",
-                host=host_of(live[0].address),
-                names=", ".join(server.name for server in live),
+                host=host_of(live_servers[0].address),
+                names=", ".join(server.name for server in live_servers),
             )
         )
     newcomer = ClusterDiscovery(0.0)
@@ -91,36 +91,31 @@ def _ask_members(context: Context, live: list[ListedServer], key: ClusterKey) ->
     return newcomer
 
 
-def _claim(
-    survey: Survey, own: FirstMachine, given: ClusterKey | None, folder: DataFolder
+def _next_first_machine(
+    survey: Survey, own_claim: FirstMachine, given_key: ClusterKey | None, folder: DataFolder
 ) -> tuple[FirstMachine, ClusterKey | None]:
     """Return the description of the next first machine, and the teacher's key if the servers accept it."""
-    teacher = given or read_key(folder.path, TEACHER_KEY_FILE)
-    if teacher and (first := next_with_key(survey, sealing_key(teacher), own, new_tie_break())):
-        return first, teacher
-    if given is not None:
+    teacher = given_key or read_key(folder.path, TEACHER_KEY_FILE)
+    if teacher and (first_machine := next_with_key(survey, sealing_key(teacher), own_claim, new_tie_break())):
+        return first_machine, teacher
+    if given_key is not None:
         raise ExplainedError(_("No server accepts the code in --teacher: use the one that /invite teacher showed."))
-    return next_without_key(survey, own, new_tie_break()), None  # the lab may have had another key since ours
+    return next_without_key(survey, own_claim, new_tie_break()), None  # the lab may have had another key since ours
 
 
 def _add_learner(
-    folder: DataFolder,
-    contents: FolderContents,
-    cluster: ClusterDiscovery,
-    live: list[ListedServer],
-    names: set[str],
-    base_port: int,
+    folder: DataFolder, contents: FolderContents, newcomer: ClusterDiscovery, live_servers: list[ListedServer], used_names: set[str], base_port: int
 ) -> None:
     """Create a server with a name and a rank that no other has, not even one of the lost machine. A server that was
     wiped in this folder returns under its name instead, and so regains its vote (replication.md M5)."""
-    assert cluster.initial_config is not None
-    names |= {voter.name for voter in cluster.initial_config.voters} | contents.unusable.keys()
-    ranks = {server.rank for server in live}
-    wiped = [int(name[1:]) for name in set(contents.blank) - {server.name for server in live} if name[1:].isdigit()]
-    unused = (rank for rank in itertools.count(1) if rank not in ranks and f"s{rank}" not in names)
-    choices = itertools.chain(sorted(wiped), unused)
-    rank = next(rank for rank in choices if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
+    assert newcomer.initial_config is not None
+    used_names |= {voter.name for voter in newcomer.initial_config.voters} | contents.unusable.keys()
+    used_ranks = {server.rank for server in live_servers}
+    wiped_ranks = [int(name[1:]) for name in set(contents.blank) - {server.name for server in live_servers} if name[1:].isdigit()]
+    unused_ranks = (rank for rank in itertools.count(1) if rank not in used_ranks and f"s{rank}" not in used_names)
+    candidate_ranks = itertools.chain(sorted(wiped_ranks), unused_ranks)
+    rank = next(rank for rank in candidate_ranks if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))
     with opened(folder.server(f"s{rank}")) as store:
         store.store_bootstrap_record(
-            BootstrapRecord(f"s{rank}", secrets.token_hex(16), cluster.cluster, cluster.initial_config, rank)
+            BootstrapRecord(f"s{rank}", secrets.token_hex(16), newcomer.cluster, newcomer.initial_config, rank)
         )

@@ -9,7 +9,7 @@ from coreto.journal.entry_lookup import story_of
 from coreto.journal.events import BrokerOpened, ClusterRefused, Event, FilesScarce, StreamTrouble
 from coreto.journal.recorder import Recorder
 from coreto.journal.sink import Ring, Sink
-from coreto.launcher.admin.requests import EVENTS_TOLD_MAX, Events
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events
 from coreto.launcher.jetstream.stream_troubles import StreamTroubles
 from coreto.launcher.monitoring.notices import notice
 from coreto.net.open_file_limit import files_max
@@ -18,17 +18,17 @@ from coreto.net.open_file_limit import files_max
 class ClusterEvents:
     """Any thread may call the methods."""
 
-    def __init__(self, ring: Ring, sink: Sink, say: Callable[[str], None]) -> None:
+    def __init__(self, ring: Ring, sink: Sink, notify: Callable[[str], None]) -> None:
         self._ring = ring
         self._sink = sink
-        self.say = say
+        self.notify = notify
         """Shows a sentence to the user."""
         self.note = Recorder("cluster", self.record).note
         """Records an event of the launcher itself."""
         self.troubles = StreamTroubles()
         self.ready = threading.Event()
         """Set once users can log in."""
-        self._refused = ("", "")
+        self._last_refused = ("", "")
         """Name and cluster of the last server that was refused."""
         self._is_short_of_files = False
 
@@ -36,11 +36,11 @@ class ClusterEvents:
         """Record an event of a role."""
         if isinstance(event, BrokerOpened):
             self.ready.set()
-        is_news = not isinstance(event, StreamTrouble) or self.troubles.note(event)
+        is_news = not isinstance(event, StreamTrouble) or self.troubles.record(event)
         if isinstance(event, ClusterRefused) and event.role != "server":  # the broker and the reference may both say it
-            is_news, self._refused = self._refused != (event.sender, event.other), (event.sender, event.other)
-        if is_news and (sentence := notice(event)):
-            self.say(sentence)
+            is_news, self._last_refused = self._last_refused != (event.sender, event.other), (event.sender, event.other)
+        if is_news and (message := notice(event)):
+            self.notify(message)
         self._ring.record(event)
         self._sink(event)
 
@@ -55,4 +55,4 @@ class ClusterEvents:
         events = [event for event in events if request.since <= event.time <= request.until]
         if request.index:
             events = story_of(events, request.index)
-        return events[-max(1, min(request.count, EVENTS_TOLD_MAX)) :]
+        return events[-max(1, min(request.count, EVENTS_PER_REPLY_MAX)) :]

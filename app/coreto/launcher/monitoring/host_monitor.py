@@ -15,12 +15,12 @@ from coreto.net.own_address import is_address, is_loopback
 
 POLL_SECONDS = 1.0
 """Seconds between two checks."""
-JUMP_FROM = 1.0
+JUMP_MIN_SECONDS = 1.0
 """Minimum jump of the wall clock that is reported to the user, in seconds."""
-ROOM_FULL = 100 * 1024 * 1024
+DISK_FULL_BYTES = 100 * 1024 * 1024
 """With less free space than this, in bytes, the disk counts as full."""
-ROOM_LOW = 1024 * 1024 * 1024
-ROOM_MARGIN = 1.1
+DISK_LOW_BYTES = 1024 * 1024 * 1024
+DISK_MARGIN = 1.1
 """The free space must exceed a limit by this factor to count as above it."""
 
 
@@ -41,28 +41,28 @@ class HostMonitor:
         address. `address` finds the next one, and begins with `host` by default."""
         self._role = role
         self._folder = folder
-        self._host = self._seen_at = host
+        self._host = self._last_seen_host = host
         self._follows = follows
         self._find_free = find_free
         self._address = None if is_loopback(host) else address or RoomAddress(host)
-        self._wall = time.time() - time.monotonic()
-        self._next = 0.0
-        self._room = "fine"
+        self._wall_clock_offset = time.time() - time.monotonic()
+        self._next_poll_at = 0.0
+        self._disk_state = "fine"
         self.warnings: dict[str, AddressChanged | DiskRoom] = {}
         """The current problems, by their kind."""
 
     def poll(self, now: float) -> list[Event]:
         """Return the changes since the last call. `now`: the monotonic time in seconds."""
-        if now < self._next:
+        if now < self._next_poll_at:
             return []
-        self._next = now + POLL_SECONDS
+        self._next_poll_at = now + POLL_SECONDS
         return [*self._check_clock(now), *self._check_address(), *self._check_disk()]
 
     def _check_clock(self, now: float) -> Iterator[Event]:
         wall = wall_time(now)
-        jump = 0.0 if wall is None else wall - now - self._wall
-        if abs(jump) >= JUMP_FROM:
-            self._wall += jump
+        jump = 0.0 if wall is None else wall - now - self._wall_clock_offset
+        if abs(jump) >= JUMP_MIN_SECONDS:
+            self._wall_clock_offset += jump
             yield ClockJumped(role=self._role, name="", seconds=jump)
 
     def _check_address(self) -> Iterator[Event]:
@@ -70,36 +70,36 @@ class HostMonitor:
             return
         has_name = not is_address(self._host)  # the machine had no address at the start, so its name was used
         host = self._address.current()
-        if host == self._seen_at or (has_name and not host):
+        if host == self._last_seen_host or (has_name and not host):
             return
         event = AddressChanged(role=self._role, former=self._host, host=host, followed=self._follows)
-        self._seen_at = host
+        self._last_seen_host = host
         if self._follows and host:
             self._host = host
-        self._warn("address", event, is_wrong=host != self._host)
+        self._update_warning("address", event, is_wrong=host != self._host)
         yield event
 
     def _check_disk(self) -> Iterator[Event]:
         if self._folder is None:
             return
         try:
-            free = self._find_free(self._folder)
+            free_bytes = self._find_free(self._folder)
         except OSError:
             return
-        state = _room(free, self._room)
-        event = DiskRoom(role=self._role, folder=str(self._folder), free=free, state=state)
-        self._warn("disk", event, is_wrong=state != "fine")  # always with the current figure
-        if state != self._room:
-            self._room = state
+        state = _disk_state(free_bytes, self._disk_state)
+        event = DiskRoom(role=self._role, folder=str(self._folder), free=free_bytes, state=state)
+        self._update_warning("disk", event, is_wrong=state != "fine")  # always with the current figure
+        if state != self._disk_state:
+            self._disk_state = state
             yield event
 
-    def _warn(self, sort: str, event: AddressChanged | DiskRoom, *, is_wrong: bool) -> None:
-        self.warnings = {key: value for key, value in self.warnings.items() if key != sort}
+    def _update_warning(self, kind: str, event: AddressChanged | DiskRoom, *, is_wrong: bool) -> None:
+        self.warnings = {other_kind: warning for other_kind, warning in self.warnings.items() if other_kind != kind}
         if is_wrong:
-            self.warnings[sort] = event
+            self.warnings[kind] = event
 
 
-def _room(free: int, before: str) -> str:
-    """Return `fine`, `low` or `full` for a disk with `free` bytes left. `before`: the previous result."""
-    full, low = (ROOM_MARGIN if short else 1.0 for short in (before == "full", before != "fine"))
-    return "full" if free < ROOM_FULL * full else "low" if free < ROOM_LOW * low else "fine"
+def _disk_state(free_bytes: int, former_state: str) -> str:
+    """Return `fine`, `low` or `full` for a disk with `free_bytes` bytes left. `former_state`: the previous result."""
+    full, low = (DISK_MARGIN if short else 1.0 for short in (former_state == "full", former_state != "fine"))
+    return "full" if free_bytes < DISK_FULL_BYTES * full else "low" if free_bytes < DISK_LOW_BYTES * low else "fine"

@@ -37,9 +37,9 @@ def notice(event: Event) -> str:
         case LogMended(name=name):
             return _("The log of {name} is complete again.", name=name)
         case SnapshotChanged() | TablesDiscarded():
-            return _about_tables(event)
+            return _tables_notice(event)
         case ClusterRefused():
-            return _refused_server(event)
+            return _refused_server_notice(event)
         case VoterMissing(voter=voter, answering=answering, voters=voters):
             return _(
                 "{name} has not answered for a minute: {count} of {total} voters are left. Start it again. If its "
@@ -48,29 +48,29 @@ def notice(event: Event) -> str:
                 count=answering,
                 total=voters,
             )
-        case FilesScarce(name=name, most=most):
+        case FilesScarce(name=name, most=file_limit):
             return _(
                 "{name} refuses new connections: this system lets the program open only {limit} files. "
                 "Existing connections stay open; to allow more connections, run `ulimit -n 4096` before "
                 "you start Coreto.",
                 name=name,
-                limit=most,
+                limit=file_limit,
             )
         case ClockRound():
-            return _disagreeing_clocks(event)
+            return _disagreeing_clocks_notice(event)
         case ClockJumped(name="", seconds=seconds):
-            return _(_JUMPED[seconds > 0], time=write_span(seconds))
+            return _(_CLOCK_JUMP_NOTICES[seconds > 0], time=write_span(seconds))
         case AddressChanged():
-            return _address(event)
+            return _address_notice(event)
         case DiskRoom():
-            return _(_ROOM[event.state], folder=event.folder, room=event.free // 1024**2)
+            return _(_DISK_NOTICES[event.state], folder=event.folder, room=event.free // 1024**2)
         case StreamTrouble(name=name, reason=reason, fields=fields):
             return f"{name}: {Sentence(reason, fields)}" if reason else _("The NATS stream works again.")
         case _:
             return ""
 
 
-_SNAPSHOT = {
+_SNAPSHOT_NOTICES = {
     "begun": N_("{name} is far behind, and gets a snapshot from {source}."),
     "progress": N_("{name} has {kilobytes} kB of the snapshot, and the log up to entry {index}."),
     "installed": N_("{name} has installed the snapshot: it has the state after entry {index}."),
@@ -78,15 +78,15 @@ _SNAPSHOT = {
 }
 
 
-def _about_tables(event: SnapshotChanged | TablesDiscarded) -> str:
+def _tables_notice(event: SnapshotChanged | TablesDiscarded) -> str:
     if isinstance(event, TablesDiscarded):
-        why = _(DISCARD_REASONS.get(event.reason, DISCARD_REASONS["damaged"]))
-        return _("{name} rebuilds its tables from its log: {why}. No message is lost.", name=event.name, why=why)
+        reason = _(DISCARD_REASONS.get(event.reason, DISCARD_REASONS["damaged"]))
+        return _("{name} rebuilds its tables from its log: {why}. No message is lost.", name=event.name, why=reason)
     fields = {"name": event.name, "source": event.source, "index": event.index, "kilobytes": event.bytes // 1000}
-    return _(_SNAPSHOT[event.step], **fields) if event.step in _SNAPSHOT else ""
+    return _(_SNAPSHOT_NOTICES[event.step], **fields) if event.step in _SNAPSHOT_NOTICES else ""
 
 
-def awaiting(names: Sequence[str]) -> str:
+def awaited_voters_notice(names: Sequence[str]) -> str:
     """Say which voters a lab waits for, and what to do."""
     if not names:
         return _("The servers have no coordinator at the moment.")
@@ -99,7 +99,7 @@ def awaiting(names: Sequence[str]) -> str:
     )
 
 
-def replaced_by(host: str) -> str:
+def replaced_notice(host: str) -> str:
     return _(
         "{host} has replaced this machine: it runs the broker, the proxy and the reference, and has the teacher's "
         "window. Here the servers go on, and you can chat like a student. To take the lab back, quit, and start Coreto "
@@ -108,14 +108,14 @@ def replaced_by(host: str) -> str:
     )
 
 
-_JUMPED = {
+_CLOCK_JUMP_NOTICES = {
     True: N_(
         "This machine's clock jumped forward by {time} (the machine was asleep, or somebody changed the time): new "
         "messages show the new time."
     ),
     False: N_("This machine's clock was set back by {time}: new messages show the new time."),
 }
-_ROOM = {
+_DISK_NOTICES = {
     "low": N_(
         "Only {room} MB are free on the disk that holds {folder}: free some space soon, because the servers stop "
         "when it is full."
@@ -127,7 +127,7 @@ _ROOM = {
 }
 
 
-def _refused_server(event: ClusterRefused) -> str:
+def _refused_server_notice(event: ClusterRefused) -> str:
     if event.older:
         return _(
             "{name} refused a server that runs an older version of Coreto: start all servers with the same version "
@@ -153,7 +153,7 @@ def _refused_server(event: ClusterRefused) -> str:
     )
 
 
-def _address(event: AddressChanged) -> str:
+def _address_notice(event: AddressChanged) -> str:
     fields = {"former": event.former, "host": event.host}
     if not event.host:
         return _("This machine lost its address {former}: other machines cannot reach it at the moment.", **fields)
@@ -171,7 +171,7 @@ def _address(event: AddressChanged) -> str:
     )
 
 
-def _disagreeing_clocks(event: ClockRound) -> str:
+def _disagreeing_clocks_notice(event: ClockRound) -> str:
     names = [row.name for row in event.clocks if row.left_out == "disagrees"]
     if not event.agreed or not names:
         return ""

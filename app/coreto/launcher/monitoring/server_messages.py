@@ -9,11 +9,11 @@ from typing import Any
 from coreto.journal.event_sentences import write_span
 from coreto.texts import N_, _, plural
 
-PATIENCE_SECONDS = 5.0
+FIRST_REMINDER_SECONDS = 5.0
 """Seconds without a coordinator, or without the other servers of a new cluster, until this is reported."""
 BEHIND_MAX = 2_000
 """Entries that the log of a healthy server may lack."""
-PATIENCE_GROWTH = 6
+REMINDER_GROWTH = 6
 """Each reminder comes after this many times the wait for the previous one: 5 s, 30 s, 3 min, 18 min …"""
 
 
@@ -25,36 +25,36 @@ class ServerMessages:
         """`ports`: the ports on which other servers must be able to reach this one."""
         self._name = name
         self._ports = " / ".join(map(str, ports))
-        self._before: Mapping[str, Any] = {}
+        self._last_connected_status: Mapping[str, Any] = {}
         """The latest status in which the server had a coordinator."""
         self._alone_since: float | None = None
         """When the server began to wait for other servers, or None if it is not waiting."""
-        self._patience = PATIENCE_SECONDS
+        self._reminder_delay = FIRST_REMINDER_SECONDS
         self._is_behind = False
 
     def on_status(self, status: Mapping[str, Any], now: float, *, has_faults: bool = False) -> list[str]:
         """Return a notice for each change that this `status` shows. `has_faults`: whether network faults affect
         this server."""
         if status.get("quorum") is not True:
-            return self._wait(status, now, has_faults=has_faults) if status else []
-        waited = now - self._alone_since if self._alone_since is not None else 0.0
-        notices = [self._back(status, waited)] if waited >= PATIENCE_SECONDS and self._before else []
-        self._alone_since, self._patience = None, PATIENCE_SECONDS
-        before, self._before = self._before, status
+            return self._waiting_reminders(status, now, has_faults=has_faults) if status else []
+        waited_seconds = now - self._alone_since if self._alone_since is not None else 0.0
+        notices = [self._reconnected_notice(status, waited_seconds)] if waited_seconds >= FIRST_REMINDER_SECONDS and self._last_connected_status else []
+        self._alone_since, self._reminder_delay = None, FIRST_REMINDER_SECONDS
+        former_status, self._last_connected_status = self._last_connected_status, status
         return [
             *notices,
-            *self._vote_change(before, status),
-            *self._coordinator_change(before, status),
+            *self._vote_change(former_status, status),
+            *self._coordinator_change(former_status, status),
             *self._lag_change(status),
         ]
 
-    def _wait(self, status: Mapping[str, Any], now: float, *, has_faults: bool) -> list[str]:
+    def _waiting_reminders(self, status: Mapping[str, Any], now: float, *, has_faults: bool) -> list[str]:
         self._alone_since = now if self._alone_since is None else self._alone_since
-        alone = now - self._alone_since
-        if alone < self._patience:
+        waited_seconds = now - self._alone_since
+        if waited_seconds < self._reminder_delay:
             return []
-        self._patience *= PATIENCE_GROWTH
-        fields = {"name": self._name, "time": write_span(alone)}
+        self._reminder_delay *= REMINDER_GROWTH
+        fields = {"name": self._name, "time": write_span(waited_seconds)}
         if status.get("present") == 0:
             return [
                 _(
@@ -82,7 +82,7 @@ class ServerMessages:
                     **fields,
                 )
             ]
-        others = ", ".join(name for name in status.get("voters", ()) if name != self._name)
+        other_voters = ", ".join(name for name in status.get("voters", ()) if name != self._name)
         if status.get("has_lost_majority"):
             return [
                 _(
@@ -93,19 +93,19 @@ class ServerMessages:
                     **fields,
                 )
             ]
-        rejoin = _(
+        rejoin_advice = _(
             "If the first machine has a new address or join code, type /invite server there, and start {name} again "
             "with the --host and --join that it shows.",
             name=self._name,
         )
-        return [f"{self._without_contact(status, others, fields)} {rejoin}"]
+        return [f"{self._no_contact_notice(status, other_voters, fields)} {rejoin_advice}"]
 
-    def _without_contact(self, status: Mapping[str, Any], others: str, fields: Mapping[str, str]) -> str:
+    def _no_contact_notice(self, status: Mapping[str, Any], other_voters: str, fields: Mapping[str, str]) -> str:
         if self._is_wiped(status):
             return _(
                 "{name} came back without its data, and has found no coordinator to copy it from for {time}. Wipe "
                 "no other server. Check that these servers are running, and read what they say: {others}.",
-                others=others,
+                others=other_voters,
                 **fields,
             )
         return _(
@@ -113,40 +113,40 @@ class ServerMessages:
             "machine, whether its firewall lets other machines connect (ports {ports}), and whether these servers "
             "are running: {others}.",
             ports=self._ports,
-            others=others,
+            others=other_voters,
             **fields,
         )
 
-    def _back(self, status: Mapping[str, Any], waited: float) -> str:
+    def _reconnected_notice(self, status: Mapping[str, Any], waited_seconds: float) -> str:
         if status["coordinator"] in ("", self._name):
-            return _("{name} can reach most servers again, after {time}.", name=self._name, time=write_span(waited))
+            return _("{name} can reach most servers again, after {time}.", name=self._name, time=write_span(waited_seconds))
         return _(
             "{name} is in contact with {coordinator} again after {time}, and is copying the missing entries.",
             name=self._name,
             coordinator=status["coordinator"],
-            time=write_span(waited),
+            time=write_span(waited_seconds),
         )
 
-    def _vote_change(self, before: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
-        votes, voted = self._votes(status), self._votes(before)
+    def _vote_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
+        is_voter, was_voter = self._is_voter(status), self._is_voter(former_status)
         # A server that copies the log learns only on the way that a voter has its name.
-        if before and votes == voted and self._is_wiped(status) <= self._is_wiped(before):
+        if former_status and is_voter == was_voter and self._is_wiped(status) <= self._is_wiped(former_status):
             return []
-        total = len(status["voters"])
-        if votes and before:
+        voter_count = len(status["voters"])
+        if is_voter and former_status:
             return [
                 _(
                     "{name} was promoted: it is now one of {total} voters, and a new message needs {majority} of "
                     "them. Before you disconnect this machine, type /remove {name} in the terminal where `coreto up` "
                     "is running.",
                     name=self._name,
-                    total=total,
-                    majority=total // 2 + 1,
+                    total=voter_count,
+                    majority=voter_count // 2 + 1,
                 )
             ]
-        if votes:
+        if is_voter:
             return [
-                plural(total, N_("{name} is the only voter."), N_("{name} is one of {count} voters."), name=self._name)
+                plural(voter_count, N_("{name} is the only voter."), N_("{name} is one of {count} voters."), name=self._name)
             ]
         if self._name in status["voters"]:
             return [
@@ -166,37 +166,37 @@ class ServerMessages:
     def _is_wiped(self, status: Mapping[str, Any]) -> bool:
         return self._name in status.get("lost_disks", ())
 
-    def _votes(self, status: Mapping[str, Any]) -> bool:
+    def _is_voter(self, status: Mapping[str, Any]) -> bool:
         """The name alone does not tell: a server that lost its disk has the name of a voter."""
         return self._name in status.get("voters", ()) and status.get("role") != "learner"
 
-    def _coordinator_change(self, before: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
-        who, epoch = status["coordinator"], status["epoch"]
-        if not who or (who, epoch) == (before.get("coordinator"), before.get("epoch")):
+    def _coordinator_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
+        coordinator, epoch = status["coordinator"], status["epoch"]
+        if not coordinator or (coordinator, epoch) == (former_status.get("coordinator"), former_status.get("epoch")):
             return []
-        if who == self._name:
+        if coordinator == self._name:
             return [
                 _(
                     "{name} was elected: it is now the coordinator, in epoch {epoch}. Every new message passes through "
                     "it.",
-                    name=who,
+                    name=coordinator,
                     epoch=epoch,
                 )
             ]
-        return [_("{name} follows {coordinator}, in epoch {epoch}.", name=self._name, coordinator=who, epoch=epoch)]
+        return [_("{name} follows {coordinator}, in epoch {epoch}.", name=self._name, coordinator=coordinator, epoch=epoch)]
 
     def _lag_change(self, status: Mapping[str, Any]) -> list[str]:
-        missing = status["missing"]
-        if self._is_behind and not missing and not status.get("awaits_snapshot"):
+        missing_entries = status["missing"]
+        if self._is_behind and not missing_entries and not status.get("awaits_snapshot"):
             self._is_behind = False
             return [_("{name} has caught up: its log is complete.", name=self._name)]
-        if self._is_behind or missing <= BEHIND_MAX:
+        if self._is_behind or missing_entries <= BEHIND_MAX:
             return []
         self._is_behind = True
         return [
             _(
                 "{name} has fallen behind: it lacks {count} entries of the log, and is copying them.",
                 name=self._name,
-                count=missing,
+                count=missing_entries,
             )
         ]

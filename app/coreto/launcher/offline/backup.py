@@ -30,7 +30,7 @@ from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     refuse_blank_lab,
     refuse_minority,
-    surveys,
+    survey_servers,
 )
 from coreto.launcher.offline.new_cluster import part_of, populate
 from coreto.store.copies import FileSummary, Progress, copy_file
@@ -47,7 +47,7 @@ FORMAT = 1
 _SERVERS = "servers"
 
 
-class Copied(msgspec.Struct, frozen=True):
+class BackedUpServer(msgspec.Struct, frozen=True):
     """One server in a backup."""
 
     folder: str
@@ -67,10 +67,10 @@ class Manifest(msgspec.Struct, frozen=True):
     cluster: str
     single: bool
     """Whether the backup contains a single server that was started with `coreto server`."""
-    servers: tuple[Copied, ...]
+    servers: tuple[BackedUpServer, ...]
 
     @property
-    def best(self) -> Copied:
+    def best(self) -> BackedUpServer:
         """The server whose log is most up to date."""
         return max(self.servers, key=lambda server: (Epoch(server.counter, server.replica), server.last))
 
@@ -83,13 +83,13 @@ def back_up(data: Path, target: Path, progress: Progress) -> tuple[Manifest, lis
     """
     with OfflineFolder(data) as offline:
         offline.refuse_stream()
-        found, problems = surveys(offline)
-        contents = read_contents(offline.cluster) if found and not offline.is_single else None
+        servers, problems = survey_servers(offline)
+        contents = read_contents(offline.cluster) if servers and not offline.is_single else None
         if contents:
             refuse_blank_lab(contents)
         if not contents or not contents.voters_elsewhere:
-            refuse_minority(data, found, problems, single=offline.is_single)
-        manifest = write_backup(found, target, progress, single=offline.is_single)
+            refuse_minority(data, servers, problems, single=offline.is_single)
+        manifest = write_backup(servers, target, progress, single=offline.is_single)
         return manifest, list(problems.values())
 
 
@@ -102,30 +102,24 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
     with inspected(data if manifest.single else DataFolder(data).server(name)) as store:
         configs = store.log.configs()[: -1 if is_restored else None]  # restoring has appended one
     voters = configs[-1][1].voters if configs else ()
-    copied = {server.name for server in manifest.servers if server.last}  # a wiped server has only a voter's name
-    absent = [voter for voter in voters if voter.name not in copied]
+    copied_names = {server.name for server in manifest.servers if server.last}  # a wiped server has only a voter's name
+    missing_voters = [voter for voter in voters if voter.name not in copied_names]
     is_lab = any(voter.address for voter in voters)  # the first voters of a folder have no address
-    return [voter.name for voter in absent] if is_lab and 2 * len(absent) > len(voters) else []
+    return [voter.name for voter in missing_voters] if is_lab and 2 * len(missing_voters) > len(voters) else []
 
 
-def write_backup(found: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool) -> Manifest:
+def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool) -> Manifest:
     """Copy these servers, each in the format that it has, to the new folder `target`."""
-    made = datetime.now(UTC).isoformat(timespec="seconds")
-    servers = tuple(
-        Copied(
-            each.folder.name,
-            each.bootstrap_record.name,
-            each.last.epoch.counter,
-            each.last.epoch.replica,
-            each.last.index,
-        )
-        for each in found
+    created_at = datetime.now(UTC).isoformat(timespec="seconds")
+    entries = tuple(
+        BackedUpServer(server.folder.name, server.bootstrap_record.name, server.last.epoch.counter, server.last.epoch.replica, server.last.index)
+        for server in servers
     )
-    manifest = Manifest(FORMAT, made, found[0].bootstrap_record.cluster, single, servers)
-    with _Made(target) as staging:
-        for number, each in enumerate(found):
-            copy = staging / _SERVERS / each.folder.name / FILE_NAME
-            copy_file(each.folder / FILE_NAME, copy, part_of(progress, number, len(found)))
+    manifest = Manifest(FORMAT, created_at, servers[0].bootstrap_record.cluster, single, entries)
+    with _StagedFolder(target) as staging:
+        for number, server in enumerate(servers):
+            copy = staging / _SERVERS / server.folder.name / FILE_NAME
+            copy_file(server.folder / FILE_NAME, copy, part_of(progress, number, len(servers)))
         write_whole(staging / BACKUP_MANIFEST, msgspec.json.format(msgspec.json.encode(manifest), indent=2))
     return manifest
 
@@ -136,12 +130,12 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Bootstra
     If this raises `FolderError` or `StoreError`, `data` is unchanged.
     """
     manifest = read_manifest(source)
-    best = source / _SERVERS / manifest.best.folder / FILE_NAME
-    if not best.is_file():
-        raise FolderError(_("The file {file} is missing: choose another backup.", file=best))
+    best_file = source / _SERVERS / manifest.best.folder / FILE_NAME
+    if not best_file.is_file():
+        raise FolderError(_("The file {file} is missing: choose another backup.", file=best_file))
     if manifest.single:
-        with _Made(data) as staging:
-            return populate(staging, best, progress, single=True)
+        with _StagedFolder(data) as staging:
+            return populate(staging, best_file, progress, single=True)
     folder = DataFolder(data)
     if not folder.take():
         raise FolderError(
@@ -156,9 +150,9 @@ def restore(source: Path, data: Path, progress: Progress) -> tuple[list[Bootstra
                     folder=data,
                 )
             )
-        made = populate(folder.clear_staging(), best, progress, single=False)
+        new_cluster = populate(folder.clear_staging(), best_file, progress, single=False)
         folder.replace_servers()
-        return made
+        return new_cluster
     except OSError as error:
         raise FolderError(
             _("The folder {folder} cannot be used ({error}): choose another.", folder=data, error=error.strerror)
@@ -188,7 +182,7 @@ def read_manifest(source: Path) -> Manifest:
     return manifest
 
 
-class _Made:
+class _StagedFolder:
     """Creates a folder under a temporary name, and renames it at the end. An existing folder is replaced only if it is
     empty."""
 
@@ -202,28 +196,28 @@ class _Made:
                     _("The folder {folder} is not empty and was left unchanged: choose another.", folder=self._target)
                 )
             make_folder(self._target.parent)
-            self._aside = Path(tempfile.mkdtemp(prefix=f".{self._target.name}-", dir=self._target.parent))
+            self._staging = Path(tempfile.mkdtemp(prefix=f".{self._target.name}-", dir=self._target.parent))
         except OSError as error:
-            raise self._unusable(error) from None
-        return self._aside
+            raise self._unusable_error(error) from None
+        return self._staging
 
-    def __exit__(self, kind: type[BaseException] | None, error: object, trace: object) -> None:
+    def __exit__(self, error_type: type[BaseException] | None, error: object, traceback: object) -> None:
         try:
-            if kind is None:
-                self._appear()
-        except OSError as problem:
-            raise self._unusable(problem) from None
+            if error_type is None:
+                self._move_into_place()
+        except OSError as rename_error:
+            raise self._unusable_error(rename_error) from None
         finally:
-            shutil.rmtree(self._aside, ignore_errors=True)
+            shutil.rmtree(self._staging, ignore_errors=True)
 
-    def _appear(self) -> None:
-        sync_directory(self._aside)
+    def _move_into_place(self) -> None:
+        sync_directory(self._staging)
         if self._target.exists():
             self._target.rmdir()
-        move(self._aside, self._target)
+        move(self._staging, self._target)
         sync_directory(self._target.parent)
 
-    def _unusable(self, error: OSError) -> FolderError:
+    def _unusable_error(self, error: OSError) -> FolderError:
         return FolderError(
             _(
                 "The folder {folder} cannot be used ({error}): choose another.",

@@ -21,7 +21,7 @@ from coreto.launcher.offline.locked_folder import (
     change_failed,
     refuse_blank_lab,
     refuse_minority,
-    surveys,
+    survey_servers,
 )
 from coreto.launcher.offline.new_cluster import part_of, populate
 from coreto.store.copies import FileSummary, Progress, has_wal
@@ -41,38 +41,38 @@ def best_log(offline: OfflineFolder) -> tuple[FileSummary, list[str]]:
     Raise `FolderError` if the log is in a stream, or if acknowledged messages may be missing.
     """
     if offline.has_stream:
-        raise _in_stream(offline.path)
-    found, problems = surveys(offline)
-    if found and not offline.is_single:
+        raise _log_in_stream_error(offline.path)
+    servers, problems = survey_servers(offline)
+    if servers and not offline.is_single:
         _refuse_lab(read_contents(offline.cluster))
-    refuse_minority(offline.path, found, problems, single=offline.is_single)
-    with inspected(found[0].folder) as store:
+    refuse_minority(offline.path, servers, problems, single=offline.is_single)
+    with inspected(servers[0].folder) as store:
         if store.stream_position() != (0, 0):
-            raise _in_stream(offline.path)
-    return found[0], list(problems.values())
+            raise _log_in_stream_error(offline.path)
+    return servers[0], list(problems.values())
 
 
 def _refuse_lab(contents: FolderContents) -> None:
     """Raise `FolderError` if voters on other machines may have acknowledged messages without this folder's servers."""
     refuse_blank_lab(contents)
-    elsewhere = [voter.name for voter in contents.voters_elsewhere]
-    if not elsewhere or is_majority({server.replica for server in contents.identities}, contents.config):
+    remote_voters = [voter.name for voter in contents.voters_elsewhere]
+    if not remote_voters or is_majority({server.replica for server in contents.identities}, contents.config):
         return
-    promoted = sorted(contents.own_names - {voter.name for voter in contents.config.voters})
+    own_learners = sorted(contents.own_names - {voter.name for voter in contents.config.voters})
     raise FolderError(
         _(
             "Nothing was erased: voters on other machines ({names}) may have messages that this one lacks. To lose "
             "none, start the lab and bring all votes here: {commands}. Then quit, and erase again.",
-            names=", ".join(elsewhere),
+            names=", ".join(remote_voters),
             commands=", ".join(
-                [*(f"/promote {name}" for name in promoted), *(f"/remove {name}" for name in elsewhere)]
+                [*(f"/promote {name}" for name in own_learners), *(f"/remove {name}" for name in remote_voters)]
             ),
         )
     )
 
 
 def erase(
-    offline: OfflineFolder, best: FileSummary, selects: Selects, progress: Progress
+    offline: OfflineFolder, best_server: FileSummary, selects: Selects, progress: Progress
 ) -> tuple[list[BootstrapRecord], int]:
     """Replace the cluster with a new one that lacks the selected texts; return its servers and the length of their log.
 
@@ -81,20 +81,20 @@ def erase(
     staging = offline.path / SINGLE_NEW if offline.is_single else offline.cluster.clear_staging()
     try:
         shutil.rmtree(staging, ignore_errors=True)
-        write_without(best.folder, staging / _REWRITTEN, selects, part_of(progress, 0, 2))
-        made = populate(staging, staging / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single)
+        write_without(best_server.folder, staging / _REWRITTEN, selects, part_of(progress, 0, 2))
+        new_cluster = populate(staging, staging / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single)
         shutil.rmtree(staging / _REWRITTEN)
         if offline.is_single:
             _replace_single(offline, staging)
         else:
-            write_whole(staging / ERASED, best.bootstrap_record.cluster.encode())
+            write_whole(staging / ERASED, best_server.bootstrap_record.cluster.encode())
             offline.cluster.replace_servers()
             offline.cluster.finish_erasing()
     except OSError as error:
         raise change_failed(offline.path, error) from None
     finally:
         shutil.rmtree(staging, ignore_errors=True)
-    return made
+    return new_cluster
 
 
 def _replace_single(offline: OfflineFolder, staging: Path) -> None:
@@ -109,7 +109,7 @@ def _replace_single(offline: OfflineFolder, staging: Path) -> None:
     sync_directory(folder)
 
 
-def _in_stream(folder: Path) -> FolderError:
+def _log_in_stream_error(folder: Path) -> FolderError:
     return FolderError(
         _(
             "Nothing was erased: the log of {folder} is in a NATS stream, which Coreto cannot rewrite. Run `coreto "

@@ -48,11 +48,11 @@ class OfflineFolder:
         self._refuse_parent()
         if not self._take():
             self.cluster.release()
-            raise servers_running(self.path, self._lock.held_elsewhere() or self.cluster.in_use_elsewhere())
+            raise servers_running_error(self.path, self._lock.held_elsewhere() or self.cluster.in_use_elsewhere())
         end_orphans(self.cluster.stream)
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: object, trace: TracebackType | None) -> None:
+    def __exit__(self, error_type: type[BaseException] | None, error: object, traceback: TracebackType | None) -> None:
         self._lock.release()
         self.cluster.release()
 
@@ -67,14 +67,14 @@ class OfflineFolder:
 
     def _refuse_parent(self) -> None:
         """Raise `FolderError` if this folder only contains the data folders of servers."""
-        alone = [] if self.is_single or (self.path / SERVERS).exists() else sorted(self.path.glob(f"*/{FILE_NAME}"))
-        if alone:
+        server_files = [] if self.is_single or (self.path / SERVERS).exists() else sorted(self.path.glob(f"*/{FILE_NAME}"))
+        if server_files:
             raise FolderError(
                 _(
                     "Each server in {folder} has its own folder: choose one of these folders (for example: --data "
                     "{example}).",
                     folder=self.path,
-                    example=alone[0].parent,
+                    example=server_files[0].parent,
                 )
             )
 
@@ -113,35 +113,35 @@ class OfflineFolder:
             ) from None
 
 
-def surveys(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str, str]]:
+def survey_servers(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str, str]]:
     """Return a summary of each usable server, best log first. Also return a dict from folder name to error message, for
     the unusable servers.
 
     Raise `StoreError` if no server is usable, but one might be intact: the disk may be full, for example.
     """
-    found: list[FileSummary] = []
+    servers: list[FileSummary] = []
     problems: dict[str, str] = {}
-    obstacle: StoreError | None = None
+    recoverable_error: StoreError | None = None
     remedy = Sentence("server_left_out")
     for folder in offline.server_folders():
         try:
-            one = summarize_file(folder)
-            if one is not None:
-                offline.cluster.refuse_retired(one.bootstrap_record)
+            summary = summarize_file(folder)
+            if summary is not None:
+                offline.cluster.refuse_retired(summary.bootstrap_record)
         except StoreError as error:
             problems[folder.name] = error.advising(remedy)
             if not isinstance(error, DamagedFileError):
-                obstacle = error
+                recoverable_error = error
         else:
-            found.extend([one] if one is not None else [])
-    if obstacle is not None and not found:
-        raise obstacle
+            servers.extend([summary] if summary is not None else [])
+    if recoverable_error is not None and not servers:
+        raise recoverable_error
     # In a stream, a coordinator's last entries may never have been stored, so only what a server has read counts.
-    read = offline.cluster.bookmarks() if offline.has_stream else {}
-    return sorted(found, key=lambda each: (read.get(each.folder.name, (0,))[0], each.last), reverse=True), problems
+    bookmarks = offline.cluster.bookmarks() if offline.has_stream else {}
+    return sorted(servers, key=lambda server: (bookmarks.get(server.folder.name, (0,))[0], server.last), reverse=True), problems
 
 
-def nothing_usable(folder: Path, problems: dict[str, str]) -> FolderError:
+def no_usable_server_error(folder: Path, problems: dict[str, str]) -> FolderError:
     """Return the error for a folder in which every server is damaged or blank."""
     if not problems:
         return FolderError(_("The servers in {folder} have no data: there is nothing to copy.", folder=folder))
@@ -163,27 +163,27 @@ def refuse_blank_lab(contents: FolderContents) -> None:
         )
 
 
-def refuse_minority(data: Path, found: list[FileSummary], problems: dict[str, str], *, single: bool) -> None:
+def refuse_minority(data: Path, servers: list[FileSummary], problems: dict[str, str], *, single: bool) -> None:
     """Raise `FolderError` if the usable servers are not a majority."""
-    if not found:
-        raise nothing_usable(data, problems)
-    config = found[0].config
-    if not single and not is_majority({each.bootstrap_record.replica for each in found}, config):
+    if not servers:
+        raise no_usable_server_error(data, problems)
+    config = servers[0].config
+    if not single and not is_majority({server.bootstrap_record.replica for server in servers}, config):
         refusal = _(
             "Only {count} of the {voters} servers in {folder} can be used, so acknowledged messages may be missing: "
             'bring the others back, or go on without them with `coreto recover --new-cluster --data "{folder}"`.',
-            count=len({each.bootstrap_record.replica for each in found} & {voter.replica for voter in config.voters}),
+            count=len({server.bootstrap_record.replica for server in servers} & {voter.replica for voter in config.voters}),
             voters=len(config.voters),
             folder=data,
         )
         raise FolderError(" ".join([*problems.values(), refusal]))
 
 
-def servers_running(folder: Path, machine: str) -> FolderError:
+def servers_running_error(folder: Path, machine: str) -> FolderError:
     """`machine`: where they run, or an empty string for this machine."""
     if machine:
-        sentence = N_("The servers in {folder} are running on the machine {machine}: stop them there first.")
-        return FolderError(_(sentence, folder=folder, machine=machine))
+        template = N_("The servers in {folder} are running on the machine {machine}: stop them there first.")
+        return FolderError(_(template, folder=folder, machine=machine))
     return FolderError(_("The servers in {folder} are running: stop them first.", folder=folder))
 
 

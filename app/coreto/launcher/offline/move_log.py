@@ -15,7 +15,7 @@ from coreto.core.effects import Persist
 from coreto.launcher.config.addresses import Addresses, free_base_port
 from coreto.launcher.data.folder import STREAM, FolderError, bookmark_of
 from coreto.launcher.jetstream.nats import LogStream
-from coreto.launcher.offline.locked_folder import OfflineFolder, nothing_usable, refuse_minority, surveys
+from coreto.launcher.offline.locked_folder import OfflineFolder, no_usable_server_error, refuse_minority, survey_servers
 from coreto.launcher.offline.new_cluster import populate
 from coreto.launcher.offline.upgrade import upgrade
 from coreto.net.own_address import LOOPBACK
@@ -33,79 +33,79 @@ MESSAGE_BYTES = 256 * 1024
 
 
 def move_to_stream(
-    offline: OfflineFolder, place: Sequence[str], progress: Progress
+    offline: OfflineFolder, nats_urls: Sequence[str], progress: Progress
 ) -> tuple[list[BootstrapRecord], int]:
     """Move the log to a new stream; return the servers and the length of the log.
 
-    `place`: the addresses of the NATS servers, or `OWN` to run them on this computer.
+    `nats_urls`: the addresses of the NATS servers, or `OWN` to run them on this computer.
     """
-    found, problems = surveys(offline)
-    refuse_minority(offline.path, found, problems, single=False)
+    servers, problems = survey_servers(offline)
+    refuse_minority(offline.path, servers, problems, single=False)
     staging = offline.cluster.clear_staging()
-    identities, last = populate(staging, found[0].folder / FILE_NAME, progress, single=False)
+    identities, last_index = populate(staging, servers[0].folder / FILE_NAME, progress, single=False)
     try:
-        with _opened_stream(staging / STREAM, place) as nats, opened(staging / identities[0].name) as store:
-            end = nats.stream(identities[0].cluster).write(_messages(store.log))
+        with _opened_stream(staging / STREAM, nats_urls) as nats, opened(staging / identities[0].name) as store:
+            last_sequence = nats.stream(identities[0].cluster).write(_stream_messages(store.log))
     except ExplainedError:
         offline.cluster.clear_staging()
         raise
-    for bootstrap_record in identities:
-        with opened(staging / bootstrap_record.name) as store:
-            store.store_stream_position(end, last + 1)  # the last entry has the voters of the new cluster
+    for identity in identities:
+        with opened(staging / identity.name) as store:
+            store.store_stream_position(last_sequence, last_index + 1)  # the last entry has the voters of the new cluster
     offline.cluster.replace_servers()
-    return identities, last
+    return identities, last_index
 
 
 def move_to_disk(
-    offline: OfflineFolder, progress: Progress, say: Callable[[str], None] = lambda sentence: None
+    offline: OfflineFolder, progress: Progress, notify: Callable[[str], None] = lambda message: None
 ) -> tuple[list[BootstrapRecord], int]:
     """Move the log back to the disks of the servers; return the servers and the length of the log.
 
-    If the stream is gone or older than the servers' files, those files have all that is left, and `say` reports that.
+    If the stream is gone or older than the servers' files, those files have all that is left, and `notify` reports that.
     """
-    found, problems = surveys(offline)
-    if not found:
-        raise nothing_usable(offline.path, problems)
-    best = found[0]
-    upgrade(offline.path, say)  # the rest of the stream is written to these files
-    with _opened_stream(offline.cluster.stream, ()) as nats, opened(best.folder) as store:
-        if not _read_on(store, nats.stream(best.bootstrap_record.cluster), offline.path):
-            say(
+    servers, problems = survey_servers(offline)
+    if not servers:
+        raise no_usable_server_error(offline.path, problems)
+    best_server = servers[0]
+    upgrade(offline.path, notify)  # the rest of the stream is written to these files
+    with _opened_stream(offline.cluster.stream, ()) as nats, opened(best_server.folder) as store:
+        if not _append_rest_of_stream(store, nats.stream(best_server.bootstrap_record.cluster), offline.path):
+            notify(
                 _(
                     "The NATS stream is gone, or older than the files of {name}. The log is taken from these files, "
                     "up to entry {last}; later messages are lost, if there were any.",
-                    name=best.bootstrap_record.name,
+                    name=best_server.bootstrap_record.name,
                     last=store.stream_position()[1],
                 )
             )
-    made = populate(offline.cluster.clear_staging(), best.folder / FILE_NAME, progress, single=False)
+    new_cluster = populate(offline.cluster.clear_staging(), best_server.folder / FILE_NAME, progress, single=False)
     offline.cluster.replace_servers()
-    return made
+    return new_cluster
 
 
-def _read_on(store: ServerStore, stream: Stream, folder: Path) -> bool:
+def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> bool:
     """Append to a server's log the entries that only the stream has, as the running server would do. Return False if
     the stream is missing, or ends before the server's log."""
     from coreto.roles.nats_offline import NoStreamError  # only this needs the NATS client
 
-    _place, index = store.stream_position()
-    last = store.log.last_batch()
-    if last is not None and last.last > index:
+    _sequence, index = store.stream_position()
+    last_batch = store.log.last_batch()
+    if last_batch is not None and last_batch.last > index:
         store.persist(Persist(0, (index + 1,)))
 
-    def take(number: int, batches: tuple[Batch, ...]) -> None:
-        before = store.log.last_batch()
-        first, chain = (before.last + 1, before.chain) if before else (1, 0)
+    def append_message(sequence: int, batches: tuple[Batch, ...]) -> None:
+        previous_batch = store.log.last_batch()
+        next_index, chain = (previous_batch.last + 1, previous_batch.chain) if previous_batch else (1, 0)
         for batch in batches:
-            if batch.first != first or not is_intact(batch, chain):
-                raise NoStreamError(Sentence("stream_differs", {"place": number}))
-            first, chain = batch.last + 1, batch.chain
+            if batch.first != next_index or not is_intact(batch, chain):
+                raise NoStreamError(Sentence("stream_differs", {"place": sequence}))
+            next_index, chain = batch.last + 1, batch.chain
         if not batches:
-            raise NoStreamError(Sentence("stream_differs", {"place": number}))
-        store.persist(Persist(0, batches, (("stream", (number, first - 1)),)))
+            raise NoStreamError(Sentence("stream_differs", {"place": sequence}))
+        store.persist(Persist(0, batches, (("stream", (sequence, next_index - 1)),)))
 
     try:
-        stream.read(bookmark_of(store), take)
+        stream.read(bookmark_of(store), append_message)
     except NoStreamError as error:
         if error.reason.code in ("stream_missing", "stream_older"):
             return False
@@ -118,22 +118,22 @@ def _read_on(store: ServerStore, stream: Stream, folder: Path) -> bool:
     return True
 
 
-def _messages(log: StoredLog) -> Iterator[tuple[Batch, ...]]:
+def _stream_messages(log: StoredLog) -> Iterator[tuple[Batch, ...]]:
     batches: list[Batch] = []
     batch = log.batch_at(1)
     while batch is not None:
         batches.append(batch)
         batch = log.batch_at(batch.last + 1)
-        if batch is None or sum(len(one.body) for one in (*batches, batch)) > MESSAGE_BYTES:
+        if batch is None or sum(len(part.body) for part in (*batches, batch)) > MESSAGE_BYTES:
             yield tuple(batches)
             batches = []
 
 
 @contextmanager
-def _opened_stream(folder: Path, place: Sequence[str]) -> Iterator[LogStream]:
+def _opened_stream(folder: Path, nats_urls: Sequence[str]) -> Iterator[LogStream]:
     stream = LogStream(folder, Addresses("tcp", LOOPBACK, free_base_port(LOOPBACK)))
     try:
-        stream.open(place)
+        stream.open(nats_urls)
         yield stream
     finally:
         stream.close()

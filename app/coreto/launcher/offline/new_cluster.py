@@ -16,14 +16,14 @@ from coreto.texts import _
 from coreto.wire.log import Config, Voter
 
 
-def successors(of: FileSummary, *, single: bool) -> list[BootstrapRecord]:
+def successors(source: FileSummary, *, single: bool) -> list[BootstrapRecord]:
     """Return the servers of a new cluster that continues this log: one for each voter, or only one if `single` is
     true."""
     if not single:
-        return new_identities(len(of.config.voters))
-    voter = Voter(secrets.token_hex(16), of.bootstrap_record.name)
+        return new_identities(len(source.config.voters))
+    voter = Voter(secrets.token_hex(16), source.bootstrap_record.name)
     return [
-        BootstrapRecord(voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), of.bootstrap_record.rank)
+        BootstrapRecord(voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), source.bootstrap_record.rank)
     ]
 
 
@@ -32,25 +32,25 @@ def populate(
 ) -> tuple[list[BootstrapRecord], int]:
     """Create the servers of a new cluster in the folder `staging`, with the log from the file `source`. Return the
     servers and the length of the log. `count`: the number of servers, if not one for each voter of that log."""
-    first = staging if single else staging / "s1"
+    first_folder = staging if single else staging / "s1"
     try:
-        copy_file(source, first / FILE_NAME, lambda share: None)
-        held = summarize_file(first)
+        copy_file(source, first_folder / FILE_NAME, lambda fraction: None)
+        summary = summarize_file(first_folder)
     except DamagedFileError:
         raise FolderError(_("The file {file} is damaged: choose another backup.", file=source)) from None
-    if held is None:
+    if summary is None:
         raise FolderError(_("The file {file} does not contain the data of a server: choose another file.", file=source))
-    identities = new_identities(count) if count else successors(held, single=single)
-    for number, bootstrap_record in enumerate(identities[1:], 1):
-        target = staging / bootstrap_record.name / FILE_NAME
+    identities = new_identities(count) if count else successors(summary, single=single)
+    for number, identity in enumerate(identities[1:], 1):
+        target = staging / identity.name / FILE_NAME
         copy_file(source, target, part_of(progress, number, len(identities)))
-    epoch = epoch_above(first, identities[0].cluster)
-    for bootstrap_record in identities:
-        enter_new_cluster(first if single else staging / bootstrap_record.name, bootstrap_record, epoch)
-    return identities, held.last.index
+    epoch = epoch_above(first_folder, identities[0].cluster)
+    for identity in identities:
+        enter_new_cluster(first_folder if single else staging / identity.name, identity, epoch)
+    return identities, summary.last.index
 
 
-def part_of(whole: Progress, number: int, count: int) -> Progress:
-    """Return a function that takes the progress of one step, and reports the progress of the whole operation. `number`:
+def part_of(report_total: Progress, step: int, step_count: int) -> Progress:
+    """Return a function that takes the progress of one step, and reports the progress of the whole operation. `step`:
     the number of the step, from 0."""
-    return lambda share: whole((number + share) / count)
+    return lambda fraction: report_total((step + fraction) / step_count)

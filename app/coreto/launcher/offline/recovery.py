@@ -22,8 +22,8 @@ from coreto.launcher.data.folder import (
 from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     change_failed,
-    nothing_usable,
-    surveys,
+    no_usable_server_error,
+    survey_servers,
 )
 from coreto.launcher.offline.new_cluster import populate
 from coreto.store.copies import FileSummary, Progress, copy_file, has_wal
@@ -46,25 +46,25 @@ class Survivor(msgspec.Struct, frozen=True):
 def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
     """Return the server with this name, or the one with the best log if `name` is None. Raise `FolderError` if there is
     no such server."""
-    found, problems = surveys(offline)
-    for each in found:
-        if name in (None, each.bootstrap_record.name):
-            needless = not offline.has_stream and is_majority(
-                {one.bootstrap_record.replica for one in found}, found[0].config
+    servers, problems = survey_servers(offline)
+    for server in servers:
+        if name in (None, server.bootstrap_record.name):
+            is_needless = not offline.has_stream and is_majority(
+                {usable.bootstrap_record.replica for usable in servers}, servers[0].config
             )
-            return Survivor(each, tuple(problems.values()), needless)
+            return Survivor(server, tuple(problems.values()), is_needless)
     if name in problems:
         raise FolderError(problems[name])
-    if found:
+    if servers:
         raise FolderError(
             _(
                 "No usable server in {folder} is called {name}. Choose one of these with --from: {names}.",
                 folder=offline.path,
                 name=name,
-                names=", ".join(sorted(each.bootstrap_record.name for each in found)),
+                names=", ".join(sorted(server.bootstrap_record.name for server in servers)),
             )
         )
-    raise nothing_usable(offline.path, problems)
+    raise no_usable_server_error(offline.path, problems)
 
 
 def recover(offline: OfflineFolder, chosen: FileSummary, progress: Progress) -> tuple[list[BootstrapRecord], int]:
@@ -74,9 +74,9 @@ def recover(offline: OfflineFolder, chosen: FileSummary, progress: Progress) -> 
     try:
         if offline.is_single:
             return _recover_single(offline.path, source, progress)
-        made = populate(offline.cluster.clear_staging(), source, progress, single=False)
+        new_cluster = populate(offline.cluster.clear_staging(), source, progress, single=False)
         offline.cluster.replace_servers()
-        return made
+        return new_cluster
     except OSError as error:
         raise change_failed(offline.path, error) from None
     finally:
@@ -86,13 +86,13 @@ def recover(offline: OfflineFolder, chosen: FileSummary, progress: Progress) -> 
 def _recover_single(folder: Path, source: Path, progress: Progress) -> tuple[list[BootstrapRecord], int]:
     staging = folder / SINGLE_NEW
     shutil.rmtree(staging, ignore_errors=True)
-    made = populate(staging, source, progress, single=True)
+    new_cluster = populate(staging, source, progress, single=True)
     number = 1 + sum(1 for _entry in folder.glob(f"{SINGLE_OLD}*"))
-    copy_file(source, folder / f"{SINGLE_OLD}{number}" / FILE_NAME, lambda share: None)
+    copy_file(source, folder / f"{SINGLE_OLD}{number}" / FILE_NAME, lambda fraction: None)
     if has_wal(source):  # the disk is too full to empty it, and SQLite would apply it to the new file
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
     sync_directory(folder)
     move(staging / FILE_NAME, source)
     sync_directory(folder)
     shutil.rmtree(staging, ignore_errors=True)
-    return made
+    return new_cluster

@@ -16,8 +16,8 @@ from coreto.launcher.data.start_decision import lab_without_servers
 from coreto.launcher.offline.locked_folder import (
     OfflineFolder,
     change_failed,
-    nothing_usable,
-    surveys,
+    no_usable_server_error,
+    survey_servers,
 )
 from coreto.store.database import StoreError, delete_database
 from coreto.store.reference import FILE_NAME as REFERENCE_FILE
@@ -52,11 +52,11 @@ def chosen_folders(offline: OfflineFolder, names: Sequence[str]) -> list[Path]:
     """Return the folders of the servers with these names, or of all servers if no name is given. Raise `FolderError`
     for an unknown name."""
     if not names:
-        is_left_of_lab = not offline.is_single and (offline.path / LAB_FILE).exists()
-        return offline.cluster.server_folders() if is_left_of_lab else offline.server_folders()
+        has_lab_file = not offline.is_single and (offline.path / LAB_FILE).exists()
+        return offline.cluster.server_folders() if has_lab_file else offline.server_folders()
     if offline.is_single:
         # A damaged file cannot tell its name, and there is no other server that could be meant.
-        by_name = {_name_in(offline.path) or (offline.path.name if offline.is_reference else names[0]): offline.path}
+        by_name = {_server_name_in(offline.path) or (offline.path.name if offline.is_reference else names[0]): offline.path}
     else:
         by_name = {folder.name: folder for folder in offline.server_folders()} | {REFERENCE: offline.cluster.reference}
     for name in names:
@@ -74,57 +74,57 @@ def chosen_folders(offline: OfflineFolder, names: Sequence[str]) -> list[Path]:
 
 def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
     """Raise `FolderError` if a reset of these servers would leave the data on less than a majority of the voters."""
-    wiped = set(names) - {REFERENCE}
-    if offline.is_single or not wiped:
+    names_to_wipe = set(names) - {REFERENCE}
+    if offline.is_single or not names_to_wipe:
         return
-    found, problems = surveys(offline)
+    servers, problems = survey_servers(offline)
     contents = read_contents(offline.cluster)
-    if not found:
+    if not servers:
         if problems and contents.has_lab_files:
             raise FolderError(" ".join([*problems.values(), lab_without_servers(offline.path)]))
         if problems:
-            raise nothing_usable(offline.path, problems)
+            raise no_usable_server_error(offline.path, problems)
         return
     if offline.has_stream:
-        _refuse_furthest(offline, wiped)
-    config = found[0].config
-    here = contents.own_names
-    left = {each.bootstrap_record.replica for each in found if each.folder.name not in wiped}
-    left |= {voter.replica for voter in config.voters if voter.name not in here}  # on other machines, probably intact
-    if wiped & {voter.name for voter in config.voters} and not is_majority(left, config):
+        _refuse_only_copy(offline, names_to_wipe)
+    config = servers[0].config
+    own_names = contents.own_names
+    remaining_replicas = {server.bootstrap_record.replica for server in servers if server.folder.name not in names_to_wipe}
+    remaining_replicas |= {voter.replica for voter in config.voters if voter.name not in own_names}  # on other machines, probably intact
+    if names_to_wipe & {voter.name for voter in config.voters} and not is_majority(remaining_replicas, config):
         raise FolderError(
             _(
                 "Nothing was wiped: without {names}, only {count} of {voters} voters would be left, and the cluster "
                 "could not continue. Wipe one server at a time, and start the cluster in between; if the others are "
                 'lost, run `coreto recover --new-cluster --data "{folder}"`.',
                 folder=offline.path,
-                names=", ".join(sorted(wiped)),
-                count=len(left & {voter.replica for voter in config.voters}),
+                names=", ".join(sorted(names_to_wipe)),
+                count=len(remaining_replicas & {voter.replica for voter in config.voters}),
                 voters=len(config.voters),
             )
         )
 
 
-def _refuse_furthest(offline: OfflineFolder, wiped: set[str]) -> None:
+def _refuse_only_copy(offline: OfflineFolder, names_to_wipe: set[str]) -> None:
     """Raise `FolderError` if only these servers have read the last messages. The stream may have lost them."""
-    places = {name: mark.place for name, mark in offline.cluster.bookmarks().items()}
-    left = max((place for name, place in places.items() if name not in wiped), default=0)
-    if ahead := sorted(name for name in wiped if places.get(name, 0) > left):
+    sequences = {name: bookmark.place for name, bookmark in offline.cluster.bookmarks().items()}
+    highest_remaining = max((sequence for name, sequence in sequences.items() if name not in names_to_wipe), default=0)
+    if names_ahead := sorted(name for name in names_to_wipe if sequences.get(name, 0) > highest_remaining):
         raise FolderError(
             _(
                 "Nothing was wiped: {names} may have the only copy of the last messages. Start the cluster once, so "
                 "that the other servers read them from the NATS stream; if the stream has lost them, run `coreto "
                 'move-log --to disk --data "{folder}"`.',
                 folder=offline.path,
-                names=", ".join(ahead),
+                names=", ".join(names_ahead),
             )
         )
 
 
-def _name_in(folder: Path) -> str:
+def _server_name_in(folder: Path) -> str:
     """Return the name of the server in a folder, or an empty string if its file does not tell."""
     try:
-        bootstrap_record = read_bootstrap_record(folder)
+        identity = read_bootstrap_record(folder)
     except StoreError:
-        bootstrap_record = None
-    return bootstrap_record.name if bootstrap_record is not None else ""
+        identity = None
+    return identity.name if identity is not None else ""

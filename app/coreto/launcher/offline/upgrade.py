@@ -12,7 +12,7 @@ from pathlib import Path
 
 from coreto.launcher.data.folder import BEFORE_UPGRADE, delete_copy, upgrade_copies
 from coreto.launcher.offline.backup import write_backup
-from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed, surveys
+from coreto.launcher.offline.locked_folder import OfflineFolder, change_failed, survey_servers
 from coreto.store.database import StoreError
 from coreto.store.server import FILE_NAME, FORMAT, inspected, opened
 from coreto.texts import _
@@ -21,15 +21,15 @@ QUIET_BYTES_MAX = 10 * 2**20
 """An upgrade of larger files takes seconds, so it is announced."""
 
 
-def upgrade(data: Path, say: Callable[[str], None]) -> None:
+def upgrade(data: Path, notify: Callable[[str], None]) -> None:
     """Upgrade the servers in a data folder that the caller has locked. If the backup cannot be made, raise `StoreError`
     or `FolderError`, and change no server."""
     offline = OfflineFolder(data)
-    formats = _formats([data] if offline.is_single else offline.cluster.server_folders())
-    older = [folder for folder, number in formats.items() if number < FORMAT]
-    size = sum((folder / FILE_NAME).stat().st_size for folder in older)
+    formats = _read_formats([data] if offline.is_single else offline.cluster.server_folders())
+    outdated_folders = [folder for folder, format_number in formats.items() if format_number < FORMAT]
+    size = sum((folder / FILE_NAME).stat().st_size for folder in outdated_folders)
     if size > QUIET_BYTES_MAX:
-        say(
+        notify(
             _(
                 "Upgrading {size} MB in {folder}. This happens once, and may take minutes …",
                 size=size // 2**20,
@@ -37,45 +37,45 @@ def upgrade(data: Path, say: Callable[[str], None]) -> None:
             )
         )
     # Beside a newer server, an older one was away or its upgrade was interrupted: the backup has been made before.
-    if older and len(older) == len(formats):
-        say(_keep_way_back(offline, formats))
-    for folder in older:
+    if outdated_folders and len(outdated_folders) == len(formats):
+        notify(_back_up_old_format(offline, formats))
+    for folder in outdated_folders:
         with suppress(StoreError), opened(folder):  # the server reports it when it starts
             pass
 
 
-def _formats(folders: list[Path]) -> dict[Path, int]:
+def _read_formats(folders: list[Path]) -> dict[Path, int]:
     """Return the format of each server whose file can be read."""
-    found = {}
+    formats = {}
     for folder in folders:
         with suppress(StoreError, OSError):
             if (folder / FILE_NAME).stat().st_size:
                 with inspected(folder) as store:
                     if store.bootstrap_record() is not None:
-                        found[folder] = store.format()
-    return found
+                        formats[folder] = store.format()
+    return formats
 
 
-def _keep_way_back(offline: OfflineFolder, formats: dict[Path, int]) -> str:
+def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str:
     """Make the backup, and return what the user must know."""
-    found, _problems = surveys(offline)
-    if not found:
+    servers, _problems = survey_servers(offline)
+    if not servers:
         return _(
             "{folder} is upgraded to format {new}, which older versions cannot open. Its files are damaged, so no "
             "backup was kept.",
             folder=offline.path,
             new=FORMAT,
         )
-    best = found[0]
-    target = offline.path / f"{BEFORE_UPGRADE}{formats[best.folder]}"
+    best_server = servers[0]
+    target = offline.path / f"{BEFORE_UPGRADE}{formats[best_server.folder]}"
     try:
-        for stale in upgrade_copies(offline.path):
-            if stale == target or stale.name.startswith("."):  # of an upgrade that never began
-                delete_copy(stale)
+        for old_backup in upgrade_copies(offline.path):
+            if old_backup == target or old_backup.name.startswith("."):  # of an upgrade that never began
+                delete_copy(old_backup)
     except OSError as error:
         raise change_failed(offline.path, error) from None
-    write_backup([best], target, lambda share: None, single=offline.is_single)
-    if offline.is_single and [voter.replica for voter in best.config.voters] != [best.bootstrap_record.replica]:
+    write_backup([best_server], target, lambda fraction: None, single=offline.is_single)
+    if offline.is_single and [voter.replica for voter in best_server.config.voters] != [best_server.bootstrap_record.replica]:
         # Its backup would begin a rival of the cluster that still runs.
         return _(
             "{folder} is upgraded to format {new}, which older versions cannot open. Upgrade the other machines of the "

@@ -20,10 +20,10 @@ def tune_garbage_collector() -> None:
 def collect_ended_roles() -> None:
     """Free the memory of roles that have stopped. This takes about 40 ms."""
     # What another program has frozen is its own business. The incremental collector forgets the third threshold.
-    is_settled = gc.get_threshold()[:2] == THRESHOLDS[:2]
-    if is_settled:
+    is_tuned = gc.get_threshold()[:2] == THRESHOLDS[:2]
+    if is_tuned:
         gc.unfreeze()
     gc.collect()
     give_memory_back()
-    if is_settled:
+    if is_tuned:
         gc.freeze()

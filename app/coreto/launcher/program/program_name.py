@@ -13,12 +13,12 @@ def typed_program() -> str:
     if shutil.which("coreto"):
         return "coreto"
     if getattr(sys, "frozen", False):
-        return _short(Path(sys.executable))
+        return _shell_path(Path(sys.executable))
     command = shutil.which("coreto", path=str(Path(sys.executable).parent))
-    return _short(Path(command)) if command else f"{_short(Path(sys.executable))} -m coreto"
+    return _shell_path(Path(command)) if command else f"{_shell_path(Path(sys.executable))} -m coreto"
 
 
-def _short(program: Path) -> str:
-    here = Path.cwd()
-    text = str(program.relative_to(here) if program.is_relative_to(here) and program.parent != here else program)
+def _shell_path(program: Path) -> str:
+    current_folder = Path.cwd()
+    text = str(program.relative_to(current_folder) if program.is_relative_to(current_folder) and program.parent != current_folder else program)
     return f'"{text}"' if " " in text else text

@@ -29,7 +29,7 @@ WINDOW_CLOSED, LOGGED_OFF, SHUT_DOWN = 2, 5, 6
 _on_console_event: Callable[[int], int] | None = None
 """The function that Windows calls; it must not be freed while the program runs."""
 _is_installed = False
-_interrupts = False
+_raises_on_signal = False
 """Whether the next signal raises `StopRequested`."""
 _first_signal_at: float | None = None
 _failure: Exception | None = None
@@ -39,10 +39,10 @@ def install() -> None:
     """Let SIGINT, SIGTERM, a closed terminal and a thread that dies request the stop."""
     global _is_installed
     _is_installed = True
-    for number in _stopping():
-        signal.signal(number, _on_signal)
+    for signal_number in _stop_signals():
+        signal.signal(signal_number, _on_signal)
     threading.excepthook, sys.unraisablehook = _on_thread_failure, _on_unraisable
-    _stop_with_the_window()
+    _stop_when_window_closes()
 
 
 def is_installed() -> bool:
@@ -57,47 +57,47 @@ def failure() -> Exception | None:
 
 def interrupt_on_signal() -> None:
     """Let the first signal raise `StopRequested` in the main thread, wherever it is. Raise it if one has arrived."""
-    global _interrupts
-    _interrupts = True
+    global _raises_on_signal
+    _raises_on_signal = True
     if stop_request.is_requested():
-        ending()
+        stop_interrupting()
         raise StopRequested
 
 
-def ending() -> None:
+def stop_interrupting() -> None:
     """Undo `interrupt_on_signal`, before a clean-up that no signal may interrupt."""
-    global _interrupts
-    _interrupts = False
+    global _raises_on_signal
+    _raises_on_signal = False
 
 
 def request_stop() -> None:
     """Stop the program as a signal does; may be called from any thread."""
     stop_request.request()
-    main = threading.main_thread().ident
-    if not _interrupts or main is None:
+    main_thread_id = threading.main_thread().ident
+    if not _raises_on_signal or main_thread_id is None:
         return
     if sys.platform == "win32":
         signal.raise_signal(signal.SIGTERM)
     else:
-        signal.pthread_kill(main, signal.SIGTERM)  # wakes the main thread if it is waiting
+        signal.pthread_kill(main_thread_id, signal.SIGTERM)  # wakes the main thread if it is waiting
 
 
 def ignore() -> None:
     """Ignore all further signals."""
-    for number in _stopping():
-        signal.signal(number, signal.SIG_IGN)
+    for signal_number in _stop_signals():
+        signal.signal(signal_number, signal.SIG_IGN)
 
 
-def _stopping() -> list[signal.Signals]:
-    numbers = [signal.SIGINT, signal.SIGTERM]
+def _stop_signals() -> list[signal.Signals]:
+    stop_signals = [signal.SIGINT, signal.SIGTERM]
     if sys.platform == "win32":
-        numbers.append(signal.SIGBREAK)
+        stop_signals.append(signal.SIGBREAK)
     elif signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
-        numbers.append(signal.SIGHUP)
-    return numbers
+        stop_signals.append(signal.SIGHUP)
+    return stop_signals
 
 
-def _stop_with_the_window() -> None:
+def _stop_when_window_closes() -> None:
     """Make the program shut down normally if its window is closed, the user logs out, or Windows shuts down."""
     global _on_console_event
     if sys.platform == "win32":
@@ -114,16 +114,16 @@ def _stop_with_the_window() -> None:
         ctypes.windll.kernel32.SetConsoleCtrlHandler(_on_console_event, 1)
 
 
-def _on_signal(number: int, _frame: FrameType | None) -> None:
+def _on_signal(signal_number: int, _frame: FrameType | None) -> None:
     global _first_signal_at
     now = time.monotonic()
     if _first_signal_at is None:
         _first_signal_at = now
     elif now > _first_signal_at + STOP_SECONDS:
-        os._exit(128 + number)  # the exit status that shells use for this signal
+        os._exit(128 + signal_number)  # the exit status that shells use for this signal
     stop_request.request()
-    if _interrupts:
-        ending()
+    if _raises_on_signal:
+        stop_interrupting()
         raise StopRequested
 
 
@@ -139,14 +139,14 @@ def _on_thread_failure(crash: threading.ExceptHookArgs) -> None:
         sys.stderr.write(f"{ThreadError(threading.current_thread().name, error)}\n")
 
 
-def _on_unraisable(dropped: sys.UnraisableHookArgs) -> None:
+def _on_unraisable(unraisable: sys.UnraisableHookArgs) -> None:
     """Handle an exception in a destructor, which Python cannot raise."""
-    global _interrupts
-    if isinstance(dropped.exc_value, StopRequested):
-        _interrupts = True  # as in any Python program, the user presses Ctrl-C again
-    elif dropped.exc_value is None or sys.is_finalizing():
-        sys.__unraisablehook__(dropped)
+    global _raises_on_signal
+    if isinstance(unraisable.exc_value, StopRequested):
+        _raises_on_signal = True  # as in any Python program, the user presses Ctrl-C again
+    elif unraisable.exc_value is None or sys.is_finalizing():
+        sys.__unraisablehook__(unraisable)
     else:
         from coreto.net.crash_log import explain
 
-        sys.stderr.write(f"{explain(dropped.exc_value)}\n")
+        sys.stderr.write(f"{explain(unraisable.exc_value)}\n")

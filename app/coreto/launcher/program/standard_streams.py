@@ -25,7 +25,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TextIO, cast
 
-from coreto.launcher.program.stop_request import Flag, StopRequested, is_requested, unless_stopped
+from coreto.launcher.program.stop_request import StoppableEvent, StopRequested, is_requested, unless_stopped
 from coreto.net.threads import ThreadError, ThreadGroup, escalate
 from coreto.texts import _
 
@@ -43,20 +43,20 @@ RETRY_SECONDS = 0.05
 class _Chunk(NamedTuple):
     data: bytes
     queued_at: float
-    written: Flag | None
+    written: StoppableEvent | None
 
 
 class OutputQueue:
     """Writes to one file, in a thread that starts with the first write. Any thread may call the methods."""
 
-    def __init__(self, name: str, file: io.RawIOBase, say: Callable[[str], object]) -> None:
-        """`say` reports lost output, and must not wait."""
-        self._name, self._file, self._say = name, file, say
+    def __init__(self, name: str, file: io.RawIOBase, notify: Callable[[str], object]) -> None:
+        """`notify` reports lost output, and must not wait."""
+        self._name, self._file, self._notify = name, file, notify
         self._is_terminal = file.isatty()
         self._is_on_disk = stat.S_ISREG(os.fstat(file.fileno()).st_mode)
         """Then it waits for no reader, and needs no thread."""
         self._chunks: deque[_Chunk] = deque()
-        self._bytes = self._skipped = 0
+        self._queued_bytes = self._skipped_lines = 0
         self._error: OSError | None = None
         self._has_reported_error = self._has_thread = False
         self._changed = threading.Condition()
@@ -65,19 +65,19 @@ class OutputQueue:
     def offer(self, data: bytes) -> None:
         """Write soon, or skip the lines if the queue is full. After a skip, the queue must first become empty."""
         with self._changed:
-            if self._skipped or self._bytes >= QUEUE_BYTES_MAX:
-                self._skipped += data.count(b"\n")
+            if self._skipped_lines or self._queued_bytes >= QUEUE_BYTES_MAX:
+                self._skipped_lines += data.count(b"\n")
             else:
-                self._put(data, None)
+                self._enqueue(data, None)
 
     def write(self, data: bytes) -> None:
         """Wait until the data is written, or the program is asked to stop. Raise `OSError` if the write fails."""
         if is_requested():
             self.offer(data)
             return
-        written = Flag()
+        written = StoppableEvent()
         with self._changed:
-            self._put(data, written)
+            self._enqueue(data, written)
         with suppress(StopRequested):
             written.wait()
             if self._error is not None and data:
@@ -95,19 +95,19 @@ class OutputQueue:
             self.write(b"")
         is_drained = self.drain()
         with self._changed:
-            self._skipped += sum(chunk.data.count(b"\n") for chunk in self._chunks)
+            self._skipped_lines += sum(chunk.data.count(b"\n") for chunk in self._chunks)
             self._report_skipped()
             self._thread.stopping.set()
             self._changed.notify_all()
         self._thread.close(BLOCKED_SECONDS if is_drained else 0.0)
 
-    def _put(self, data: bytes, written: Flag | None) -> None:
+    def _enqueue(self, data: bytes, written: StoppableEvent | None) -> None:
         chunk = _Chunk(data, time.monotonic(), written)
         if self._is_on_disk:
             self._write_chunk(chunk)
             return
         self._chunks.append(chunk)
-        self._bytes += len(data)
+        self._queued_bytes += len(data)
         self._changed.notify_all()
         if not self._has_thread:
             self._thread.start(self._name, self._run)
@@ -121,18 +121,18 @@ class OutputQueue:
                     return
             self._write_chunk(self._chunks[0])
             with self._changed:
-                self._bytes -= len(self._chunks.popleft().data)
+                self._queued_bytes -= len(self._chunks.popleft().data)
                 if not self._chunks:
                     self._report_skipped()
                     self._changed.notify_all()
 
     def _write_chunk(self, chunk: _Chunk) -> None:
-        rest = memoryview(chunk.data)
+        unwritten = memoryview(chunk.data)
         try:
-            while rest:
-                if not (count := self._file.write(rest)):
+            while unwritten:
+                if not (written_bytes := self._file.write(unwritten)):
                     time.sleep(RETRY_SECONDS)
-                rest = rest[count or 0 :]
+                unwritten = unwritten[written_bytes or 0 :]
             self._error = None
         except OSError as error:
             self._error = None if self._is_terminal else error  # a closed window is a normal end
@@ -141,12 +141,12 @@ class OutputQueue:
         elif self._error is not None and not self._has_reported_error:
             self._has_reported_error = True
             reason = self._error.strerror
-            self._say(_("The output cannot be written ({reason}): Coreto goes on without it.", reason=reason))
+            self._notify(_("The output cannot be written ({reason}): Coreto goes on without it.", reason=reason))
 
     def _report_skipped(self) -> None:
-        count, self._skipped = self._skipped, 0
+        count, self._skipped_lines = self._skipped_lines, 0
         if count:
-            self._say(lines_skipped(count))
+            self._notify(lines_skipped(count))
 
     def _thread_failed(self, failure: ThreadError) -> None:
         with self._changed:  # the program's last sentence needs a new thread, and its time to be written
@@ -159,7 +159,7 @@ def lines_skipped(count: int) -> str:
     return _("Lines skipped because the output was not read in time: {count}.", count=count)
 
 
-class _StandIn(io.RawIOBase):
+class _RawStream(io.RawIOBase):
     """Takes the place of the unbuffered file of a standard stream."""
 
     def __init__(self, stream: TextIO) -> None:
@@ -173,7 +173,7 @@ class _StandIn(io.RawIOBase):
         return self._is_terminal
 
 
-class _Writer(_StandIn):
+class _QueuedWriter(_RawStream):
     def __init__(self, stream: TextIO, write: Callable[[bytes], None]) -> None:
         super().__init__(stream)
         self._write = write
@@ -187,7 +187,7 @@ class _Writer(_StandIn):
         return len(copy)
 
 
-class _Reader(_StandIn):
+class _StoppableReader(_RawStream):
     def __init__(self, stream: TextIO) -> None:
         super().__init__(stream)
         self._file = _unbuffered(stream)
@@ -209,7 +209,7 @@ class _Reader(_StandIn):
 
 class _TextOutput(io.TextIOWrapper):
     def __init__(self, stream: TextIO, write: Callable[[bytes], None], without_waiting: TextIO | None = None) -> None:
-        super().__init__(_Writer(stream, write), stream.encoding, stream.errors, write_through=True)
+        super().__init__(_QueuedWriter(stream, write), stream.encoding, stream.errors, write_through=True)
         self.without_waiting = without_waiting or self
 
 
@@ -226,24 +226,24 @@ def _unbuffered(stream: TextIO) -> io.RawIOBase:
 def queued_streams(*, waits_at_end: bool) -> Iterator[None]:
     """Replace the three standard streams within the block. For `waits_at_end`, see `OutputQueue.close`."""
 
-    def say(sentence: str) -> None:
+    def notify(message: str) -> None:
         if not notices.closed:
-            notices.write(f"{sentence}\n")
+            notices.write(f"{message}\n")
 
     def write_data(data: bytes) -> None:
-        errors.drain()  # both usually go to one screen, where the order matters
-        output.write(data)
+        error_queue.drain()  # both usually go to one screen, where the order matters
+        output_queue.write(data)
 
     stdin, stdout, stderr = sys.stdin, sys.stdout, sys.stderr
-    output, errors = OutputQueue("stdout", _unbuffered(stdout), say), OutputQueue("stderr", _unbuffered(stderr), say)
-    sys.stderr = notices = _TextOutput(stderr, errors.offer)
-    sys.stdout = _TextOutput(stdout, write_data, _TextOutput(stdout, output.offer))
+    output_queue, error_queue = OutputQueue("stdout", _unbuffered(stdout), notify), OutputQueue("stderr", _unbuffered(stderr), notify)
+    sys.stderr = notices = _TextOutput(stderr, error_queue.offer)
+    sys.stdout = _TextOutput(stdout, write_data, _TextOutput(stdout, output_queue.offer))
     if isinstance(stdin, io.TextIOWrapper):
         newline = None if sys.platform == "win32" else "\n"  # as Python opens it
-        sys.stdin = io.TextIOWrapper(io.BufferedReader(_Reader(stdin)), stdin.encoding, stdin.errors, newline)
+        sys.stdin = io.TextIOWrapper(io.BufferedReader(_StoppableReader(stdin)), stdin.encoding, stdin.errors, newline)
     try:
         yield
     finally:
-        output.close(waits=waits_at_end)
-        errors.close(waits=waits_at_end)
+        output_queue.close(waits=waits_at_end)
+        error_queue.close(waits=waits_at_end)
         sys.stdin, sys.stdout, sys.stderr = stdin, stdout, stderr

@@ -66,7 +66,7 @@ def calling(callback: Callable[[], object]) -> Iterator[None]:
         _callbacks.remove(callback)
 
 
-class Flag:
+class StoppableEvent:
     """Like `threading.Event` for one waiting thread, but a request to stop ends the wait."""
 
     def __init__(self) -> None:
@@ -84,9 +84,9 @@ class Flag:
         """Return whether the flag was set in time, or raise `StopRequested`."""
         deadline = time.monotonic() + seconds
         with calling(self._wake):
-            while not (_is_requested or self._is_set) and (left := deadline - time.monotonic()) > 0:
+            while not (_is_requested or self._is_set) and (remaining_seconds := deadline - time.monotonic()) > 0:
                 with suppress(Empty):
-                    self._wakeups.get(timeout=min(left, SLICE_SECONDS))
+                    self._wakeups.get(timeout=min(remaining_seconds, SLICE_SECONDS))
         check()
         return self._is_set
 
@@ -96,12 +96,12 @@ class Flag:
 
 def wait() -> None:
     """Wait for the request to stop, and raise `StopRequested`."""
-    Flag().wait()
+    StoppableEvent().wait()
 
 
 def wait_for(future: Future[Any], seconds: float = math.inf) -> None:
     """Wait until a future is done or the time is over, or raise `StopRequested`."""
-    done = Flag()
+    done = StoppableEvent()
     future.add_done_callback(lambda _future: done.set())
     done.wait(seconds)
 
@@ -113,7 +113,7 @@ def unless_stopped(name: str, work: Callable[[], Result]) -> Result:
     """
     from coreto.net.threads import ThreadGroup  # this module is loaded before the signal handlers are installed
 
-    done, results, errors = Flag(), list[Result](), list[BaseException]()
+    done, results, errors = StoppableEvent(), list[Result](), list[BaseException]()
 
     def run() -> None:
         try:

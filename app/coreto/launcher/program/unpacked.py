@@ -34,24 +34,24 @@ UNPACK_SECONDS = 600.0
 """A folder that was never locked within this many seconds belongs to a program that was killed while unpacking."""
 STOP_SECONDS = 10.0
 """Maximum wait for a normal stop after the boot program has exited."""
-LOOK_SECONDS = 1.0
+POLL_SECONDS = 1.0
 """Seconds between two checks whether the boot program still runs."""
-STUCK = 70
+STUCK_EXIT_STATUS = 70
 
-_held: list[IO[bytes]] = []
+_locked_files: list[IO[bytes]] = []
 """The locks of this process, kept until it ends."""
 
 
-def settle() -> None:
+def manage_unpacked_folder() -> None:
     """Lock the folder of the one-file program, and delete abandoned folders. Do nothing in other installations."""
     folder = Path(getattr(sys, "_MEIPASS", ""))
     if not folder.name.startswith(PREFIX):
         return
     hold(folder)
-    ThreadGroup().start("parent", partial(_end_with, os.getppid()))  # it ends with the process, whose exit it guards
-    sweeping = ThreadGroup()
-    sweeping.start("sweep", partial(sweep, folder.parent))
-    atexit.register(sweeping.close, None)  # a short command would exit in the middle of the deletion
+    ThreadGroup().start("parent", partial(_exit_with_parent, os.getppid()))  # it ends with the process, whose exit it guards
+    sweeper = ThreadGroup()
+    sweeper.start("sweep", partial(sweep, folder.parent))
+    atexit.register(sweeper.close, None)  # a short command would exit in the middle of the deletion
 
 
 def system_environment() -> dict[str, str]:
@@ -59,11 +59,11 @@ def system_environment() -> dict[str, str]:
 
     The packaged Coreto puts its own libraries first in the search path, and Node.js does not start with them.
     """
-    ours = getattr(sys, "_MEIPASS", None)
+    unpacked_folder = getattr(sys, "_MEIPASS", None)
     variables = {name: value for name, value in os.environ.items() if not name.startswith(("_PYI_", "_MEIPASS"))}
-    for name in ("LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH") if ours else ():
+    for name in ("LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH") if unpacked_folder else ():
         variables.pop(f"{name}_ORIG", None)
-        paths = [path for path in variables.pop(name, "").split(os.pathsep) if path and not path.startswith(str(ours))]
+        paths = [path for path in variables.pop(name, "").split(os.pathsep) if path and not path.startswith(str(unpacked_folder))]
         variables |= {name: os.pathsep.join(paths)} if paths else {}
     return variables
 
@@ -75,19 +75,19 @@ def hold(folder: Path) -> None:
         import fcntl
 
         fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    _held.append(file)
+    _locked_files.append(file)
     (folder / HELD).touch()
 
 
-def sweep(place: Path) -> list[Path]:
-    """Delete the folders in `place` that our programs have abandoned; return their paths."""
-    removed = []
-    for folder in place.glob(f"{PREFIX}*"):
+def sweep(temporary_folder: Path) -> list[Path]:
+    """Delete the folders in `temporary_folder` that our programs have abandoned; return their paths."""
+    removed_folders = []
+    for folder in temporary_folder.glob(f"{PREFIX}*"):
         with contextlib.suppress(OSError):  # another process deletes it, or it belongs to another user
             if _is_left_behind(folder):
                 _remove(folder)
-                removed.append(folder)
-    return removed
+                removed_folders.append(folder)
+    return removed_folders
 
 
 def _remove(folder: Path) -> None:
@@ -121,15 +121,15 @@ def _is_free(lock: Path) -> bool:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     else:
         # On Windows an open file cannot be renamed.
-        aside = lock.with_suffix(".free")
-        lock.rename(aside)
-        aside.rename(lock)
+        renamed_lock = lock.with_suffix(".free")
+        lock.rename(renamed_lock)
+        renamed_lock.rename(lock)
     return True
 
 
-def _end_with(parent: int) -> None:
+def _exit_with_parent(parent_pid: int) -> None:
     try:
-        _wait_for_end(parent)
+        _wait_for_end(parent_pid)
     except OSError:
         return  # Windows does not let us wait for this process
     if sys.platform != "win32":
@@ -137,15 +137,15 @@ def _end_with(parent: int) -> None:
     else:
         signal.raise_signal(signal.SIGTERM)
     threading.Event().wait(STOP_SECONDS)
-    os._exit(STUCK)
+    os._exit(STUCK_EXIT_STATUS)
 
 
-def _wait_for_end(process: int) -> None:
+def _wait_for_end(parent_pid: int) -> None:
     if sys.platform == "win32":
         import _winapi
 
-        handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, process)
+        handle = _winapi.OpenProcess(_winapi.SYNCHRONIZE, False, parent_pid)
         _winapi.WaitForSingleObject(handle, _winapi.INFINITE)
     else:
-        while os.getppid() == process:  # then the system gives us another parent
-            threading.Event().wait(LOOK_SECONDS)
+        while os.getppid() == parent_pid:  # then the system gives us another parent
+            threading.Event().wait(POLL_SECONDS)

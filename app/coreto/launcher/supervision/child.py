@@ -24,7 +24,7 @@ from coreto.wire.codec import typed_decoder
 
 INPUT, OUTPUT = 0, 1
 """File descriptors. Python's buffered streams are not used, because their locks could keep the process from exiting."""
-STUCK = 70
+STUCK_EXIT_STATUS = 70
 _READ_BYTES = 4096
 _PR_SET_PDEATHSIG = 1
 """Option of prctl(2) for the signal that a process gets when the thread that started it ends."""
@@ -60,48 +60,48 @@ class ParentPipes:
         self._lock = threading.Lock()
         self._thread = ThreadGroup()
         """It ends with the process, whose exit it guards."""
-        self._rest = b""
+        self._unhandled = b""
         """What has been read from the parent, but not handled yet."""
 
     def read_first_line(self) -> bytes:
         """Return the first line from the parent. Call this before `watch`, which gets the further lines."""
-        while b"\n" not in self._rest and len(self._rest) <= LINE_BYTES_MAX and (read := os.read(INPUT, _READ_BYTES)):
-            self._rest += read
-        line, _newline, self._rest = self._rest.partition(b"\n")
+        while b"\n" not in self._unhandled and len(self._unhandled) <= LINE_BYTES_MAX and (chunk := os.read(INPUT, _READ_BYTES)):
+            self._unhandled += chunk
+        line, _newline, self._unhandled = self._unhandled.partition(b"\n")
         return line
 
-    def watch(self, command: Callable[[bytes], None], stop: Callable[[], None]) -> None:
-        """Start a thread that calls `command` with each line from the parent, and `stop` at the end of the input.
+    def watch(self, on_command: Callable[[bytes], None], stop: Callable[[], None]) -> None:
+        """Start a thread that calls `on_command` with each line from the parent, and `stop` at the end of the input.
 
         The process then has `STOP_SECONDS` to exit. If it does not, the thread ends it.
         """
-        _wake_with_parents_end()
-        self._thread.start("parent-commands", lambda: self._watch(command, stop))
+        _resume_when_parent_exits()
+        self._thread.start("parent-commands", lambda: self._watch(on_command, stop))
 
     def report(self, line: Event | ChildReady | ChildEnded | ChildMarked) -> None:
         """Send a line to the parent, if it is still running. May be called from any thread."""
-        rest = msgspec.json.encode(line) + b"\n"
+        unwritten = msgspec.json.encode(line) + b"\n"
         with self._lock:
             try:
-                while rest:
-                    rest = rest[os.write(OUTPUT, rest) :]
+                while unwritten:
+                    unwritten = unwritten[os.write(OUTPUT, unwritten) :]
             except OSError:
                 return
 
-    def _watch(self, command: Callable[[bytes], None], stop: Callable[[], None]) -> None:
+    def _watch(self, on_command: Callable[[bytes], None], stop: Callable[[], None]) -> None:
         while True:
-            *lines, self._rest = self._rest.split(b"\n")
+            *lines, self._unhandled = self._unhandled.split(b"\n")
             for line in lines:
-                command(line)
-            if len(self._rest) > LINE_BYTES_MAX or not (read := os.read(INPUT, _READ_BYTES)):
+                on_command(line)
+            if len(self._unhandled) > LINE_BYTES_MAX or not (chunk := os.read(INPUT, _READ_BYTES)):
                 break
-            self._rest += read
+            self._unhandled += chunk
         stop()
         threading.Event().wait(STOP_SECONDS)
-        os._exit(STUCK)
+        os._exit(STUCK_EXIT_STATUS)
 
 
-def _wake_with_parents_end() -> None:
+def _resume_when_parent_exits() -> None:
     """Make the system resume this process if it is paused when its parent exits."""
     if sys.platform == "linux":
         import ctypes
@@ -110,10 +110,10 @@ def _wake_with_parents_end() -> None:
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGCONT)
 
 
-def read_line(raw: bytes) -> Line | None:
+def read_line(encoded: bytes) -> Line | None:
     """Parse a line that a child has written; return None if the type of the message is unknown."""
     try:
-        line: Line = typed_decoder(Line, "json")(raw)
+        line: Line = typed_decoder(Line, "json")(encoded)
     except msgspec.DecodeError:
         return None
     return line
@@ -131,8 +131,8 @@ class Child:
         name: str,
         arguments: Sequence[str],
         on_event: Callable[[Event], None],
-        marked: Callable[[str, int], None],
-        ended: Callable[[str], None],
+        on_mark: Callable[[str, int], None],
+        on_exit: Callable[[str], None],
     ) -> None:
         self.name = name
         self.reason = ""
@@ -142,12 +142,12 @@ class Child:
         self.details = ""
         """Why the thread that read its output has failed, if it has."""
         self._on_event = on_event
-        self._marked = marked
-        self._ended = ended
+        self._on_mark = on_mark
+        self._on_exit = on_exit
         self._ready = threading.Event()
         self._process = ChildProcess(arguments)
         self._reader = ThreadGroup(self._reader_failed)
-        self._reader.start(f"child-{name}", self._read)
+        self._reader.start(f"child-{name}", self._read_output)
 
     @property
     def pid(self) -> int:
@@ -186,16 +186,16 @@ class Child:
         self.stop()
         return True
 
-    def how(self) -> str:
+    def cause(self) -> str:
         """Return why the process has ended (see `ChildProcess.how_ended`)."""
         return self._process.how_ended()
 
-    def _signal(self, name: str, command: bytes) -> None:
-        number = getattr(signal, name, None)
-        if number is None:
-            self.send_command(command)
+    def _signal(self, signal_name: str, fallback_command: bytes) -> None:
+        signal_number = getattr(signal, signal_name, None)
+        if signal_number is None:
+            self.send_command(fallback_command)
         else:
-            self._process.send_signal(number)
+            self._process.send_signal(signal_number)
 
     def _reader_failed(self, failure: ThreadError) -> None:
         """End the process, so that it is restarted with a new reader."""
@@ -203,21 +203,21 @@ class Child:
         self.kill()
         self._process.wait()
         self._ready.set()
-        self._ended(self.name)
+        self._on_exit(self.name)
 
-    def _read(self) -> None:
-        for raw in self._process.lines():
-            line = read_line(raw)
+    def _read_output(self) -> None:
+        for encoded in self._process.lines():
+            line = read_line(encoded)
             if isinstance(line, ChildReady):
                 self._ready.set()
             elif isinstance(line, ChildMarked):
-                self._marked(self.name, line.number)
+                self._on_mark(self.name, line.number)
             elif isinstance(line, ChildEnded):
                 self.reason, self.halted = line.sentence, line.halted
             elif line is not None:
                 self._on_event(line)
         self._ready.set()
-        self._ended(self.name)
+        self._on_exit(self.name)
 
 
 def report_start_error(error: Exception) -> None:

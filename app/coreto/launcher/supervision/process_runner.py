@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from coreto.launcher.config.role_config import RoleConfig, ServerConfig, command_of, write_config
 from coreto.launcher.supervision.child import Child
-from coreto.launcher.supervision.runner import Ending, RoleReports, StartError, not_ready
+from coreto.launcher.supervision.runner import RoleExit, RoleReports, StartError, not_ready_message
 from coreto.launcher.supervision.spawn import STOP_SECONDS
 from coreto.net.threads import Check, keep_waiting
 from coreto.texts import _, language
@@ -24,15 +24,15 @@ class ProcessRunner:
         self._reports = reports
         self.roles: dict[str, Child] = {}
 
-    def check_room(self, servers: int) -> None:
+    def check_capacity(self, servers: int) -> None:
         """Each process has its own limit on open files."""
 
     def begin(self, config: RoleConfig) -> None:
         name, reports = config.name, self._reports
-        label = ["--name", name] if isinstance(config, ServerConfig) else []  # for people who list the processes
-        again = ["--restarted"] if name in self.roles else []
-        arguments = [command_of(config), *label, "--steered", "--from-parent", *again, "--lang", language()]
-        child = Child(name, arguments, reports.sink, reports.marked, reports.ended)
+        name_flags = ["--name", name] if isinstance(config, ServerConfig) else []  # for people who list the processes
+        restart_flags = ["--restarted"] if name in self.roles else []
+        arguments = [command_of(config), *name_flags, "--steered", "--from-parent", *restart_flags, "--lang", language()]
+        child = Child(name, arguments, reports.sink, reports.on_mark, reports.on_exit)
         child.send_command(write_config(config))
         self.roles[name] = child
 
@@ -44,24 +44,24 @@ class ProcessRunner:
             child.join()
             raise StartError(child.reason)
         if child.is_alive():
-            raise StartError(not_ready(name, START_SECONDS))
-        raise StartError(_("{name} stopped before it was ready ({how}): try again.", name=name, how=child.how()))
+            raise StartError(not_ready_message(name, START_SECONDS))
+        raise StartError(_("{name} stopped before it was ready ({how}): try again.", name=name, how=child.cause()))
 
-    def ending(self, name: str) -> Ending | None:
+    def exit_of(self, name: str) -> RoleExit | None:
         child = self.roles[name]
         if child.is_alive():
             return None
         child.join()
-        final = _("{name} stays down. {reason}", name=name, reason=child.reason) if child.reason else ""
-        return Ending(child.how(), final, child.halted, child.details)
+        final_message = _("{name} stays down. {reason}", name=name, reason=child.reason) if child.reason else ""
+        return RoleExit(child.cause(), final_message, child.halted, child.details)
 
     def stop(self, names: Sequence[str]) -> bool:
         deadline = time.monotonic() + STOP_SECONDS
         for name in reversed(names):
             self.roles[name].resume()
             self.roles[name].stop()
-        ended = [self.roles[name].join(max(0.0, deadline - time.monotonic())) for name in names]
-        return all(ended)
+        have_stopped = [self.roles[name].join(max(0.0, deadline - time.monotonic())) for name in names]
+        return all(have_stopped)
 
     def forget(self, name: str) -> None:
         del self.roles[name]

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
-from coreto.launcher.monitoring.notices import awaiting, notice
+from coreto.launcher.monitoring.notices import awaited_voters_notice, notice
 from coreto.launcher.supervision.runner import StartError
 from coreto.launcher.supervision.supervisor import Supervisor
 from coreto.net.threads import Check
@@ -21,29 +21,29 @@ HALT_CHECK_SECONDS = 0.2
 
 
 def wait_until_ready(
-    events: ClusterEvents, supervisor: Supervisor, awaited: Callable[[], Sequence[str]], check: Check
+    events: ClusterEvents, supervisor: Supervisor, awaited_voters: Callable[[], Sequence[str]], check: Check
 ) -> None:
     """Wait until the broker accepts writes. Raise `StartError` if that takes too long, or if most servers halt.
 
-    `awaited` returns the voters on other machines that are still missing.
+    `awaited_voters` returns the voters on other machines that are still missing.
     """
     deadline = time.monotonic() + READY_SECONDS
     while not events.ready.wait(HALT_CHECK_SECONDS):
         check()
-        servers = [bootstrap_record.name for bootstrap_record in supervisor.description.running]
-        halted = [name for name in servers if name in supervisor.snapshot.down_for_good]
-        if 2 * len(halted) > len(servers):
-            sentence = N_("The cluster cannot start: {count} of {total} servers have stopped, as explained above.")
-            raise StartError(_(sentence, count=len(halted), total=len(servers)))
+        servers = [identity.name for identity in supervisor.description.running]
+        halted_servers = [name for name in servers if name in supervisor.snapshot.down_for_good]
+        if 2 * len(halted_servers) > len(servers):
+            template = N_("The cluster cannot start: {count} of {total} servers have stopped, as explained above.")
+            raise StartError(_(template, count=len(halted_servers), total=len(servers)))
         if time.monotonic() >= deadline:
-            raise StartError(_why_late(events, awaited()))
+            raise StartError(_timeout_message(events, awaited_voters()))
 
 
-def _why_late(events: ClusterEvents, awaited: Sequence[str]) -> str:
+def _timeout_message(events: ClusterEvents, awaited_voters: Sequence[str]) -> str:
     if troubles := events.troubles.in_force():
         return notice(troubles[0])
-    if awaited:
-        return awaiting(awaited)
+    if awaited_voters:
+        return awaited_voters_notice(awaited_voters)
     return _(
         "No coordinator was elected in {seconds} s: start Coreto again, and if that does not help, run "
         "`coreto doctor`.",

@@ -14,14 +14,14 @@ class Restarts:
     """Limits the restarts of crashed roles."""
 
     def __init__(self) -> None:
-        self._moments: dict[str, deque[float]] = {}
+        self._restart_times: dict[str, deque[float]] = {}
 
     def admit(self, name: str, now: float) -> bool:
         """Return whether to restart a role that crashed at the monotonic time `now`. If so, count the restart."""
-        moments = self._moments.setdefault(name, deque())
-        while moments and now - moments[0] >= RESTARTS_SECONDS:
-            moments.popleft()
-        if len(moments) >= RESTARTS_MAX:
+        restart_times = self._restart_times.setdefault(name, deque())
+        while restart_times and now - restart_times[0] >= RESTARTS_SECONDS:
+            restart_times.popleft()
+        if len(restart_times) >= RESTARTS_MAX:
             return False
-        moments.append(now)
+        restart_times.append(now)
         return True

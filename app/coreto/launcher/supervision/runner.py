@@ -15,7 +15,7 @@ class StartError(ExplainedError):
     """Raised if a cluster does not start."""
 
 
-def not_ready(name: str, seconds: float) -> str:
+def not_ready_message(name: str, seconds: float) -> str:
     """Return the error message for a role that took too long to start."""
     return _("{name} was not ready within {seconds} s: try again.", name=name, seconds=int(seconds))
 
@@ -24,18 +24,18 @@ class RoleReports(NamedTuple):
     """Where roles report, from any thread. All but `sink` get the name of the role."""
 
     sink: Sink
-    marked: Callable[[str, int], None]
+    on_mark: Callable[[str, int], None]
     """The role has carried out all commands up to the `Mark` with this number."""
-    ended: Callable[[str], None]
+    on_exit: Callable[[str], None]
     files_scarce: Callable[[str], None]
 
 
-class Ending(NamedTuple):
+class RoleExit(NamedTuple):
     """Why a role has stopped."""
 
-    how: str
+    cause: str
     """An error, a signal or an exit status."""
-    final: str = ""
+    final_message: str = ""
     """Why a restart would not help, as a sentence; empty if it may help."""
     is_halt: bool = False
     """Whether the role stopped itself to protect its data (replication.md D8)."""
@@ -50,7 +50,7 @@ class Runner(Protocol):
     def roles(self) -> Mapping[str, ControlledRole]:
         """The latest run of each role, by name. This is always the same mapping."""
 
-    def check_room(self, servers: int) -> None:
+    def check_capacity(self, servers: int) -> None:
         """Raise `StartError` if the system cannot hold a cluster with so many servers."""
 
     def begin(self, config: RoleConfig) -> None:
@@ -59,7 +59,7 @@ class Runner(Protocol):
     def wait_ready(self, name: str) -> None:
         """Wait until a role is ready; raise its error if it fails."""
 
-    def ending(self, name: str) -> Ending | None:
+    def exit_of(self, name: str) -> RoleExit | None:
         """Return why a role has crashed, halted or been killed, or None if it has not."""
 
     def stop(self, names: Sequence[str]) -> bool:

@@ -52,7 +52,7 @@ class ChildProcess:
             stdout=subprocess.PIPE,
             stderr=errors,
             pass_fds=inherited,
-            **(apart() if is_apart else {}),
+            **(detached_options() if is_apart else {}),
         )
         assert self._process.stdin is not None
         assert self._process.stdout is not None
@@ -177,7 +177,7 @@ def _without_redirector(command: list[str]) -> tuple[list[str], dict[str, str] |
     return [base, *command[1:]], {**os.environ, "__PYVENV_LAUNCHER__": sys.executable}
 
 
-def apart() -> dict[str, Any]:
+def detached_options() -> dict[str, Any]:
     """Return the options that protect a child from Ctrl-C in the terminal."""
     if sys.platform != "win32":
         return {"start_new_session": True}

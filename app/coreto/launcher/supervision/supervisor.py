@@ -6,7 +6,7 @@ restarted, and the rest are left alone. What the user did on purpose outlasts th
 paused one stays paused.
 
 One thread at a time uses a supervisor: the one that starts the cluster, then the control thread, and last the one that
-stops it. So no role is restarted while it is being killed. Only `on_event` and `marked` are for any thread.
+stops it. So no role is restarted while it is being killed. Only `on_event` and `on_mark` are for any thread.
 Other threads read `description` and `snapshot`, which are frozen.
 """
 
@@ -28,13 +28,13 @@ from coreto.journal.heartbeat_window import WATCH_SECONDS, HeartbeatWindow
 from coreto.launcher.admin.injector import FaultInjector
 from coreto.launcher.config.cluster_roles import role_configs
 from coreto.launcher.config.description import ClusterDescription
-from coreto.launcher.config.role_config import RoleConfig, ServerConfig, orders_between
+from coreto.launcher.config.role_config import RoleConfig, ServerConfig, commands_between
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.jetstream.nats_server import NatsServer
-from coreto.launcher.lab.joined import JoinedServer
+from coreto.launcher.lab.joined import JoinedServerHandle
 from coreto.launcher.monitoring.cluster_events import ClusterEvents
 from coreto.launcher.supervision.restarts import Restarts
-from coreto.launcher.supervision.runner import Ending, RoleReports, Runner, StartError, not_ready
+from coreto.launcher.supervision.runner import RoleExit, RoleReports, Runner, StartError, not_ready_message
 from coreto.launcher.supervision.spawn import STOP_SECONDS
 from coreto.net.role_commands import RecordHeartbeats, RecordMessages, RoleRestarted, RoleStopped, encode_command
 from coreto.texts import N_, ExplainedError, _
@@ -67,8 +67,8 @@ class Supervisor:
         self._submit = submit
         self.description = description
         """What the roles match now."""
-        self.runner = make_runner(RoleReports(self.on_event, self.marked, self._on_ended, events.files_scarce))
-        self.joined: dict[str, JoinedServer] = {}
+        self.runner = make_runner(RoleReports(self.on_event, self.on_mark, self._on_ended, events.files_scarce))
+        self.joined: dict[str, JoinedServerHandle] = {}
         """The servers that were started with `coreto server`, and report here."""
         self.down_for_good: set[str] = set()
         """The roles that a restart would not help. The user has been told why."""
@@ -79,7 +79,7 @@ class Supervisor:
         self._heartbeats = HeartbeatWindow(always=description.heartbeats)
         every_role = ChainMap[str, Any](*cast(list[dict[str, Any]], [self.runner.roles, self.joined, nats]))
         self.injector = FaultInjector(
-            every_role, self.server_names, self._start_again, self._wipe, self._role_gone, events.note
+            every_role, self.server_names, self._restart, self._wipe, self._announce_gone, events.note
         )
         self.publish()
 
@@ -91,7 +91,7 @@ class Supervisor:
 
     def start(self, description: ClusterDescription) -> None:
         """Start all roles at once, and wait until they are ready. Raise the error of a role that fails."""
-        self.runner.check_room(len(description.identities))
+        self.runner.check_capacity(len(description.identities))
         self.description, self._configs = description, role_configs(description)
         for name in self._configs:
             self.runner.begin(self._config_of(name, self._configs))
@@ -99,45 +99,45 @@ class Supervisor:
             try:
                 self.runner.wait_ready(name)
             except ExplainedError:
-                ending = self.runner.ending(name)
-                if ending is None or not ending.is_halt:
+                role_exit = self.runner.exit_of(name)
+                if role_exit is None or not role_exit.is_halt:
                     raise
                 if not isinstance(config, ServerConfig):
-                    raise StartError(ending.final) from None
-                self._leave_down(name, ending)  # the other servers may be a majority
+                    raise StartError(role_exit.final_message) from None
+                self._leave_down(name, role_exit)  # the other servers may be a majority
             self._send_first_machine(name)
         self.publish()
 
     def apply(self, description: ClusterDescription) -> None:
         """Make the roles match another description. If a role fails to start, raise its error; the former description
         can then be applied again."""
-        former, wanted = self._configs, role_configs(description)
-        changes = {name: orders_between(former[name], wanted[name]) for name in former if name in wanted}
-        outdated = [name for name in former if changes.get(name) is None]
-        self.runner.stop([name for name in outdated if name in self.runner.roles])
+        old_configs, new_configs = self._configs, role_configs(description)
+        commands_by_role = {name: commands_between(old_configs[name], new_configs[name]) for name in old_configs if name in new_configs}
+        outdated_names = [name for name in old_configs if commands_by_role.get(name) is None]
+        self.runner.stop([name for name in outdated_names if name in self.runner.roles])
         if description.detailed and not self.description.detailed:
             for server in self.joined.values():
                 server.send_command(encode_command(RecordMessages()))
-        self.description, self._configs = description, wanted
-        for name in self.runner.roles.keys() - wanted.keys():
+        self.description, self._configs = description, new_configs
+        for name in self.runner.roles.keys() - new_configs.keys():
             self.runner.forget(name)
             self.injector.forget(name)
-            self._role_gone(name)
+            self._announce_gone(name)
             if name in description.resting:
                 self._report_rest(name)
-        for name, commands in changes.items():
+        for name, commands in commands_by_role.items():
             for command in commands or ():
                 self.runner.roles[name].send_command(encode_command(command))
             self._send_first_machine(name)
-        self._start_together([name for name in wanted if changes.get(name) is None and not self._stays_down(name)])
+        self._start_together([name for name in new_configs if commands_by_role.get(name) is None and not self._stays_down(name)])
 
     def stop(self) -> bool:
         """Stop every role; return whether all have stopped."""
         return self.runner.stop(list(self.runner.roles))
 
     def server_names(self) -> list[str]:
-        own = [name for name, config in self._configs.items() if isinstance(config, ServerConfig)]
-        return [*own, *self.joined]
+        own_names = [name for name, config in self._configs.items() if isinstance(config, ServerConfig)]
+        return [*own_names, *self.joined]
 
     def is_running(self, name: str) -> bool:
         return self.injector.state(name) == "running"
@@ -163,13 +163,13 @@ class Supervisor:
 
     def on_event(self, event: Event) -> None:
         if isinstance(event, ClockRound) and event.agreed:
-            corrected = [clock.name for clock in event.clocks if clock.adjustment is not None]
-            began = time.monotonic() - self.description.settings.sync_deadline
-            self._submit(partial(self.injector.compared, corrected, began))
+            corrected_names = [clock.name for clock in event.clocks if clock.adjustment is not None]
+            round_started_at = time.monotonic() - self.description.settings.sync_deadline
+            self._submit(partial(self.injector.on_clocks_compared, corrected_names, round_started_at))
         self._events.record(event)
 
-    def marked(self, name: str, number: int) -> None:
-        self.injector.marked(name, number)
+    def on_mark(self, name: str, number: int) -> None:
+        self.injector.on_mark(name, number)
 
     def _on_ended(self, name: str) -> None:
         self._submit(partial(self.role_ended, name))
@@ -177,25 +177,25 @@ class Supervisor:
     def role_ended(self, name: str) -> None:
         """Restart a role that has crashed, but not one that was killed on purpose or that halted itself (replication.md
         D8)."""
-        ending = self.runner.ending(name) if name in self.runner.roles else None
-        if ending is None:
+        role_exit = self.runner.exit_of(name) if name in self.runner.roles else None
+        if role_exit is None:
             return
-        verdict = self.injector.judge_end(name)
-        self._role_gone(name)
-        stays = verdict == "given up" or (verdict == "crashed" and ending.final)
-        reason = "stays_down" if stays else "killed" if verdict == "cut" else verdict
-        detail = "" if reason == "killed" or ending.final else ending.how  # a halt is explained in the role's own event
+        cause = self.injector.classify_exit(name)
+        self._announce_gone(name)
+        stays_down = cause == "given up" or (cause == "crashed" and role_exit.final_message)
+        reason = "stays_down" if stays_down else "killed" if cause == "cut" else cause
+        detail = "" if reason == "killed" or role_exit.final_message else role_exit.cause  # a halt is explained in the role's own event
         self._events.note(RoleEnded(role="cluster", name=name, reason=reason, detail=detail))
-        if verdict == "cut":  # other kills are reported in the reply to the request
-            self._events.say(_("{name} was killed.", name=name))
-        elif verdict == "crashed" and ending.final:
-            self._leave_down(name, ending)
-        elif verdict == "crashed" and self._may_restart(name, ending):
+        if cause == "cut":  # other kills are reported in the reply to the request
+            self._events.notify(_("{name} was killed.", name=name))
+        elif cause == "crashed" and role_exit.final_message:
+            self._leave_down(name, role_exit)
+        elif cause == "crashed" and self._may_restart(name, role_exit):
             self._begin(name)
             with contextlib.suppress(Exception):  # if the role fails before it is ready, it ends again
                 self._finish_start(name)
 
-    def joined_changed(self, name: str, server: JoinedServer | None) -> None:
+    def joined_changed(self, name: str, server: JoinedServerHandle | None) -> None:
         """Handle that a joined server has started or stopped, or with None that it has left."""
         if server is None or not server.is_alive():
             self._events.troubles.forget(name)
@@ -207,7 +207,7 @@ class Supervisor:
             if self.description.detailed:
                 server.send_command(encode_command(RecordMessages()))
             self._send_heartbeat_window(name)
-        elif name in self.joined and self.injector.judge_end(name) in ("killed", "cut"):
+        elif name in self.joined and self.injector.classify_exit(name) in ("killed", "cut"):
             self._events.note(RoleEnded(role="cluster", name=name, reason="killed"))
 
     # One role.
@@ -218,46 +218,42 @@ class Supervisor:
     def _start_together(self, names: Sequence[str]) -> None:
         """Start roles with new configurations, and pause those that were paused. If one fails, raise its error when the
         others are ready."""
-        paused = {name for name in names if self.injector.state(name) == "paused"}
+        paused_names = {name for name in names if self.injector.state(name) == "paused"}
         for name in names:
-            self._begin(name, set(names) - paused)
+            self._begin(name, set(names) - paused_names)
         errors = []
         for name in names:
             try:
                 self._finish_start(name)
             except ExplainedError as error:
                 errors.append(error)
-            if name in paused:
+            if name in paused_names:
                 self.injector.pause(name)
         if errors:
             raise errors[0]
 
-    def _start_again(self, name: str) -> None:
+    def _restart(self, name: str) -> None:
         self._begin(name)
         self._finish_start(name)
 
-    def _begin(self, name: str, together: Collection[str] = ()) -> None:
+    def _begin(self, name: str, starting_names: Collection[str] = ()) -> None:
         self.down_for_good.discard(name)
-        apart = self.joined.get(name) or self._nats.get(name)
-        apart.start() if apart else self.runner.begin(self._config_of(name, together))
+        external_server = self.joined.get(name) or self._nats.get(name)
+        external_server.start() if external_server else self.runner.begin(self._config_of(name, starting_names))
         self.injector.restore_faults(name)
 
-    def _config_of(self, name: str, together: Collection[str]) -> RoleConfig:
+    def _config_of(self, name: str, starting_names: Collection[str]) -> RoleConfig:
         """Of the servers that start together, all wait for the one of the highest rank (replication.md E8)."""
-        ranks = {
-            bootstrap_record.name: bootstrap_record.rank
-            for bootstrap_record in self.description.identities
-            if bootstrap_record.name in together
-        }
+        ranks = {identity.name: identity.rank for identity in self.description.identities if identity.name in starting_names}
         config = self._configs[name]
         return replace(config, expects_higher=True) if name in ranks and ranks[name] < max(ranks.values()) else config
 
     def _finish_start(self, name: str) -> None:
-        apart = self.joined.get(name) or self._nats.get(name)
-        if apart is None:
+        external_server = self.joined.get(name) or self._nats.get(name)
+        if external_server is None:
             self.runner.wait_ready(name)
-        elif not apart.wait_ready():
-            raise StartError(not_ready(name, STOP_SECONDS))
+        elif not external_server.wait_ready():
+            raise StartError(not_ready_message(name, STOP_SECONDS))
         self._events.note(RoleStarted(role="cluster", name=name))
         self._send_to_others(name, RoleRestarted(name))
         self._send_heartbeat_window(name)
@@ -265,30 +261,30 @@ class Supervisor:
 
     def _send_first_machine(self, name: str) -> None:
         if self.description.lab and isinstance(self._configs.get(name), ServerConfig):
-            self.runner.roles[name].send_command(encode_command(self.description.lab.order))
+            self.runner.roles[name].send_command(encode_command(self.description.lab.follow_command))
 
-    def _may_restart(self, name: str, ending: Ending) -> bool:
+    def _may_restart(self, name: str, role_exit: RoleExit) -> bool:
         is_admitted = self._restarts.admit(name, time.monotonic())
         if is_admitted:
-            sentence = N_("{name} crashed ({reason}) and is being restarted.")
+            template = N_("{name} crashed ({reason}) and is being restarted.")
         else:
-            sentence = N_("{name} crashed again ({reason}) and stays down: type /restart {name} to start it.")
-        self._events.say(" ".join(filter(None, [_(sentence, name=name, reason=ending.how), ending.details])))
+            template = N_("{name} crashed again ({reason}) and stays down: type /restart {name} to start it.")
+        self._events.notify(" ".join(filter(None, [_(template, name=name, reason=role_exit.cause), role_exit.details])))
         return is_admitted
 
     def _report_rest(self, name: str) -> None:
         self._events.note(RoleEnded(role="cluster", name=name, reason="removed"))
-        self._events.say(
+        self._events.notify(
             _(
                 "{name} has stopped, because this machine has another server. To bring it back, type /promote {name}.",
                 name=name,
             )
         )
 
-    def _leave_down(self, name: str, ending: Ending) -> None:
+    def _leave_down(self, name: str, role_exit: RoleExit) -> None:
         """Report why a role stays down, but only once."""
         if name not in self.down_for_good:
-            self._events.say(ending.final)
+            self._events.notify(role_exit.final_message)
             self.down_for_good.add(name)
 
     def _wipe(self, name: str) -> None:
@@ -296,17 +292,15 @@ class Supervisor:
         M5)."""
         assert self.description.data is not None
         folder = DataFolder(self.description.data)
-        old = next(
-            bootstrap_record for bootstrap_record in self.description.identities if bootstrap_record.name == name
-        )
+        old = next(identity for identity in self.description.identities if identity.name == name)
         folder.wipe_role(folder.server(name))
         folder.create_identity(name, old.rank, old)
 
-    def _role_gone(self, name: str) -> None:
+    def _announce_gone(self, name: str) -> None:
         self._events.troubles.forget(name)
         self._send_to_others(name, RoleStopped(name))
 
     def _send_to_others(self, name: str, command: Request) -> None:
-        for other, role in self.runner.roles.items():
-            if other != name:
+        for other_name, role in self.runner.roles.items():
+            if other_name != name:
                 role.send_command(encode_command(command))

@@ -8,7 +8,7 @@ from functools import partial
 from coreto.launcher.config.role_config import RoleConfig
 from coreto.launcher.program.gc_tuning import collect_ended_roles
 from coreto.launcher.supervision.role_builder import RoleHooks, build_role
-from coreto.launcher.supervision.runner import Ending, RoleReports, StartError, not_ready
+from coreto.launcher.supervision.runner import RoleExit, RoleReports, StartError, not_ready_message
 from coreto.net.open_file_limit import files_max, is_reserved
 from coreto.net.sockets import Context
 from coreto.net.threads import Check, keep_waiting
@@ -16,8 +16,8 @@ from coreto.net.worker import START_SECONDS, Worker
 from coreto.roles.role import HaltError
 from coreto.texts import ExplainedError, _
 
-FILES_USUAL, FILES_EACH = 80, 13
-"""Open files that a cluster in one process needs: `FILES_USUAL`, and `FILES_EACH` for each server."""
+FILES_BASE, FILES_PER_SERVER = 80, 13
+"""Open files that a cluster in one process needs: `FILES_BASE`, and `FILES_PER_SERVER` for each server."""
 
 
 class ThreadRunner:
@@ -29,9 +29,9 @@ class ThreadRunner:
         self._reports = reports
         self.roles: dict[str, Worker] = {}
 
-    def check_room(self, servers: int) -> None:
+    def check_capacity(self, servers: int) -> None:
         # ZeroMQ aborts the process when it reaches the limit on open files.
-        if is_reserved(FILES_USUAL + FILES_EACH * servers + servers**2):
+        if is_reserved(FILES_BASE + FILES_PER_SERVER * servers + servers**2):
             raise StartError(
                 _(
                     "This system lets the program open only {limit} files, too few for {count} servers: run "
@@ -45,9 +45,9 @@ class ThreadRunner:
         name, reports = config.name, self._reports
         hooks = RoleHooks(
             reports.sink,
-            on_end=partial(reports.ended, name),
+            on_end=partial(reports.on_exit, name),
             on_files_scarce=partial(reports.files_scarce, name),
-            on_mark=partial(reports.marked, name),
+            on_mark=partial(reports.on_mark, name),
         )
         has_run = name in self.roles
         self.roles[name] = build_role(config, self._context, hooks)
@@ -59,27 +59,27 @@ class ThreadRunner:
         try:
             self.roles[name].wait_ready(self._check)
         except TimeoutError:
-            raise StartError(not_ready(name, START_SECONDS)) from None
+            raise StartError(not_ready_message(name, START_SECONDS)) from None
 
-    def ending(self, name: str) -> Ending | None:
+    def exit_of(self, name: str) -> RoleExit | None:
         role = self.roles[name]
         failure = role.failure
         if failure is None:
             return None
         role.join()
         if isinstance(failure, HaltError):
-            final = _("{name} stopped for good: {reason}. None of its data was deleted.", name=name, reason=failure)
-            return Ending(str(failure), final, is_halt=True)
-        return Ending(
+            final_message = _("{name} stopped for good: {reason}. None of its data was deleted.", name=name, reason=failure)
+            return RoleExit(str(failure), final_message, is_halt=True)
+        return RoleExit(
             str(failure) if isinstance(failure, ExplainedError) else repr(failure), details=role.crash_details
         )
 
     def stop(self, names: Sequence[str]) -> bool:
-        have_ended = True
+        all_stopped = True
         for name in reversed(names):
             self.roles[name].stop()
-            have_ended &= self.roles[name].join()
-        return have_ended
+            all_stopped &= self.roles[name].join()
+        return all_stopped
 
     def forget(self, name: str) -> None:
         del self.roles[name]

@@ -23,7 +23,7 @@ import msgspec
 
 from coreto.journal.event import Event
 from coreto.launcher.admin.control_client import PAGE_CLOSED
-from coreto.launcher.admin.requests import RefusalError
+from coreto.launcher.admin.requests import RequestRefusedError
 from coreto.launcher.cluster import Cluster
 from coreto.launcher.config.addresses import PAGE, Addresses
 from coreto.launcher.supervision.restarts import Restarts
@@ -125,14 +125,14 @@ class LivePage:
         chatting, and `screens` allows only watching. With `lesson`, the browser begins that lesson.
         """
         if not self._thread.is_alive():
-            raise RefusalError("page_closed")
+            raise RequestRefusedError("page_closed")
         if not share:
             return {"address": self.show(lesson)}
         answer = self._ask_to_share()
         if answer.get("error") == "no_network":
-            raise RefusalError("no_network")
+            raise RequestRefusedError("no_network")
         if "error" in answer:
-            raise RefusalError("page_not_shared", host=answer["host"], reason=answer["error"])
+            raise RequestRefusedError("page_not_shared", host=answer["host"], reason=answer["error"])
         screens = answer["phone"].partition("phone#")[0] + f"#k={self._keys.watch}"
         return {"address": self.address, "phones": answer["phone"], "typed": answer["typed"], "screens": screens}
 

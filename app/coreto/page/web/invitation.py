@@ -13,7 +13,7 @@ import msgspec
 
 from coreto.client.errors import ClientError
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.admin.requests import Room
+from coreto.launcher.admin.requests import NetworkAccess
 from coreto.launcher.config.addresses import BASE_PORT, joining_command
 from coreto.net.own_address import is_address, is_loopback, own_addresses, room_host
 from coreto.page.web.access_keys import CODE_CHARACTERS, Keys
@@ -28,7 +28,7 @@ GUESS_SECONDS = 60.0
 class Share(msgspec.Struct):
     """A request to make the chat available to phones."""
 
-    room: Room | None = None
+    room: NetworkAccess | None = None
     """Only from the cluster itself, which cannot answer a question while it waits for the reply."""
 
 
@@ -54,11 +54,11 @@ class Invitation(Part):
         self.control: ControlClient | None = None
         self.is_wanted = False
         """Whether the teacher has invited phones."""
-        self._room = Room(is_open=False, host="", base_port=BASE_PORT, awaited=())
+        self._room = NetworkAccess(is_open=False, host="", base_port=BASE_PORT, awaited=())
         self._hosts: list[str] = []
         self._lock = threading.Lock()
 
-    def follow(self, room: Room) -> dict[str, str]:
+    def follow(self, room: NetworkAccess) -> dict[str, str]:
         """Move the invitation to the address that this computer has now. Return it, or why there is none."""
         with self._lock:
             self._room = room

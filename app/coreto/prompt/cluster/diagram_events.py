@@ -5,7 +5,7 @@ from __future__ import annotations
 from coreto.journal.event import Event
 from coreto.journal.events import RoleChanged
 from coreto.launcher.admin.control_client import JournalClient
-from coreto.launcher.admin.requests import EVENTS_TOLD_MAX
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
 from coreto.prompt.errors import ChatError
 from coreto.texts import _
 from coreto.views.picture.event_selection import (
@@ -63,13 +63,13 @@ def last_events(journal: JournalClient, count: int) -> tuple[list[Event], Window
 def _between(journal: JournalClient, since: float, until: float) -> list[Event]:
     """Return the events between two times, oldest first.
 
-    This may need several requests, because a reply contains at most `EVENTS_TOLD_MAX` events.
+    This may need several requests, because a reply contains at most `EVENTS_PER_REPLY_MAX` events.
     """
     found: dict[str, Event] = {}
     for _page in range(PAGES_MAX):
         events = journal.events(traffic=True, since=since, until=until)
         found = {event.id: event for event in events} | found
-        if len(events) < EVENTS_TOLD_MAX or events[0].time == until:
+        if len(events) < EVENTS_PER_REPLY_MAX or events[0].time == until:
             break
         until = events[0].time
     return sorted(found.values(), key=lambda event: event.time)

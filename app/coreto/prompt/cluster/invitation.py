@@ -6,7 +6,7 @@ from pathlib import Path
 
 from coreto.client.errors import RefusedError
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.admin.requests import Room, ShowPage
+from coreto.launcher.admin.requests import NetworkAccess, ShowPage
 from coreto.launcher.config.addresses import BASE_PORT, joining_command
 from coreto.launcher.data.key_file import TEACHER_KEY_FILE, own_key
 from coreto.net.own_address import host_of
@@ -34,7 +34,7 @@ def invite(control: ControlClient, whom: str, host: str) -> Facts:
     return Facts(title, tuple(facts))
 
 
-def _for_chat(control: ControlClient, room: Room) -> tuple[str, list[Fact]]:
+def _for_chat(control: ControlClient, room: NetworkAccess) -> tuple[str, list[Fact]]:
     terminal = Fact("hint", _("for terminals"), _("type /invite terminal"))
     if room.is_open:
         terminal = Fact(
@@ -53,20 +53,20 @@ def _for_chat(control: ControlClient, room: Room) -> tuple[str, list[Fact]]:
     ]
 
 
-def _for_screen(control: ControlClient, _room: Room) -> tuple[str, list[Fact]]:
+def _for_screen(control: ControlClient, _room: NetworkAccess) -> tuple[str, list[Fact]]:
     address = control.ask(ShowPage(share=True))["screens"]
     title = _("To watch on another screen, without breaking anything")
     return title, [Fact("page", _("open"), address, is_copied=True)]
 
 
-def _for_server(control: ControlClient, room: Room) -> tuple[str, list[Fact]]:
+def _for_server(control: ControlClient, room: NetworkAccess) -> tuple[str, list[Fact]]:
     code = own_key(Path(control.info()["data"])).code
     line = joining_command("server", room.host, room.base_port, "--join", code, "--name", "NAME")
     title = _("To run a server. Do not show this on a projector: anybody with this code can also disrupt the cluster")
     return title, [Fact("server", _("in a terminal"), line, is_copied=True)]
 
 
-def _for_teacher(control: ControlClient, room: Room) -> Facts:
+def _for_teacher(control: ControlClient, room: NetworkAccess) -> Facts:
     if not room.is_open:
         raise ChatError(_("Only a lab with servers on other machines can outlive this one: begin with /invite server."))
     folder = Path(control.info()["data"])

@@ -16,7 +16,7 @@ from coreto.journal.event_sentences import LEFT_OUT_REASONS, in_words
 from coreto.journal.events import ClockRound
 from coreto.journal.new_file import is_picture, picture_path
 from coreto.launcher.admin.control_client import JournalClient
-from coreto.launcher.admin.requests import EVENTS_TOLD_MAX
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX
 from coreto.output.dates import MomentError, read_moment
 from coreto.output.results import Column, Done, Drawing, Facts, Rows
 from coreto.output.tables import clock_time
@@ -353,10 +353,10 @@ def _picture_and_file(what: str, file: str) -> tuple[str, Path | None]:
     if (
         what in (*AROUND, MESSAGE)
         or not what
-        or (what.isascii() and what.isdigit() and 0 < int(what) <= EVENTS_TOLD_MAX)
+        or (what.isascii() and what.isdigit() and 0 < int(what) <= EVENTS_PER_REPLY_MAX)
     ):
         if not file or is_picture(file):
             return what, Path(file).expanduser() if file else None
         raise UsageError(_("Pictures are SVG files: write a name such as election.svg, not '{file}'.", file=file))
-    usage = _("`coordinator`, `kill`, `message`, or a number of events (at most {limit})", limit=EVENTS_TOLD_MAX)
+    usage = _("`coordinator`, `kill`, `message`, or a number of events (at most {limit})", limit=EVENTS_PER_REPLY_MAX)
     raise UsageError(_("I can't draw '{text}'. Use {usage}.", text=what, usage=usage))

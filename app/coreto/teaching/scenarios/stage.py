@@ -24,7 +24,7 @@ from coreto.journal.events import Violated
 from coreto.journal.sink import Sink
 from coreto.journal.traffic_events import Traffic
 from coreto.launcher.admin.control_client import ControlClient
-from coreto.launcher.cluster import Cluster, Outputs
+from coreto.launcher.cluster import Cluster, ClusterOutputs
 from coreto.launcher.config.addresses import Addresses, free_base_port
 from coreto.launcher.config.description import ClusterDescription
 from coreto.net.own_address import LOOPBACK
@@ -198,7 +198,7 @@ class Stage:
             detailed=True,
             log=self._log,
         )
-        return Cluster(description, Outputs(self.said.append, self.record))
+        return Cluster(description, ClusterOutputs(self.said.append, self.record))
 
     def record(self, event: Event) -> None:
         """Pass an event to all sinks; may be called from any thread."""

@@ -15,7 +15,7 @@ from typing import Any
 
 import msgspec
 
-from coreto.launcher.supervision.spawn import apart
+from coreto.launcher.supervision.spawn import detached_options
 from coreto.texts import ExplainedError, _
 from coreto.tools.compose.engine_traits import Traits, read_traits
 
@@ -111,7 +111,7 @@ class Engine:
         environment = self._environment() if environment is None else environment
         try:
             return subprocess.Popen(
-                command, stdin=stdin, stdout=stdout, stderr=stderr, env=environment, cwd=folder, **apart()
+                command, stdin=stdin, stdout=stdout, stderr=stderr, env=environment, cwd=folder, **detached_options()
             )
         except OSError as error:
             raise ComposeError(_("Docker reports: {reason}", reason=error.strerror)) from None

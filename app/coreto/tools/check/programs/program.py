@@ -19,7 +19,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
-from coreto.launcher.supervision.spawn import apart
+from coreto.launcher.supervision.spawn import detached_options
 from coreto.output.control_characters import without_escapes
 from coreto.texts import _
 from coreto.tools.check.program_record import Ended, Printed, Typed
@@ -199,7 +199,7 @@ def _start(launch: Launch, *, has_terminal: bool) -> tuple[subprocess.Popen[byte
     shared: dict[str, Any] = {"cwd": f"/{APP}" if launch.cell else launch.root / APP, "env": launch.environment}
     if sys.platform == "win32" or not has_terminal:
         pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        process: subprocess.Popen[bytes] = subprocess.Popen(command, **pipes, **shared, **apart())
+        process: subprocess.Popen[bytes] = subprocess.Popen(command, **pipes, **shared, **detached_options())
         assert process.stdin is not None
         assert process.stdout is not None
         if not has_terminal:
