@@ -3,7 +3,7 @@
 import socket
 
 from coreto.launcher.config import addresses as ports
-from coreto.launcher.config.addresses import OFFSETS, BASE_PORT_STEP, STEPS_MAX, free_base_port, is_free, next_base_port
+from coreto.launcher.config.addresses import BASE_PORT_STEP, OFFSETS, STEPS_MAX, free_base_port, is_free, next_base_port
 from coreto.net.security import PEER_PORT_STEP
 
 HOST = "127.0.0.1"
@@ -42,6 +42,9 @@ def test_busy_ports_are_skipped():
 
 def test_port_ranges_of_neighbouring_base_ports_do_not_overlap():
     used = [
-        step * BASE_PORT_STEP + offset + above for step in range(STEPS_MAX) for offset in OFFSETS for above in (0, PEER_PORT_STEP)
+        step * BASE_PORT_STEP + offset + above
+        for step in range(STEPS_MAX)
+        for offset in OFFSETS
+        for above in (0, PEER_PORT_STEP)
     ]
     assert len(set(used)) == len(used)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coreto.launcher.monitoring.server_messages import REMINDER_GROWTH, FIRST_REMINDER_SECONDS, ServerMessages
+from coreto.launcher.monitoring.server_messages import FIRST_REMINDER_SECONDS, REMINDER_GROWTH, ServerMessages
 
 THREE = ["s1", "s2", "s3"]
 MINUTE = 60

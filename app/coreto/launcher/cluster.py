@@ -1,7 +1,7 @@
 """A whole cluster on one computer: its data folder, its control endpoint, and the parts that run its roles.
 
-`Cluster` only connects these parts (architecture.md §5). Whatever changes while it runs, a part returns a new
-description, and `_switch_to` gives it to the supervisor, in the control thread.
+`Cluster` only connects these parts (architecture.md §5). When something must change while it runs, one of the parts
+returns a new `ClusterDescription`. `_switch_to` gives it to the supervisor, in the control thread.
 """
 
 from __future__ import annotations
@@ -22,7 +22,16 @@ from coreto.faults.roles import Restart
 from coreto.journal.file import fan_out
 from coreto.journal.sink import Ring, Sink, nowhere
 from coreto.launcher.admin.control import ControlWorker
-from coreto.launcher.admin.requests import Endpoints, Events, Info, InForce, OpenToNetwork, RequestRefusedError, NetworkAccess, ShowPage
+from coreto.launcher.admin.requests import (
+    Endpoints,
+    Events,
+    Info,
+    InForce,
+    NetworkAccess,
+    OpenToNetwork,
+    RequestRefusedError,
+    ShowPage,
+)
 from coreto.launcher.config import addresses as ports
 from coreto.launcher.config.cluster_roles import endpoints, peer_port
 from coreto.launcher.config.description import ClusterDescription
@@ -60,7 +69,7 @@ class ClusterPage(Protocol):
 
 
 class ClusterOutputs(NamedTuple):
-    """Where a cluster shows itself."""
+    """Where a cluster sends its notices, its events and its failures."""
 
     notify: Callable[[str], None]
     """Shows a sentence to the user."""
@@ -76,8 +85,12 @@ class Cluster:
     """Call `take_folder`, `start` and `stop`, in this order. Call `stop` even if one of the others has failed."""
 
     def __init__(self, description: ClusterDescription, outputs: ClusterOutputs) -> None:
-        self._temporary_folder = tempfile.TemporaryDirectory(prefix="coreto-") if description.data is None else None
-        self.folder = DataFolder(description.data or Path(self._temporary_folder.name if self._temporary_folder else ""))
+        self._temporary_folder: tempfile.TemporaryDirectory[str] | None = None
+        if description.data is None:
+            self._temporary_folder = tempfile.TemporaryDirectory(prefix="coreto-")
+            self.folder = DataFolder(Path(self._temporary_folder.name))
+        else:
+            self.folder = DataFolder(description.data)
         self.context = make_context()
         self.ring = Ring()
         """The latest events."""
@@ -96,8 +109,11 @@ class Cluster:
         self._control.on_failure = outputs.on_failure
         self._stream = LogStream(self.folder.stream, description.addresses, self._on_mark, outputs.notify)
         self._check_abort: Check = keep_waiting
-        """Ends a wait for a role: during the start for the caller, and during the stop for the control thread."""
-        make_runner: Callable[..., Runner] = ProcessRunner if description.processes else partial(ThreadRunner, self.context)
+        """Called while a role is awaited; it raises to end the wait. During the start it is the caller's check. During
+        the stop it always raises, which frees the control thread."""
+        make_runner: Callable[..., Runner] = (
+            ProcessRunner if description.processes else partial(ThreadRunner, self.context)
+        )
         self._supervisor = Supervisor(
             replace(description, data=self.folder.path),
             partial(make_runner, check=lambda: self._check_abort()),  # noqa: PLW0108 -- it changes
@@ -125,14 +141,18 @@ class Cluster:
     def start(self, *, waits_for_lab: bool = True, check: Check = keep_waiting) -> None:
         """Start every role, and wait until users can log in. Without `waits_for_lab`, do not wait for voters on other
         machines. `check` is called regularly, and may raise an exception to give up."""
-        description = self._other_machines.prepare(self._resting_servers.read(self._read_folder(self.description)))
+        description = self._read_folder(self.description)
+        description = self._resting_servers.read(description)
+        description = self._other_machines.prepare(description)
         check()
         self._check_abort = check
         self._supervisor.start(description)
         self._check_abort = keep_waiting
         self._after_roles_changed(description)
         self._control.start()  # from here on, only that thread changes anything
-        is_awaiting = bool(self._voters_elsewhere) and not wait_checking(self._events.ready, AWAITED_SECONDS, check)
+        is_awaiting = False
+        if self._voters_elsewhere:
+            is_awaiting = not wait_checking(self._events.ready, AWAITED_SECONDS, check)
         if is_awaiting and self._awaited_voters():
             self._events.notify(awaited_voters_notice(self._awaited_voters()))
         if waits_for_lab or not is_awaiting:
@@ -140,8 +160,8 @@ class Cluster:
         self._control.announce()
 
     def change(self, transform: Callable[[ClusterDescription], ClusterDescription]) -> None:
-        """Soon, make the cluster match the description that `transform` returns for the current one. May be called from any
-        thread."""
+        """Soon, make the cluster match the description that `transform` returns for the current one. May be called from
+        any thread."""
         self._control.submit(lambda: self._switch_or_notify(transform(self.description)))
 
     def record_messages(self) -> None:
@@ -175,14 +195,16 @@ class Cluster:
         identities, self._voters_elsewhere = prepare_servers(self.folder, description, self._events.notify)
         description = replace(description, identities=identities)
         if description.addresses.is_open:
-            description = replace(description, addresses=replace(description.addresses, preferred=description.addresses.advertised_host))
+            addresses = replace(description.addresses, preferred=description.addresses.advertised_host)
+            description = replace(description, addresses=addresses)
         if description.log or self.folder.stream.exists():
             bookmarks = list(self.folder.bookmarks().values()) if self.folder.has_run() else []
             self._stream.open_for(description.cluster_id, description.log, bookmarks)
         return replace(description, stream=self._stream.urls)
 
     def _switch_to(self, new_description: ClusterDescription) -> None:
-        """Make everything match a description. If that fails, go back to the former one and raise `RequestRefusedError`."""
+        """Make everything match a description. If that fails, go back to the former one and raise
+        `RequestRefusedError`."""
         former_description = self.description
         if new_description == former_description:
             return
@@ -235,17 +257,21 @@ class Cluster:
         return endpoints(self.description)
 
     def room(self) -> NetworkAccess:
+        """Return how other machines reach this cluster."""
         addresses = self.description.addresses
         return NetworkAccess(
-            addresses.is_open, self._network.host, addresses.base_port, self._awaited_voters(), self.description.successor_roles
+            addresses.is_open,
+            self._network.host,
+            addresses.base_port,
+            self._awaited_voters(),
+            self.description.successor_roles,
         )
 
     def info(self) -> dict[str, Any]:
         """Return the addresses of this cluster, and the id of each role that is a process."""
         cluster = self.description
         advertised = cluster.addresses.advertised
-        nats_pids = {name: server.pid for name, server in self._stream.servers.items()}
-        return {
+        info: dict[str, Any] = {
             "ready": self._events.ready.is_set(),
             "broker": advertised("broker", ports.BROKER),
             "proxy": advertised("xpub", cluster.xpub),
@@ -254,15 +280,23 @@ class Cluster:
                 {"name": identity.name, "rank": identity.rank, "address": advertised(*peer_port(identity))}
                 for identity in cluster.running
             ],
-            **({"resting": list(cluster.resting)} if cluster.resting else {}),
-            "data": str(self.folder.path),
-            **({"near": msgspec.to_builtins(endpoints(cluster))} if cluster.lab else {}),
-            **({"successor": cluster.successor_roles} if cluster.successor else {}),
-            **({"page": self._page.address} if self._page and self._page.address else {}),
-            **({"processes": {**self._supervisor.snapshot.process_ids, **nats_pids}} if cluster.processes else {}),
         }
+        if cluster.resting:
+            info["resting"] = list(cluster.resting)
+        info["data"] = str(self.folder.path)
+        if cluster.lab:
+            info["near"] = msgspec.to_builtins(endpoints(cluster))
+        if cluster.successor:
+            info["successor"] = cluster.successor_roles
+        if self._page and self._page.address:
+            info["page"] = self._page.address
+        if cluster.processes:
+            nats_pids = {name: server.pid for name, server in self._stream.servers.items()}
+            info["processes"] = {**self._supervisor.snapshot.process_ids, **nats_pids}
+        return info
 
     def _awaited_voters(self) -> tuple[str, ...]:
+        """Return the voters on other machines that the start still waits for."""
         if self._events.ready.is_set() or self.description.seeds:
             return ()
         return tuple(name for name in self._voters_elsewhere if name not in self._supervisor.snapshot.joined)
@@ -279,7 +313,8 @@ class Cluster:
         if now >= self._next_trim_at:
             self._next_trim_at = now + TRIM_SECONDS
             give_memory_back()
-        self._switch_or_notify(self._other_machines.check_take_over(self._network.poll(self.description, now)))
+        description = self._network.poll(self.description, now)
+        self._switch_or_notify(self._other_machines.check_take_over(description))
         self._switch_or_notify(self._resting_servers.poll(self.description, now, self._supervisor.is_running))
 
     def _wake_resting_server(self, request: Restart) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from coreto.client.cancellation import is_cancelled, run_cancellable
 from coreto.client.cluster_state import ClusterStatus
 from coreto.client.errors import ClientError, GivenUpError, RefusedError
 from coreto.faults.active import FaultsInForce
-from coreto.launcher.admin.control_client import ControlClient, RemoteJournalClient, JournalClient
+from coreto.launcher.admin.control_client import ControlClient, JournalClient, RemoteJournalClient
 from coreto.net.threads import ThreadGroup
 from coreto.output.render import View
 from coreto.output.results import Spoken

@@ -8,9 +8,9 @@ import pytest
 from coreto.core.take_over import FirstMachine
 from coreto.launcher.data.lab_state import LabState
 from coreto.launcher.data.start_decision import (
-    FolderContents,
     CreateCluster,
     CreateFromCopy,
+    FolderContents,
     JoinCluster,
     RefuseStart,
     ResumeServers,
@@ -129,7 +129,11 @@ def test_every_refusal_says_what_is_wrong_in_whole_sentences(every_start):
         (folder("usable usable usable"), ResumeServers(), TakeOver()),
         (folder("usable missing usable"), ResumeServers((("s2", 2),)), TakeOver()),
         (folder("usable blank blank", "five", "first machine"), ResumeServers((("s2", 2), ("s3", 3))), TakeOver()),
-        (folder("usable blank blank", lab="first machine", log=False), ResumeServers((("s2", 2), ("s3", 3))), TakeOver()),
+        (
+            folder("usable blank blank", lab="first machine", log=False),
+            ResumeServers((("s2", 2), ("s3", 3))),
+            TakeOver(),
+        ),
         (folder("usable blank missing"), "The data of s2, s3 is missing", TakeOver()),
         (folder("usable damaged damaged"), "do not wipe any", TakeOver()),
         (folder("blank missing missing", lab="took over"), "--take-over HOST", TakeOver()),

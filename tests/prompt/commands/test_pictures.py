@@ -79,7 +79,9 @@ def test_extension_of_a_diagram_file_is_replaced_by_svg(session, killed, tmp_pat
     assert [file.name for file in tmp_path.iterdir()] == ["a.svg"]
 
 
-@pytest.mark.parametrize("line", ["/diagram me", "/diagram 0", f"/diagram {EVENTS_PER_REPLY_MAX + 1}", "/diagram 20 a.txt"])
+@pytest.mark.parametrize(
+    "line", ["/diagram me", "/diagram 0", f"/diagram {EVENTS_PER_REPLY_MAX + 1}", "/diagram 20 a.txt"]
+)
 def test_wrong_arguments_of_the_diagram_command_are_a_usage_error(session, killed, line):
     with pytest.raises(UsageError):
         execute(session, line)

@@ -54,8 +54,8 @@ class ControlWorker(Worker):
         on_files_scarce: Callable[[], None] = lambda: None,
         notify: Callable[[str], None] = lambda message: None,
     ) -> None:
-        """`on_tick` is called at least once a second, with the monotonic time in seconds. `notify` shows why it or a job
-        has failed."""
+        """`on_tick` is called at least once a second, with the monotonic time in seconds. `notify` tells the user why
+        `on_tick` or a job has failed."""
         super().__init__("control", context)
         self._control_file = control_file
         self._handle_request = handle_request
@@ -64,6 +64,7 @@ class ControlWorker(Worker):
         self._on_tick = on_tick
         self._notify = notify
         self._reported_at: dict[str, float] = {}
+        """When each recent error was shown to the user, by its `repr`."""
         self._token = secrets.token_hex(16)
         self._address = ""
 
@@ -77,9 +78,8 @@ class ControlWorker(Worker):
 
     def open(self) -> None:
         """Bind to a port that the system chooses."""
-        self._socket = self.listen(
-            bound_socket(self._context, zmq.ROUTER, ["tcp://127.0.0.1:*"], "--data", guard=self.guard)
-        )
+        socket = bound_socket(self._context, zmq.ROUTER, ["tcp://127.0.0.1:*"], "--data", guard=self.guard)
+        self._socket = self.listen(socket)
         self._address = self._socket.get_string(zmq.LAST_ENDPOINT)
 
     def announce(self) -> None:
@@ -111,7 +111,11 @@ class ControlWorker(Worker):
             job()
         except Exception as error:  # of any kind: the cluster needs this thread
             now = time.monotonic()
-            self._reported_at = {error_text: reported_at for error_text, reported_at in self._reported_at.items() if now < reported_at + REPEAT_SECONDS}
+            self._reported_at = {
+                error_text: reported_at
+                for error_text, reported_at in self._reported_at.items()
+                if now < reported_at + REPEAT_SECONDS
+            }
             if repr(error) not in self._reported_at:
                 self._reported_at[repr(error)] = now
                 self._notify(str(explain(error)))

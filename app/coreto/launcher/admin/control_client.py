@@ -20,7 +20,7 @@ from coreto.faults.active import FaultsInForce
 from coreto.faults.fault import Request
 from coreto.faults.roles import Restart
 from coreto.journal.events import AnyEvent, Event
-from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events, Info, InForce, OpenToNetwork, NetworkAccess
+from coreto.launcher.admin.requests import EVENTS_PER_REPLY_MAX, Events, Info, InForce, NetworkAccess, OpenToNetwork
 from coreto.launcher.data.key_file import read_key
 from coreto.launcher.monitoring.notices import awaited_voters_notice
 from coreto.net.own_address import own_addresses
@@ -133,7 +133,9 @@ class RemoteJournalClient(JournalClient):
     def _exchange(self, request: Request, wait_ms: int) -> dict[str, Any]:
         host, _colon, port = self._address.removeprefix("tcp://").rpartition(":")
         try:
-            socket.create_connection((host, int(port)), INFO_TIMEOUT_MS / 1000).close()  # ZeroMQ does not report a refusal
+            socket.create_connection(
+                (host, int(port)), INFO_TIMEOUT_MS / 1000
+            ).close()  # ZeroMQ does not report a refusal
             return exchange(self._address, {}, request, INFO_TIMEOUT_MS)
         except (OSError, AddressError, TimedOutError, msgspec.DecodeError):
             raise UnreachableError(
@@ -162,7 +164,7 @@ class ControlClient(JournalClient):
         return read_key(self._control_file.parent) if is_open(self.info()["broker"]) else None
 
     def open(self, host: str = "", *, terminals: bool = False) -> NetworkAccess:
-        """See `OpenToNetwork`."""
+        """Choose the address for invitations, or let other machines in (see `OpenToNetwork`)."""
         return msgspec.convert(self.ask(OpenToNetwork(host, terminals)), NetworkAccess)
 
     def wake(self, name: str) -> None:
@@ -201,7 +203,8 @@ class ControlClient(JournalClient):
             return exchange(address, {"token": token}, request, wait_ms)
         except TimedOutError:
             message = _(
-                "The cluster with the data folder {folder} does not answer: try again.", folder=self._control_file.parent
+                "The cluster with the data folder {folder} does not answer: try again.",
+                folder=self._control_file.parent,
             )
             raise TimedOutError(message) from None
         except (AddressError, msgspec.DecodeError):
@@ -246,7 +249,8 @@ def exchange(address: str, credentials: dict[str, Any], request: Request, wait_m
     context = make_context()
     try:
         with connected_socket(context, zmq.DEALER, address, queue_until_connected=True) as dealer:
-            dealer.send_multipart((DELIMITER, msgspec.msgpack.encode({**credentials, **msgspec.to_builtins(request)})))
+            fields = {**credentials, **msgspec.to_builtins(request)}
+            dealer.send_multipart((DELIMITER, msgspec.msgpack.encode(fields)))
             if not dealer.poll(wait_ms):
                 raise TimedOutError("")
             return dict(msgspec.msgpack.decode(dealer.recv_multipart()[-1], type=dict[str, Any]))

@@ -73,8 +73,8 @@ class FaultInjector:
         record_event: Sink = nowhere,
     ) -> None:
         """`start` must start a role and wait until it is ready, or raise the role's error. `wipe` must delete the data
-        of a server. `on_stopped` is called after a role has been stopped or killed on purpose. `record_event` is called with an
-        event for every fault."""
+        of a server. `on_stopped` is called after a role has been stopped or killed on purpose. `record_event` is called
+        with an event for every fault."""
         self._roles = roles
         self._server_names = server_names
         self._start = start
@@ -88,6 +88,7 @@ class FaultInjector:
         """When each of them was last injected, in monotonic seconds."""
         self._mark_numbers = itertools.count(1)
         self._confirmed_marks: dict[str, int] = {}
+        """The number of the latest `Mark` that each role has confirmed (see `_wait_for_roles`)."""
         self._marks_changed = threading.Condition()
         self._link_faults: LinkFaultsByKey = {}
 
@@ -97,14 +98,13 @@ class FaultInjector:
             case InForce():
                 return dict(msgspec.to_builtins(self.in_force()))
             case RoleFault():
-                self._inject_role_faults([request] if request.name in self._roles else request.parts())
+                role_faults = [request] if request.name in self._roles else request.parts()
+                self._inject_role_faults(role_faults)
                 return {"done": True}
             case Inject(faults):
                 self._inject_link_faults(faults)
             case Heal(directions):
-                self._check_role_names({name for direction in directions for name in direction})
-                remaining_faults = [fault for fault in self._link_faults.values() if directions and (fault.source, fault.target) not in directions]
-                self._set_link_faults({_key_of(fault): fault for fault in remaining_faults})
+                self._heal(directions)
             case _:
                 raise RequestRefusedError("unknown_request")
         self._wait_for_roles()
@@ -120,8 +120,8 @@ class FaultInjector:
     def on_clocks_compared(self, names: Iterable[str], round_started_at: float) -> None:
         """Handle the report that the coordinator has compared and corrected the clocks of these servers.
 
-        `round_started_at`: a monotonic time at or before the start of the comparison. A clock that jumped later may have been read
-        before its jump.
+        `round_started_at`: a monotonic time at or before the start of the comparison. A clock that jumped later may
+        have been read before its jump.
         """
         for name in names:
             faults = self._role_faults.get(name, {})
@@ -131,14 +131,20 @@ class FaultInjector:
                     faults.pop(code, None)
 
     def _wait_for_roles(self) -> None:
-        """Wait until all commands to running roles have been carried out."""
+        """Wait until all commands to running roles have been carried out.
+
+        A role carries out its commands in order. So we send each one a `Mark`, and wait until it confirms that.
+        """
         mark_number = next(self._mark_numbers)
         running_names = [name for name in self._roles if self.state(name) == "running"]
         for name in running_names:
             self._roles[name].send_command(role_commands.encode_command(role_commands.Mark(mark_number)))
 
         def all_have_confirmed() -> bool:
-            return all(self._confirmed_marks.get(name, 0) >= mark_number or not self._roles[name].is_alive() for name in running_names)
+            return all(
+                self._confirmed_marks.get(name, 0) >= mark_number or not self._roles[name].is_alive()
+                for name in running_names
+            )
 
         with self._marks_changed:
             self._marks_changed.wait_for(all_have_confirmed, COMMAND_TIMEOUT)
@@ -148,7 +154,8 @@ class FaultInjector:
     def classify_exit(self, name: str) -> Literal["killed", "cut", "given up", "crashed"]:
         """Return why a role stopped, and update its state. The reason `cut` means that an injected fault stopped the
         role."""
-        former_state, is_stopped_by_fault = self.state(name), any(fault.harms == "life" for fault in self._faults_of(name))
+        former_state = self.state(name)
+        is_stopped_by_fault = any(fault.harms == "life" for fault in self._faults_of(name))
         self._set_state(name, "killed" if former_state == "killed" or is_stopped_by_fault else "down")
         if former_state == "killed":
             return "killed"
@@ -168,7 +175,9 @@ class FaultInjector:
         """Drop the state and the faults of a role that the cluster does not have any more."""
         self._states.pop(name, None)
         self._role_faults.pop(name, None)
-        self._set_link_faults({key: fault for key, fault in self._link_faults.items() if name not in (fault.source, fault.target)})
+        self._set_link_faults(
+            {key: fault for key, fault in self._link_faults.items() if name not in (fault.source, fault.target)}
+        )
 
     def _set_state(self, name: str, state: State) -> None:
         """Record the state of a role that has stopped or restarted. Remove the faults that ended when it stopped."""
@@ -179,7 +188,8 @@ class FaultInjector:
 
     def send_fault(self, fault: RoleFault) -> None:
         """Apply a fault to its role, and remember it while it is active."""
-        faults, code = self._role_faults.setdefault(fault.name, {}), fault.code()
+        faults = self._role_faults.setdefault(fault.name, {})
+        code = fault.code()
         self._injected_at[fault.name, code] = time.monotonic()
         combined_fault = fault.added_to(faults[code]) if code in faults else fault
         if combined_fault.ends:
@@ -232,7 +242,8 @@ class FaultInjector:
         """Inject all of these faults or none, and wait until they are in force."""
         for fault in faults:
             self._check_applicable(fault)
-        with self._between_clock_rounds() if len(faults) > 1 and faults[0].ends_with_comparison else nullcontext():
+        are_several_clock_jumps = len(faults) > 1 and faults[0].ends_with_comparison
+        with self._between_clock_rounds() if are_several_clock_jumps else nullcontext():
             for fault in faults:
                 self._record_event(fault.event())  # first, because its effects may be reported before it returns
             for fault in faults:
@@ -241,6 +252,7 @@ class FaultInjector:
 
     @contextmanager
     def _between_clock_rounds(self) -> Iterator[None]:
+        """Within the block, no server begins a comparison of the clocks."""
         self._send_to_servers(role_commands.HoldClockRounds(HOLD_SECONDS))
         self._wait_for_roles()
         try:
@@ -269,9 +281,20 @@ class FaultInjector:
             raise RequestRefusedError("faults_many", limit=FAULTS_MAX)
         self._set_link_faults(links)
 
+    def _heal(self, directions: Collection[tuple[str, str]]) -> None:
+        """End the network faults in these directions, or all of them if none is given."""
+        self._check_role_names({name for direction in directions for name in direction})
+        remaining_faults: LinkFaultsByKey = {}
+        if directions:
+            remaining_faults = {
+                key: fault for key, fault in self._link_faults.items() if (fault.source, fault.target) not in directions
+            }
+        self._set_link_faults(remaining_faults)
+
     def _set_link_faults(self, links: LinkFaultsByKey) -> None:
         """Make `links` the only active network faults. Record which faults ended and which began."""
-        former_links, self._link_faults = self._link_faults, links
+        former_links = self._link_faults
+        self._link_faults = links
         for key, fault in former_links.items():
             if key not in links:
                 self._record_event(fault.event(on=False))

@@ -44,7 +44,8 @@ class ShowPage(Request, frozen=True, tag="page"):
 
 class OpenToNetwork(Request, frozen=True, tag="open"):
     """Choose the address that invitations show, unless `host` is empty. With `terminals`, also let terminals and
-    servers of other machines in, as `--listen 0.0.0.0` does. Return a `NetworkAccess`; the default request changes nothing."""
+    servers of other machines in, as `--listen 0.0.0.0` does. Return a `NetworkAccess`; the default request changes
+    nothing."""
 
     host: str = ""
     terminals: bool = False

@@ -54,10 +54,15 @@ class Addresses(msgspec.Struct, frozen=True):
     """Whether to listen on loopback besides `host`, so that this computer's own clients outlast that address."""
 
     def bind(self, name: str, *offsets: int) -> list[str]:
-        """Return the addresses to which the role `name` binds; `offsets` are offsets from the base port."""
-        inproc_addresses = [f"inproc://{name}"] if self.transport != "tcp" else []
-        tcp_addresses = [self.tcp(offset) for offset in offsets] if self.transport != "inproc" else []
-        return inproc_addresses + [self.tcp(offset, LOOPBACK) for offset in offsets if self.with_loopback] + tcp_addresses
+        """Return the addresses to which the role `name` binds; `offsets` count from the base port."""
+        addresses = []
+        if self.transport != "tcp":
+            addresses.append(f"inproc://{name}")
+        if self.with_loopback:
+            addresses += [self.tcp(offset, LOOPBACK) for offset in offsets]
+        if self.transport != "inproc":
+            addresses += [self.tcp(offset) for offset in offsets]
+        return addresses
 
     @property
     def is_open(self) -> bool:
@@ -93,7 +98,7 @@ class Addresses(msgspec.Struct, frozen=True):
         return room_host(self.preferred) if self.host in EVERY_INTERFACE else self.host
 
     def room_address(self) -> RoomAddress:
-        """Return what finds the next `advertised_host` when this computer's addresses change."""
+        """Return the object that finds the next `advertised_host` when this computer's addresses change."""
         if self.is_open and self.host not in EVERY_INTERFACE:
             return RoomAddress(self.host, allows_fallback=False)
         return RoomAddress(self.preferred if has_address(self.preferred) else "")
@@ -113,8 +118,10 @@ OFFSETS = (
     *range(FIRST_SERVER + 1, FIRST_SERVER + SERVERS_MAX + 1),
 )
 """The offsets of all ports to which a cluster on one computer may bind."""
-BASE_PORT_STEP, STEPS_MAX = 100, 10
-"""Distance between two tried base ports, and maximum number of steps."""
+BASE_PORT_STEP = 100
+"""Distance between two base ports that `next_base_port` tries."""
+STEPS_MAX = 10
+"""Maximum base ports that `next_base_port` tries."""
 ATTEMPTS = 100
 """Maximum port ranges that are tried."""
 RANDOM_BASE_MIN, RANDOM_BASE_MAX = 10_000, 32_000
@@ -138,8 +145,9 @@ def free_base_port(host: str) -> int:
 def next_base_port(host: str, base: int) -> int:
     """Return the first free base port from `base` upwards, or `base` if none is free."""
     for step in range(STEPS_MAX):
-        if all(is_free(host, base + step * BASE_PORT_STEP + offset) for offset in OFFSETS):
-            return base + step * BASE_PORT_STEP
+        candidate = base + step * BASE_PORT_STEP
+        if all(is_free(host, candidate + offset) for offset in OFFSETS):
+            return candidate
     return base
 
 

@@ -77,7 +77,10 @@ def _shared_roles(cluster: ClusterDescription, folder: DataFolder) -> list[RoleC
 
 
 def _view_configs(cluster: ClusterDescription) -> list[RoleConfig]:
-    views = [(f"view-{view_format}", Dialect(publications=Publications(view_format)), ports.VIEWS[view_format]) for view_format in cluster.views]
+    views = []
+    for view_format in cluster.views:
+        dialect = Dialect(publications=Publications(view_format))
+        views.append((f"view-{view_format}", dialect, ports.VIEWS[view_format]))
     if cluster.is_translated and cluster.settings.dialect:
         views.append((DIALECT_VIEW, cluster.settings.dialect, ports.XPUB))
     proxy = cluster.addresses.local("xpub", cluster.xpub)
@@ -88,12 +91,18 @@ def _view_configs(cluster: ClusterDescription) -> list[RoleConfig]:
 
 
 def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: BootstrapRecord) -> ServerConfig:
-    cluster_addresses, lab = cluster.addresses, cluster.lab
+    cluster_addresses = cluster.addresses
+    lab = cluster.lab
 
     def shared_role_address(name: str, offset: int) -> str:
-        return cluster_addresses.tcp(offset, cluster.successor) if cluster.successor else cluster_addresses.local(name, offset)
+        if cluster.successor:
+            return cluster_addresses.tcp(offset, cluster.successor)
+        return cluster_addresses.local(name, offset)
 
     asks_reference = lab is not None and bool(lab.successor or lab.has_joined)
+    peers = {}
+    if not asks_reference:
+        peers = {peer.name: cluster_addresses.local(*peer_port(peer)) for peer in cluster.identities}
     addresses = ServerAddresses(
         bind=cluster_addresses.bind(*peer_port(identity)),
         advertise=_advertised_address(cluster, identity),
@@ -101,7 +110,7 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
         broker=shared_role_address("backend", ports.BACKEND),
         proxy=shared_role_address("xsub", ports.XSUB),
         proxy_sub=shared_role_address("xpub", cluster.xpub),
-        peers={} if asks_reference else {peer.name: cluster_addresses.local(*peer_port(peer)) for peer in cluster.identities},
+        peers=peers,
         key=cluster.key,
         owner=cluster.owner if lab is None or lab.is_teachers else None,
         stream=cluster.stream,
@@ -118,8 +127,9 @@ def _server_config(cluster: ClusterDescription, folder: DataFolder, identity: Bo
 
 
 def _advertised_address(cluster: ClusterDescription, identity: BootstrapRecord) -> str:
-    """Like `Addresses.advertised`, but with the address that the description has settled on, even while it is away."""
+    """Like `Addresses.advertised`, but keep the preferred address even while this computer does not have it."""
     cluster_addresses = cluster.addresses
     if cluster_addresses.is_open and not cluster_addresses.advertise and cluster_addresses.host in EVERY_INTERFACE:
-        return cluster_addresses.tcp(peer_port(identity)[1], cluster_addresses.preferred)
+        _name, offset = peer_port(identity)
+        return cluster_addresses.tcp(offset, cluster_addresses.preferred)
     return cluster_addresses.advertised(*peer_port(identity))

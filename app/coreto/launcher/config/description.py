@@ -83,7 +83,9 @@ class ClusterDescription(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def cluster_id(self) -> str:
         """The id that most servers have. `coreto recover` may have moved a single one to another cluster."""
-        return Counter(identity.cluster for identity in self.identities).most_common(1)[0][0]
+        servers_by_cluster = Counter(identity.cluster for identity in self.identities)
+        [(cluster_id, _count)] = servers_by_cluster.most_common(1)
+        return cluster_id
 
     @property
     def running(self) -> tuple[BootstrapRecord, ...]:

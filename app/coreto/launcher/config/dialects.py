@@ -53,35 +53,54 @@ def find_dialect(name_or_path: str, *, strict: bool = True) -> dict[str, Any]:
     except MissingFileError:
         names = ", ".join(dialect_names())
         raise DialectError(
-            _("there is no dialect or file called '{wanted}'; the dialects are {names}", wanted=name_or_path, names=names)
+            _(
+                "there is no dialect or file called '{wanted}'; the dialects are {names}",
+                wanted=name_or_path,
+                names=names,
+            )
         ) from None
     except TomlError as error:
         raise DialectError(str(error)) from None
     return file.values
 
 
+def _coreto_words() -> dict[tuple[str, str], Collection[str]]:
+    """Return the words that Coreto's side may have in each table of a dialect, by section and table."""
+    envelope_keys = {"service", "data", "timestamp", "clock", "id"}
+    request_keys = {*envelope_keys, *ALIASES}
+    request_keys |= {"level", "min_index", "address", "limit", "time", "topic", "rename", "remove"}
+    for request_type in get_args(AnyRequest):
+        request_keys.update(request_type.__struct_fields__)
+    sample = Publication("", False, "", "", 0, 0, "", 0.0, 0)
+    publication_keys: set[str] = set()
+    for direct in (False, True):
+        _data, top_level_fields = publication_maps(replace(sample, direct=direct))
+        publication_keys.update(top_level_fields)
+    return {
+        ("requests", "services"): READERS,
+        ("requests", "keys"): request_keys,
+        ("replies", "status"): ("sucesso", "OK", "erro"),
+        ("replies", "keys"): {*request_keys, *publication_keys, *_REPLY_KEYS},
+        ("publications", "services"): ("publish", "message"),
+        ("publications", "keys"): publication_keys,
+    }
+
+
 def _useless_entries(dialect: Dialect) -> Iterator[Difference]:
     """Yield each entry that would never translate anything, because Coreto's side of it is no word of Coreto."""
-    envelope_keys = {"service", "data", "timestamp", "clock", "id"}
-    request_keys = {*envelope_keys, *ALIASES, "level", "min_index", "address", "limit", "time", "topic", "rename", "remove"}
-    request_keys |= {field for request_type in get_args(AnyRequest) for field in request_type.__struct_fields__}
-    sample = Publication("", False, "", "", 0, 0, "", 0.0, 0)
-    publication_keys = {key for direct in (False, True) for key in publication_maps(replace(sample, direct=direct))[1]}
-    tables: tuple[tuple[str, str, Collection[str]], ...] = (
-        ("requests", "services", READERS), ("requests", "keys", request_keys),
-        ("replies", "status", ("sucesso", "OK", "erro")), ("replies", "keys", {*request_keys, *publication_keys, *_REPLY_KEYS}),
-        ("publications", "services", ("publish", "message")), ("publications", "keys", publication_keys),
-    )  # fmt: skip
-    for section, table_name, coreto_words in tables:
-        for left, right in getattr(getattr(dialect, section), table_name).items():
+    for (section, table_name), coreto_words in _coreto_words().items():
+        table = getattr(getattr(dialect, section), table_name)
+        for left, right in table.items():
+            # Requests are translated into Coreto's words, and everything else out of them.
             coreto_word, dialect_word = (right, left) if section == "requests" else (left, right)
             if coreto_word in coreto_words:
                 continue
             if dialect_word in coreto_words:
-                yield (section, table_name, left), _("the two sides are swapped: write {line}", line=f'{right} = "{left}"')
+                problem = _("the two sides are swapped: write {line}", line=f'{right} = "{left}"')
             else:
                 choices = ", ".join(sorted(coreto_words))
-                yield (section, table_name, left), _("Coreto has no '{word}' here. It has: {known}", word=coreto_word, known=choices)
+                problem = _("Coreto has no '{word}' here. It has: {known}", word=coreto_word, known=choices)
+            yield (section, table_name, left), problem
 
 
 def join_dialects(names_or_paths: Iterable[str], publications: str | None) -> Dialect | None:
@@ -91,7 +110,8 @@ def join_dialects(names_or_paths: Iterable[str], publications: str | None) -> Di
     if publications is not None:
         layers.append({"publications": {"format": publications}})
     dialect = read_dialect(layers)
-    return dialect if dialect != Dialect(about=dialect.about) else None
+    translates_nothing = dialect == Dialect(about=dialect.about)
+    return None if translates_nothing else dialect
 
 
 def about(dialect: Dialect, language: str) -> str:

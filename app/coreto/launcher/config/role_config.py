@@ -129,9 +129,10 @@ def commands_between(old: RoleConfig, new: RoleConfig) -> list[Request] | None:
         commands.append(RecordMessages())
         old = replace(old, detailed=True)
     if isinstance(old, ServerConfig) and isinstance(new, ServerConfig) and old.addresses != new.addresses:
-        former_host, host = host_of(old.addresses.advertise), host_of(new.addresses.advertise)
-        commands.append(HostChanged(former_host, host))
-        old = replace(old, addresses=replace(old.addresses, advertise=with_host(old.addresses.advertise, host)))
+        host = host_of(new.addresses.advertise)
+        commands.append(HostChanged(host_of(old.addresses.advertise), host))
+        moved_addresses = replace(old.addresses, advertise=with_host(old.addresses.advertise, host))
+        old = replace(old, addresses=moved_addresses)
     return commands if old == new else None
 
 

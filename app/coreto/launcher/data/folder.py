@@ -52,22 +52,33 @@ from coreto.wire.names import printable
 SERVERS = "servers"
 PEOPLE = "people"
 STREAM = "stream"
-_NEW, _NEXT, _OLD = "servers.new", "servers.next", "servers.old-"
+_NEW = "servers.new"
+_NEXT = "servers.next"
+_OLD = "servers.old-"
 BEFORE_UPGRADE = "before-upgrade-"
 """The name of the backup that an upgrade keeps, without the number of its format."""
 BACKUP_MANIFEST = "backup.json"
 ERASED = "erased"
-_LOCK, _RETIRED = "lock", "retired"
+_LOCK = "lock"
+_RETIRED = "retired"
 _LAB_FILES = (KEY_FILE, TEACHER_KEY_FILE, LAB_FILE)
 SERVER_LOCK = "server.lock"
 """The lock file of a server that was started with `coreto server`."""
 SINGLE_NEW, SINGLE_OLD = "server.new", "server.old-"
 """Like `servers.new` and `servers.old-`, in the folder of `coreto server`."""
 _MACHINE_SUFFIX = ".machine"
-_OWN_NAMES = frozenset({_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_LAB_FILES})
+_OWN_NAMES = frozenset(
+    {_LOCK, "control.json", "reference", SERVERS, _NEW, _NEXT, _RETIRED, "history", PEOPLE, *_LAB_FILES}
+)
 _OWN_PREFIXES = (
-    *(_OLD, BEFORE_UPGRADE, f".{BEFORE_UPGRADE}", _LOCK + _MACHINE_SUFFIX),
-    *(FILE_NAME, SERVER_LOCK, SINGLE_NEW, SINGLE_OLD),
+    _OLD,
+    BEFORE_UPGRADE,
+    f".{BEFORE_UPGRADE}",
+    _LOCK + _MACHINE_SUFFIX,
+    FILE_NAME,
+    SERVER_LOCK,
+    SINGLE_NEW,
+    SINGLE_OLD,
 )
 _SYSTEM_FILES = frozenset(
     {".ds_store", ".localized", ".directory", ".spotlight-v100", ".fseventsd", ".trashes", "__macosx", "icon\r"}
@@ -167,11 +178,11 @@ class DataFolder:
         return self._lock.is_held()
 
     def sign(self) -> None:
-        """See `FolderLock.sign`."""
+        """Record which machine holds the lock (see `FolderLock.sign`)."""
         self._lock.sign()
 
     def in_use_elsewhere(self) -> str:
-        """See `FolderLock.held_elsewhere`."""
+        """Return the name of the machine that holds the lock if that is another one, or else an empty string."""
         return self._lock.held_elsewhere()
 
     def release(self) -> None:
@@ -237,9 +248,10 @@ class DataFolder:
     def _make_private(self) -> None:
         """Remove other users' access to files that an earlier version created."""
         make_private(self.path)
-        for entry in filter(lambda entry: _is_own_name(entry.name), self.path.iterdir()):
-            for path in (entry, *entry.rglob("*")):
-                make_private(path)
+        for entry in self.path.iterdir():
+            if _is_own_name(entry.name):
+                for path in (entry, *entry.rglob("*")):
+                    make_private(path)
 
     # Replacing and deleting servers; these methods raise `OSError`.
 
@@ -263,7 +275,10 @@ class DataFolder:
     def earlier_copies(self) -> list[Path]:
         """Return the folders that `recover`, `move-log` and upgrades have kept, and unfinished new servers."""
         patterns = (f"{_OLD}*", _NEW, f"{SINGLE_OLD}*", SINGLE_NEW)
-        return sorted([*(path for pattern in patterns for path in self.path.glob(pattern)), *upgrade_copies(self.path)])
+        copies = upgrade_copies(self.path)
+        for pattern in patterns:
+            copies.extend(self.path.glob(pattern))
+        return sorted(copies)
 
     def finish_erasing(self) -> bool:
         """If the servers come from `coreto erase`, delete all older files, and refuse the old servers from now on.
@@ -292,6 +307,7 @@ class DataFolder:
         shutil.rmtree(staging)
 
     def wipe(self) -> None:
+        """Delete the data of all roles, the prompt's history, and the files of a lab."""
         if (self.path / SERVERS).exists():
             move(self.path / SERVERS, self.clear_staging())
             sync_directory(self.path)
@@ -304,7 +320,8 @@ class DataFolder:
     def _finish_replacing(self) -> None:
         """If the new servers are complete, replace the old ones with them. This also finishes a replacement that was
         interrupted."""
-        new_servers, current_servers = self.path / _NEXT, self.path / SERVERS
+        new_servers = self.path / _NEXT
+        current_servers = self.path / SERVERS
         if not new_servers.exists():
             return
         if current_servers.exists():
@@ -436,7 +453,8 @@ class FolderLock:
                 with suppress(OSError):
                     self._machine_file.unlink()
             self._file.close()
-            self._file, self._is_signed = None, False
+            self._file = None
+            self._is_signed = False
 
     def sign(self) -> None:
         """Leave this machine's name beside the lock that we hold. The machines of a lab often share one home."""

@@ -22,8 +22,10 @@ def read_contents(folder: DataFolder) -> FolderContents:
     """Read the locked folder of `coreto up`. Raise `ExplainedError` if its `lab.json` is unusable."""
     servers = {path.name: _read_server(path, folder) for path in folder.server_folders()}
     usable = [server for server in servers.values() if isinstance(server, UsableServer)]
+    lab_files = [LAB_FILE, TEACHER_KEY_FILE]
     # `coreto key` makes a join code before the first start. Beside wiped servers, it is all that release 0.2 left.
-    lab_files = [LAB_FILE, TEACHER_KEY_FILE, *([KEY_FILE] if servers else [])]
+    if servers:
+        lab_files.append(KEY_FILE)
     contents = FolderContents(
         folder.path,
         usable=tuple(sorted(usable, key=lambda server: server.bootstrap_record.rank)),

@@ -39,7 +39,8 @@ def read_key(folder: Path, name: str = KEY_FILE) -> ClusterKey | None:
     """Return the key in a folder, or None if there is none. Raise `KeyFileError` if the key cannot be used."""
     file = folder / name
     try:
-        mode, code = file.stat().st_mode, read_file(file, KEY_BYTES_MAX)
+        mode = file.stat().st_mode
+        code = read_file(file, KEY_BYTES_MAX)
         if os.name == "posix" and mode & _GROUP_AND_OTHERS and has_modes(folder):
             raise KeyFileError(
                 _("Other people can read the cluster key in {file}: run `chmod 600 {file}`, then try again.", file=file)

@@ -61,7 +61,8 @@ def write_lab_state(folder: Path, state: LabState) -> None:
     """Raise `ExplainedError` if the file cannot be written; an existing one is then unchanged."""
     file = folder / LAB_FILE
     try:
-        write_whole(file, msgspec.json.format(msgspec.json.encode(msgspec.structs.replace(state, format=FORMAT))))
+        encoded = msgspec.json.encode(msgspec.structs.replace(state, format=FORMAT))
+        write_whole(file, msgspec.json.format(encoded))
     except OSError as error:
         raise ExplainedError(
             _(
@@ -92,5 +93,6 @@ class LabFile:
                 self._notify(str(error))
             self._has_failed = True
             return False
-        self._stored, self._has_failed = state, False
+        self._stored = state
+        self._has_failed = False
         return True

@@ -9,9 +9,9 @@ from coreto.launcher.config.description import ClusterDescription
 from coreto.launcher.data.folder import DataFolder
 from coreto.launcher.data.folder_contents import read_contents
 from coreto.launcher.data.start_decision import (
-    FolderContents,
     CreateCluster,
     CreateFromCopy,
+    FolderContents,
     RefuseStart,
     ResumeServers,
     TakeOver,

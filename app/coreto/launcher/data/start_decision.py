@@ -3,8 +3,8 @@
 Theory of operation. `folder_contents` reads a folder into a `FolderContents`. The functions here only compute: from
 those contents and the flags, they return one decision, which the caller carries out.
 
-The dangerous decision is to found a cluster. An empty cluster with the key and the ports of a lab takes the place of
-the real one, and turns its servers away. So `coreto up` founds one only in a folder that shows no trace of another.
+The dangerous decision is to create a cluster. An empty cluster with the key and the ports of a lab takes the place of
+the real one, and turns its servers away. So `coreto up` creates one only in a folder that shows no trace of another.
 
     the folder holds                          coreto up             coreto up --take-over
     nothing, or only a join code              CreateCluster         TakeOver
@@ -74,7 +74,8 @@ class FolderContents(msgspec.Struct, frozen=True):
     @property
     def relative(self) -> BootstrapRecord:
         """A server of the folder's cluster. `coreto recover` may have moved a single server to another one."""
-        cluster = Counter(identity.cluster for identity in self.identities).most_common(1)[0][0]
+        servers_by_cluster = Counter(identity.cluster for identity in self.identities)
+        [(cluster, _count)] = servers_by_cluster.most_common(1)
         return next(identity for identity in self.identities if identity.cluster == cluster)
 
     @property
@@ -99,8 +100,10 @@ class FolderContents(msgspec.Struct, frozen=True):
     @property
     def needs_other_machines(self) -> bool:
         """Whether the cluster of this folder cannot work on loopback alone."""
-        if self.lab is not None and (self.lab.has_joined or not (self.knows_voters or self.has_majority)):
-            return True
+        if self.lab is not None:
+            may_lack_voters = not self.knows_voters and not self.has_majority
+            if self.lab.has_joined or may_lack_voters:
+                return True
         return bool(self.usable) and any(is_open(voter.address) for voter in self.voters_elsewhere)
 
     @property
@@ -161,7 +164,9 @@ class RefuseStart(msgspec.Struct, frozen=True):
     reason: str
 
 
-def decide_up(contents: FolderContents, flags: UpFlags) -> CreateCluster | CreateFromCopy | ResumeServers | TakeOver | RefuseStart:
+def decide_up(
+    contents: FolderContents, flags: UpFlags
+) -> CreateCluster | CreateFromCopy | ResumeServers | TakeOver | RefuseStart:
     """Decide what `coreto up` does."""
     if contents.single is not None and not contents.usable:
         return _decide_up_on_single(contents, contents.single, flags)
@@ -172,16 +177,20 @@ def decide_up(contents: FolderContents, flags: UpFlags) -> CreateCluster | Creat
     has_run = any(server.was_started or server.has_log for server in contents.usable)
     if flags.wants_stream and not contents.has_stream and (has_run or contents.unusable):
         return RefuseStart(_log_on_disks_message(contents.path))
-    lost_names = sorted(contents.own_names - {identity.name for identity in contents.identities} - contents.unusable.keys())
+    usable_names = {identity.name for identity in contents.identities}
+    lost_names = sorted(contents.own_names - usable_names - contents.unusable.keys())
     warnings = tuple(_unusable_server_message(contents, name) for name in contents.unusable)
     # Voters in other folders may know of later changes. Without them, what is here is all that there is.
-    is_certain = bool(lost_names or warnings) or not (contents.voters_elsewhere or contents.lab)
-    if is_certain and contents.knows_voters and not contents.has_majority:
+    has_lost_data = bool(lost_names or warnings)
+    is_whole_cluster = not contents.voters_elsewhere and not contents.lab
+    if (has_lost_data or is_whole_cluster) and contents.knows_voters and not contents.has_majority:
         return RefuseStart(" ".join(warnings) or _too_few_voters_message(contents))
     return ResumeServers(_new_servers(contents, lost_names, flags.servers), warnings)
 
 
-def decide_server(contents: FolderContents, name: str, genesis: int) -> CreateCluster | ResumeServers | JoinCluster | RefuseStart:
+def decide_server(
+    contents: FolderContents, name: str, genesis: int
+) -> CreateCluster | ResumeServers | JoinCluster | RefuseStart:
     """Decide what `coreto server --name NAME --genesis N` does; `genesis` is 0 without that flag."""
     server = contents.single
     if server is None:
@@ -254,13 +263,17 @@ def _decide_up_on_single(
 
 
 def _new_servers(contents: FolderContents, lost_names: list[str], count: int) -> tuple[tuple[str, int], ...]:
-    """Return those that lost their data, and as many others as there must be for `count` servers in all."""
+    """Return the name and the rank of each server to create: those that lost their data, and as many others as there
+    must be for `count` servers in all."""
     own_names = contents.own_names
     used_names = own_names | {voter.name for voter in contents.config.voters}
-    unused_names = (name for number in itertools.count(1) if (name := f"s{number}") not in used_names)
+    all_names = (f"s{number}" for number in itertools.count(1))
+    unused_names = (name for name in all_names if name not in used_names)
     founder_ranks = {voter.name: rank for rank, voter in enumerate(contents.relative.initial_config.voters, 1)}
-    unused_ranks = itertools.count(1 + max(*founder_ranks.values(), *(identity.rank for identity in contents.identities)))
-    names = [*lost_names, *itertools.islice(unused_names, max(0, count - len(own_names)))]
+    highest_rank = max(*founder_ranks.values(), *(identity.rank for identity in contents.identities))
+    unused_ranks = itertools.count(highest_rank + 1)
+    missing_count = max(0, count - len(own_names))
+    names = [*lost_names, *itertools.islice(unused_names, missing_count)]
     return tuple((name, founder_ranks.get(name) or next(unused_ranks)) for name in names)
 
 

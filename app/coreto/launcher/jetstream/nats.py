@@ -42,7 +42,8 @@ NAMES = ("n1", "n2", "n3")
 USER = "coreto"
 OWN = ("jetstream",)
 """Given instead of addresses, this means: run the NATS servers on this computer."""
-CLIENT, CLIENT_MIN = "nats-py", (2, 17)
+CLIENT = "nats-py"
+CLIENT_MIN = (2, 17)
 """Older versions of the client send the password in plain text if a `tls://` server does not insist on TLS."""
 STREAM_FOLDERS = "*/jetstream/*/streams/*"
 """Matches the folders in which NATS stores the streams."""
@@ -119,8 +120,8 @@ class LogStream:
     def open(self, requested_urls: Sequence[str]) -> None:
         """Find the NATS servers, and start those on this computer; raise `NatsError` if something is missing.
 
-        `requested_urls`: the addresses of the NATS servers, or `OWN` to run them on this computer. If it is empty, an existing
-        cluster keeps the servers that it has.
+        `requested_urls`: the addresses of the NATS servers, or `OWN` to run them on this computer. If it is empty, an
+        existing cluster keeps the servers that it has.
         """
         if not requested_urls and not self._folder.exists():
             return
@@ -141,7 +142,8 @@ class LogStream:
 
         `bookmarks`: how far each server has read the stream; empty if the cluster has never run.
         """
-        is_new, recorded_location = not self._folder.exists(), self._read_location()
+        is_new = not self._folder.exists()
+        recorded_location = self._read_location()
         is_elsewhere = recorded_location not in ((), OWN) and not any(self._folder.glob(STREAM_FOLDERS))
         if tuple(requested_urls) == OWN and is_elsewhere and bookmarks:
             raise NatsError(
@@ -187,19 +189,24 @@ class LogStream:
                 message = _("{file} does not say where the log is: add --log with the addresses.", file=self.file)
                 raise NatsError(message) from None
             return OWN if has_own else ()
-        return OWN if has_own and re.fullmatch(rf"nats://{USER}:\w+@{LOOPBACK}:\d+", urls[0]) else urls
+        if has_own and re.fullmatch(rf"nats://{USER}:\w+@{LOOPBACK}:\d+", urls[0]):
+            return OWN
+        return urls
 
     def _write_location(self) -> None:
         make_folder(self._folder)
         write_whole(self.file, "\n".join([*self.urls, ""]).encode())
 
     def _verify(self, cluster: str, bookmarks: Sequence[Bookmark], recorded_location: Sequence[str]) -> None:
+        """Check that the stream continues the log, and record its location. Create it if the cluster has none yet."""
         from coreto.roles.nats_offline import NoStreamError
 
-        is_moved = recorded_location not in ((), OWN if self.servers else self.urls)
+        location = OWN if self.servers else self.urls
+        is_moved = recorded_location not in ((), location)
         try:
             is_blank = not any(bookmark.place for bookmark in bookmarks)
-            info = self.stream(cluster).describe(bookmarks, may_create=is_blank and not (is_moved and bookmarks))
+            may_create = is_blank and not (is_moved and bookmarks)
+            info = self.stream(cluster).describe(bookmarks, may_create=may_create)
         except NoStreamError as error:
             if error.reason.code != "stream_missing" or not is_moved:
                 raise
@@ -227,7 +234,9 @@ class LogStream:
                     program=PROGRAM,
                 )
             )
-        needed_ports = [self._base_port + offset + number for offset in (NATS, NATS_INNER) for number in range(len(NAMES))]
+        needed_ports = [
+            self._base_port + offset + number for offset in (NATS, NATS_INNER) for number in range(len(NAMES))
+        ]
         if busy_ports := [port for port in needed_ports if not is_free(LOOPBACK, port)]:
             raise NatsError(
                 _(
@@ -277,7 +286,8 @@ class LogStream:
     def _check_own_servers(self) -> None:
         """Raise `NatsError` if too few servers are left. A new stream needs all of them."""
         failed_names = [name for name, server in self.servers.items() if server.failure]
-        if len(failed_names) > (1 if any(self._folder.glob(STREAM_FOLDERS)) else 0):
+        failures_allowed = 1 if any(self._folder.glob(STREAM_FOLDERS)) else 0
+        if len(failed_names) > failures_allowed:
             raise NatsError(self._failure_message(failed_names[0]))
 
     def _report_failure(self, name: str) -> None:
@@ -355,9 +365,9 @@ def _risk_warnings(info: StreamInfo, *, is_own: bool) -> Iterable[str]:
             "lose power at once, it survives only if their `sync_interval` is `always`.",
             count=replica_count,
         )
-    size_limits = {"max_bytes": config.max_bytes, "max_msgs": config.max_msgs}
     limits = {"max_age": config.max_age, "max_msgs_per_subject": config.max_msgs_per_subject}
-    limits |= size_limits if config.discard != "new" else {}
+    if config.discard != "new":  # a full stream then drops old messages instead of refusing new ones
+        limits |= {"max_bytes": config.max_bytes, "max_msgs": config.max_msgs}
     if dropping_limits := [name for name, limit in limits.items() if limit and limit > 0]:
         yield str(Sentence("stream_drops", {"stream": config.name or "", "limits": ", ".join(dropping_limits)}))
     elif config.max_bytes and config.max_bytes > 0:

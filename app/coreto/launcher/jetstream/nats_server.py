@@ -30,8 +30,10 @@ STOP_SECONDS = 4.0
 """Maximum seconds until a server has stopped; after that it is killed."""
 FAILURES_MAX, FAILURE_SECONDS = 3, 30.0
 """A server stays down after it has exited with an error this many times in a row, each time within these seconds."""
-SETTINGS, LOG = "settings.conf", "log"
-_OUTPUT, _PID = "output", "pid"
+SETTINGS = "settings.conf"
+LOG = "log"
+_OUTPUT = "output"
+_PID = "pid"
 _TAIL_BYTES = 4096
 _KILL = getattr(signal, "SIGKILL", signal.SIGTERM)
 
@@ -61,7 +63,8 @@ class NatsServer:
     def start(self) -> None:
         """Make the next call to `start_if_needed` start the process."""
         self._started.clear()
-        self._failure_count, self.failure = 0, ""
+        self._failure_count = 0
+        self.failure = ""
         self._should_run = True
 
     def wait_ready(self) -> bool:
@@ -75,9 +78,10 @@ class NatsServer:
             if not self._should_run or self.is_alive():
                 return True
             has_failed = self._process is not None and self._process.returncode > 0
-            self._failure_count = (
-                self._failure_count + 1 if has_failed and time.monotonic() < self._started_at + FAILURE_SECONDS else 0
-            )
+            if has_failed and time.monotonic() < self._started_at + FAILURE_SECONDS:
+                self._failure_count += 1
+            else:
+                self._failure_count = 0
             try:
                 if self._failure_count < FAILURES_MAX:
                     self._spawn()
@@ -127,7 +131,9 @@ class NatsServer:
         with (self._folder / _OUTPUT).open("wb") as output:
             try_lock(output)
             devnull = subprocess.DEVNULL
-            self._process = subprocess.Popen(command, stdin=devnull, stdout=devnull, stderr=output, **detached_options())
+            self._process = subprocess.Popen(
+                command, stdin=devnull, stdout=devnull, stderr=output, **detached_options()
+            )
         (self._folder / _PID).write_text(str(self._process.pid), "ascii")
         self._started_at = time.monotonic()
         self._started.set()
@@ -135,7 +141,8 @@ class NatsServer:
     def _last_error(self) -> str:
         for name, pattern in ((_OUTPUT, r"\A\s*(.+)"), (LOG, r"\[(?:FTL|ERR)\] (.+)")):
             with suppress(OSError), (self._folder / name).open("rb") as file:
-                file.seek(max(0, file.seek(0, os.SEEK_END) - _TAIL_BYTES))
+                size = file.seek(0, os.SEEK_END)
+                file.seek(max(0, size - _TAIL_BYTES))
                 if error_lines := re.findall(pattern, file.read().decode(errors="replace")):
                     return excerpt(error_lines[-1].strip(), 200)
         return f"exit status {self._process.returncode if self._process else '?'}"
@@ -146,7 +153,8 @@ class NatsServer:
             self._signal(signal_name)
 
     def _signal(self, signal_name: str) -> None:
-        signal_number = getattr(signal, signal_name, signal.SIGTERM if signal_name == "SIGKILL" else None)  # Windows has few signals
+        fallback = signal.SIGTERM if signal_name == "SIGKILL" else None  # Windows has few signals
+        signal_number = getattr(signal, signal_name, fallback)
         if self._process is not None and signal_number is not None:
             self._process.send_signal(signal_number)
 
@@ -158,7 +166,8 @@ def end_orphan(folder: Path) -> None:
         if not _is_running(folder):
             return
         with suppress(OSError, ValueError):
-            if (pid := int((folder / _PID).read_text("ascii"))) > 0:
+            pid = int((folder / _PID).read_text("ascii"))
+            if pid > 0:
                 os.kill(pid, signal_number)
         deadline = time.monotonic() + STOP_SECONDS
         while _is_running(folder) and time.monotonic() < deadline:

@@ -1,4 +1,8 @@
-"""Carries the questions and calls of a lab's first machine to the servers. `core.take_over` decides what they mean."""
+"""Sends the messages of a lab's first machine to the servers. `core.take_over` decides what they mean.
+
+The *first machine* runs the broker, the proxy and the reference. In a *survey*, it asks each server which first machine
+that server follows. With a *call*, it tells a server to follow this one.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,15 @@ def _exchange(
     connection_name = TEACHER_ID + secrets.token_bytes(16) if teacher else b""
     try:
         peer_address = inner_address(address, key)
-        socket = connected_socket(context, zmq.DEALER, peer_address, queue_until_connected=True, key=key, teacher=teacher, name=connection_name)
+        socket = connected_socket(
+            context,
+            zmq.DEALER,
+            peer_address,
+            queue_until_connected=True,
+            key=key,
+            teacher=teacher,
+            routing_id=connection_name,
+        )
     except (AddressError, ValueError):
         return b""
     with socket:
@@ -79,24 +91,32 @@ class LabServerCaller:
         """Set this from any thread, and a survey ends early."""
 
     def survey(self, own_addresses: Sequence[str], seeds: Sequence[str]) -> Survey:
-        """`own_addresses`: the addresses of this machine's servers. `seeds`: other addresses that may lead to the lab."""
+        """`own_addresses`: those of this machine's servers. `seeds`: other addresses that may lead to the lab."""
         voters = self._ask_voters(own_addresses)
-        live_names = {server.address: server.name for server in self._directory.ask_servers(self._context, [*own_addresses, *seeds])}
+        live_names = {
+            server.address: server.name
+            for server in self._directory.ask_servers(self._context, [*own_addresses, *seeds])
+        }
         silent_servers = [(address, name) for address, name in self._known_names.items() if address not in live_names]
         self._known_names = dict([*silent_servers, *live_names.items()][-JOINED_MAX:])
         names_by_address = self._known_names | {address: name for name, address in voters.items()}
         self._surveyed_addresses = {}
-        for address in [] if self.is_stopped else listening(list(names_by_address)):
+        if self.is_stopped:
+            return Survey({}, voters)
+        for address in listening(list(names_by_address)):
             # Any server may claim a voter's name. Its answer counts as the voter's only at the voter's address.
             name = names_by_address[address]
-            self._surveyed_addresses[name if voters.get(name, address) == address else f"{name} at {address}"] = address
+            if voters.get(name, address) != address:
+                name = f"{name} at {address}"
+            self._surveyed_addresses[name] = address
         return Survey(ask_whom_they_follow(self._context, self._key, self._surveyed_addresses), voters)
 
     def call(self, calls: Sequence[CallServer]) -> None:
         """Send calls to servers that the latest survey has named."""
 
         def call_one(call: CallServer) -> None:
-            _exchange(self._context, self._surveyed_addresses[call.server], encode_command(call.first), self._key, self._teacher)
+            address = self._surveyed_addresses[call.server]
+            _exchange(self._context, address, encode_command(call.first), self._key, self._teacher)
 
         with ThreadPoolExecutor(PARALLEL_REQUESTS_MAX, "coreto-call") as pool:
             list(pool.map(call_one, calls))

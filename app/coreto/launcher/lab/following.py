@@ -14,12 +14,14 @@ from coreto.net.role_commands import Follow, decode_command
 
 
 class FollowerDriver:
-    """Stores which first machine the server follows, and derives its orders from that. May be used from any thread."""
+    """Stores which first machine the server follows, and derives the server's `Follow` command from that. May be used
+    from any thread."""
 
     def __init__(
         self, file: LabFile, follower: FirstMachineFollower, own_rate: float | None, on_change: Callable[[], None]
     ) -> None:
-        """`own_rate`: the server's `--client-rate`. `on_change` is called when `follow_command` or `host` may have changed."""
+        """`own_rate`: the server's `--client-rate`. `on_change` is called when `follow_command` or `host` may have
+        changed."""
         self._file = file
         self._follower = follower
         self._own_rate = own_rate
@@ -38,10 +40,12 @@ class FollowerDriver:
 
     def follow_command(self) -> Follow | None:
         """Return what the server must be told, now and after each restart."""
-        if (first_machine := self._follower.first) is None:
+        first_machine = self._follower.first
+        if first_machine is None:
             return None
         rate = first_machine.client_rate if self._own_rate is None else self._own_rate
-        return Follow(self.host if self._has_moved else "", roles_at(first_machine.host, first_machine.base_port), rate, first_machine)
+        new_host = self.host if self._has_moved else ""
+        return Follow(new_host, roles_at(first_machine.host, first_machine.base_port), rate, first_machine)
 
     def on_greeting(self, first: FirstMachine) -> None:
         self._handle(lambda follower: follower.on_greeting(first))
@@ -53,7 +57,8 @@ class FollowerDriver:
         return b""
 
     def _handle(self, transition: Callable[[FirstMachineFollower], Sequence[StoreFirstMachine | Reconnect]]) -> None:
-        """A message whose description cannot be stored counts as lost (T2). The first machine calls again."""
+        """Try a transition on a copy of the follower, and keep the copy once its state is stored. If it cannot be
+        stored, the message counts as lost (T2), and the first machine calls again."""
         with self._lock:
             follower = copy.copy(self._follower)
             for effect in transition(follower):

@@ -172,8 +172,9 @@ class JoinedServers(Worker):
     def turn(self, ready: set[Socket], now: float) -> None:
         """Receive reports, answer requests, and find out which servers have left."""
         for frames in self.receive(self._report_socket, DRAIN_MAX):
-            if len(frames) == 2:
-                self._on_report(frames[0], frames[1], now)
+            if len(frames) == 2:  # a request also has a delimiter
+                connection, payload = frames
+                self._on_report(connection, payload, now)
             else:
                 self._on_request(self._report_socket, frames, now)
         if self._public_socket is not None:
@@ -202,7 +203,8 @@ class JoinedServers(Worker):
         contact = self._find_or_add_contact(report, connection)
         if contact is None:
             return
-        contact.connection, contact.last_report_at = connection, now
+        contact.connection = connection
+        contact.last_report_at = now
         if report.number > self._last_report_numbers.get(report.life, -1):
             self._last_report_numbers[report.life] = report.number
             if len(self._last_report_numbers) > INCARNATIONS_MAX:

@@ -28,14 +28,18 @@ class ClaimantDriver:
     def __init__(
         self, context: Context, folder: Path, cluster: str, on_survey: Callable[[], None], notify: Callable[[str], None]
     ) -> None:
-        """`on_survey` is called in that thread when `poll` has answers to handle. Raise `ExplainedError` if a key or
-        the lab's state cannot be read."""
+        """`on_survey` is called in the network thread when `poll` has answers to handle. Raise `ExplainedError` if a
+        key or the lab's state cannot be read."""
         self._on_survey = on_survey
-        self._key, teacher_key = own_key(folder), own_key(folder, TEACHER_KEY_FILE)
+        self._key = own_key(folder)
+        teacher_key = own_key(folder, TEACHER_KEY_FILE)
         initial_state = LabState(FirstMachine(cluster, "", 0, 0.0, "", (1, new_tie_break())))
         stored_state = read_lab_state(folder, cluster)
-        self._file, self._state = LabFile(folder, notify, stored_state), stored_state or initial_state
-        self._claimant = Claimant(StoreFirstMachine(self._state.first, self._state.is_replaced), sealing_key(teacher_key))
+        self._file = LabFile(folder, notify, stored_state)
+        self._state = stored_state or initial_state
+        self._claimant = Claimant(
+            StoreFirstMachine(self._state.first, self._state.is_replaced), sealing_key(teacher_key)
+        )
         self._caller = LabServerCaller(context, self._key, teacher_key)
         self._executor = ThreadPoolExecutor(1, "coreto-caller")
         self._survey: Future[Survey] | None = None
@@ -49,15 +53,19 @@ class ClaimantDriver:
 
     @property
     def membership(self) -> LabMembership:
-        state, first = self._state, self._state.first
+        state = self._state
+        first = state.first
         follow_command = Follow("", roles_at(first.host, first.base_port), first.client_rate, first)
         successor = first.host if state.is_replaced else ""
-        return LabMembership(self._key, follow_command, successor, state.has_joined, state.is_teachers and not state.is_replaced)
+        is_teachers = state.is_teachers and not state.is_replaced
+        return LabMembership(self._key, follow_command, successor, state.has_joined, is_teachers)
 
     def describe(self, addresses: Addresses, client_rate: float) -> None:
         """Remember where this machine listens, and tell the servers soon."""
         self._state = replace(self._state, listen=addresses.host)
-        self._carry_out_effects(self._claimant.on_address(addresses.advertised_host, addresses.base_port, float(client_rate)))
+        self._carry_out_effects(
+            self._claimant.on_address(addresses.advertised_host, addresses.base_port, float(client_rate))
+        )
 
     def hurry(self) -> None:
         self._claimant.hurry()
@@ -68,7 +76,8 @@ class ClaimantDriver:
         while self._calls and self._calls[0].done():
             self._calls.popleft().result()  # raises its error
         if self._survey is not None and self._survey.done():
-            survey, self._survey = self._survey, None
+            survey = self._survey
+            self._survey = None
             self._carry_out_effects(self._claimant.on_survey(survey.result(), connected, now))
         elif self._survey is None and now >= self._claimant.deadline:
             self._survey = self._executor.submit(self._caller.survey, own_addresses, seeds)
@@ -83,8 +92,8 @@ class ClaimantDriver:
         self._gatekeeper.stop()
 
     def _carry_out_effects(self, effects: Sequence[StoreFirstMachine | StepDown | CallServer]) -> None:
-        """`StepDown` needs nothing here: the supervisor carries it out when it gets the new `membership`. That is
-        safe even if it cannot be stored."""
+        """Store the new state, and then send the calls. `StepDown` needs nothing here: the supervisor carries it out
+        when it gets the new `membership`. That is safe even if it cannot be stored."""
         for effect in effects:
             if isinstance(effect, StoreFirstMachine):
                 self._state = replace(self._state, first=effect.first, is_replaced=effect.is_replaced)

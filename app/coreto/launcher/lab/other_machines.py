@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -29,6 +29,11 @@ from coreto.net.threads import ThreadError
 
 if TYPE_CHECKING:
     from coreto.launcher.lab.opening import ClaimantDriver
+
+
+class _JournalBinding(NamedTuple):
+    address: str
+    key: ClusterKey | None
 
 
 class OtherMachines:
@@ -54,22 +59,25 @@ class OtherMachines:
         """The addresses and the client rate that `lab.json` has."""
         self._successor = ""
         self._journal: JoinedServers | None = None
-        self._journal_binding: tuple[str, ClusterKey | None] | None = None
+        self._journal_binding: _JournalBinding | None = None
 
     def prepare(self, cluster: ClusterDescription) -> ClusterDescription:
         """Return the description with this machine's part in the lab, if it is open. Raise `ExplainedError` if the keys
         or the journal's port cannot be used."""
         cluster = replace(cluster, lab=self._enter_lab(cluster) if cluster.addresses.is_open else None)
         has_journal = cluster.addresses.transport != "inproc" and not cluster.successor
-        binding = (cluster.addresses.tcp(ports.JOURNAL), cluster.key) if has_journal else None
+        binding = _JournalBinding(cluster.addresses.tcp(ports.JOURNAL), cluster.key) if has_journal else None
         if binding != self._journal_binding:
             self._close_journal()
             if binding is not None:
                 reserved_names = {*role_configs(cluster), *cluster.resting}
-                journal = JoinedServers(self._context, [binding[0]], cluster.key, cluster.owner, reserved_names, self)
+                journal = JoinedServers(
+                    self._context, [binding.address], cluster.key, cluster.owner, reserved_names, self
+                )
                 journal.on_failure = self._journal_failed
                 journal.start()
-                self._journal, self._journal_binding = journal, binding
+                self._journal = journal
+                self._journal_binding = binding
         return cluster
 
     def follow(self, cluster: ClusterDescription) -> None:
@@ -89,7 +97,8 @@ class OtherMachines:
         """Return the description that fits what the calls have found out: another machine may have taken over."""
         if self._claimant is None or cluster.lab is None:
             return cluster
-        own_addresses, seeds = list(endpoints(cluster).servers.values()), [cluster.lab.follow_command.roles["broker"], *cluster.seeds]
+        own_addresses = list(endpoints(cluster).servers.values())
+        seeds = [cluster.lab.follow_command.roles["broker"], *cluster.seeds]
         self._claimant.poll(own_addresses, seeds, self._supervisor.server_names(), time.monotonic())
         return replace(cluster, lab=self._claimant.membership)
 
@@ -108,7 +117,9 @@ class OtherMachines:
         if self._claimant is None:
             from coreto.launcher.lab.opening import ClaimantDriver  # a cluster on one computer starts faster without it
 
-            self._claimant = ClaimantDriver(self._context, cluster.data, cluster.cluster_id, self._wake_control_thread, self._events.notify)
+            self._claimant = ClaimantDriver(
+                self._context, cluster.data, cluster.cluster_id, self._wake_control_thread, self._events.notify
+            )
             if warning := key_exposure_warning(cluster.data):
                 self._events.notify(warning)
         if self._announced != (cluster.addresses, cluster.settings.client_rate):
@@ -120,7 +131,9 @@ class OtherMachines:
         self._submit(lambda: None)  # the control thread calls `check_take_over` after its jobs
 
     def _leave_lab(self) -> None:
-        claimant, self._claimant, self._announced = self._claimant, None, None
+        claimant = self._claimant
+        self._claimant = None
+        self._announced = None
         if claimant is not None:
             claimant.close()
 
@@ -137,7 +150,9 @@ class OtherMachines:
         self.prepare(self._supervisor.description)
 
     def _close_journal(self) -> None:
-        journal, self._journal, self._journal_binding = self._journal, None, None
+        journal = self._journal
+        self._journal = None
+        self._journal_binding = None
         if journal is not None:
             journal.stop()
             journal.join()

@@ -52,7 +52,8 @@ class OwnNetwork:
         """Return the description with the address that the user has chosen, or raise `RequestRefusedError`."""
         if not request.host or request.host == self.host:
             return cluster
-        if request.host not in (hosts := own_addresses()):
+        hosts = own_addresses()
+        if request.host not in hosts:
             raise RequestRefusedError("not_own_address", host=request.host, hosts=", ".join(hosts))
         self._room_address.choose(request.host)
         return cluster.moved(request.host)
@@ -61,13 +62,14 @@ class OwnNetwork:
         """Return the description that lets other machines in, or raise `RequestRefusedError`."""
         if cluster.addresses.is_open:
             return cluster
-        if cluster.addresses.transport == "inproc" or cluster.with_foreign:
-            raise RequestRefusedError(
-                "cannot_open", flag="--foreign-servers" if cluster.with_foreign else "--transport inproc"
-            )
+        if cluster.with_foreign:
+            raise RequestRefusedError("cannot_open", flag="--foreign-servers")
+        if cluster.addresses.transport == "inproc":
+            raise RequestRefusedError("cannot_open", flag="--transport inproc")
         if joined:
             raise RequestRefusedError("joined_without_key", names=", ".join(joined))
-        if not (host := self.host):
+        host = self.host
+        if not host:
             raise RequestRefusedError("no_network")
         return cluster.opened(host)
 
@@ -80,6 +82,9 @@ class OwnNetwork:
         addresses = self._addresses
         listens_everywhere = addresses.host in EVERY_INTERFACE
         # A name or an address that the user has given to others is not checked.
-        is_watched = addresses.is_open and not addresses.advertise and (listens_everywhere or is_address(addresses.host))
-        host, address = (addresses.advertised_host, self._room_address) if is_watched else (LOOPBACK, None)
-        return HostMonitor("cluster", self._folder, host, follows=True, address=address)
+        is_watched = (
+            addresses.is_open and not addresses.advertise and (listens_everywhere or is_address(addresses.host))
+        )
+        if not is_watched:
+            return HostMonitor("cluster", self._folder, LOOPBACK, follows=True)
+        return HostMonitor("cluster", self._folder, addresses.advertised_host, follows=True, address=self._room_address)

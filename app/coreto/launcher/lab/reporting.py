@@ -19,7 +19,7 @@ import secrets
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import cast
+from typing import NamedTuple, cast
 
 import msgspec
 import zmq
@@ -104,7 +104,8 @@ class Reporting(Worker):
         self._report = EventBatch(name, self._incarnation, 0)
         """The latest report. The first one only requests the time."""
         self._is_confirmed = False
-        self._sent_at, self._confirmed_at = float("-inf"), time.monotonic()
+        self._sent_at = float("-inf")
+        self._confirmed_at = time.monotonic()
         self._clock = RemoteClock()
         self._is_registered = False
         self.on_contact: Callable[[], None] = lambda: None
@@ -114,8 +115,8 @@ class Reporting(Worker):
         self.is_alone = False
 
     def record(self, event: Event) -> None:
-        """Add an event to the next report. After `MESSAGES_PER_REPORT` events about messages, further ones are dropped until
-        that report is sent."""
+        """Add an event to the next report. After `MESSAGES_PER_REPORT` events about messages, further ones are dropped
+        until that report is sent."""
         if isinstance(event, Traffic):
             if self._message_budget <= 0:
                 return
@@ -146,7 +147,9 @@ class Reporting(Worker):
     def open(self) -> None:
         journal_address = inner_address(self._address, self._key)
         connection_name = self._owner.new_peer_id(journal_address) if self._owner and not self._key else b""
-        self._socket = self.listen(connected_socket(self._context, zmq.DEALER, journal_address, key=self._key, routing_id=connection_name))
+        self._socket = self.listen(
+            connected_socket(self._context, zmq.DEALER, journal_address, key=self._key, routing_id=connection_name)
+        )
 
     def on_message(self, message: bytes) -> None:
         """Report to the computer with this address from now on."""
@@ -154,12 +157,13 @@ class Reporting(Worker):
             return
         self._address = with_host(self._address, message.decode())
         self._clock, self._is_registered = RemoteClock(), False
-        self.drop(self._socket)
+        self._clock = RemoteClock()
+        self._is_registered = False
         self.open()
 
     def deadline(self, now: float) -> float:
         """Return the time at which the next report is due."""
-        self._is_idle = self._is_confirmed  # before the look for news, which another thread may add meanwhile
+        self._is_idle = self._is_confirmed  # set first: another thread may add a line during the check below
         if self._is_confirmed and (self._lines or self.is_running != self._report.is_running):
             self._is_idle = False
             return self._sent_at + REPORT_SECONDS
@@ -174,7 +178,10 @@ class Reporting(Worker):
             else:
                 self._on_command(frames[-1])
         if now >= self.deadline(now):
-            self._send_next_report(now) if self._is_confirmed else self._send_report(now)
+            if self._is_confirmed:
+                self._send_next_report(now)
+            else:
+                self._send_report(now)
         if now >= self._confirmed_at + ALONE_SECONDS:
             self._confirmed_at = now
             self._end_faults()
@@ -193,23 +200,31 @@ class Reporting(Worker):
             self._is_registered = True
             self.on_contact()
         self._clock.read(self._sent_at, confirmation.time, now)
-        self._is_confirmed, self._confirmed_at, self.is_alone = True, now, False
+        self._is_confirmed = True
+        self._confirmed_at = now
+        self.is_alone = False
 
     def _send_next_report(self, now: float, *, ends: bool = False) -> None:
         number = self._report.number + 1
-        self._report = EventBatch(self._server_name, self._incarnation, number, self.is_running, self._take_lines(), ends)
+        self._report = EventBatch(
+            self._server_name, self._incarnation, number, self.is_running, self._take_lines(), ends
+        )
         self._message_budget = MESSAGES_PER_REPORT
         self._send_report(now)
 
     def _send_report(self, now: float) -> None:
-        self._is_confirmed, self._sent_at = False, now
+        self._is_confirmed = False
+        self._sent_at = now
         send(self._socket, (msgspec.json.encode(self._report),))
 
     def _take_lines(self) -> list[msgspec.Raw]:
-        count = min(len(self._lines), LINES_PER_REPORT)
-        lines = (self._lines.popleft() for _number in range(count))
-        corrected_lines = (self._clock.correct(line) if isinstance(line, Event) else line for line in lines)
-        return [msgspec.Raw(msgspec.json.encode(line)) for line in corrected_lines]
+        """Remove the lines for one report from the queue, and encode them with the other computer's times."""
+        encoded_lines = []
+        for _number in range(min(len(self._lines), LINES_PER_REPORT)):
+            line = self._lines.popleft()
+            corrected_line = self._clock.correct(line) if isinstance(line, Event) else line
+            encoded_lines.append(msgspec.Raw(msgspec.json.encode(corrected_line)))
+        return encoded_lines
 
     def _end_faults(self) -> None:
         self._on_command(RESUME)
@@ -217,25 +232,32 @@ class Reporting(Worker):
             self._on_command(encode_command(command))
 
 
+class _ClockReading(NamedTuple):
+    """In seconds. The reading with the shortest round trip is the most exact, and sorts first."""
+
+    round_trip: float
+    offset: float
+    """How far the other clock is ahead of ours."""
+
+
 class RemoteClock:
     """The wall clock of another computer."""
 
     def __init__(self) -> None:
-        self._readings: deque[tuple[float, float]] = deque(maxlen=READINGS_MAX)
-        """Round trip, and how far the other clock is ahead of ours; in seconds."""
+        self._readings: deque[_ClockReading] = deque(maxlen=READINGS_MAX)
         self._last_event_time = 0.0
 
     def read(self, sent_at: float, remote_time: float, received_at: float) -> None:
         """Estimate how far the other computer's clock is ahead of ours.
 
-        `remote_time`: the Unix time in its reply. `sent_at` and `received_at`: when we sent the request and received the reply, on
-        our monotonic clock.
+        `remote_time`: the Unix time in its reply. `sent_at` and `received_at`: when we sent the request and received
+        the reply, on our monotonic clock.
         """
         local_time = time.time() - time.monotonic() + (sent_at + received_at) / 2
-        self._readings.append((received_at - sent_at, remote_time - local_time))
+        self._readings.append(_ClockReading(round_trip=received_at - sent_at, offset=remote_time - local_time))
 
     def correct(self, event: Event) -> Event:
         """Return the event with its time converted to the other computer's clock."""
-        offset = min(self._readings)[1] if self._readings else 0.0
+        offset = min(self._readings).offset if self._readings else 0.0
         self._last_event_time = max(self._last_event_time, event.time + offset)
         return msgspec.structs.replace(event, time=self._last_event_time)

@@ -46,10 +46,10 @@ def agreed_voters(statuses: Sequence[dict[str, Any]]) -> frozenset[str]:
     A server that is still copying the log reports former voters, and a coordinator that removes itself must run until
     another one is elected.
     """
-    voter_sets = {
-        frozenset(status["voters"] if status.get("coordinator") and status["commit"] == status["last"] else ())
-        for status in statuses
-    }
+    voter_sets: set[frozenset[str]] = set()
+    for status in statuses:
+        is_up_to_date = status.get("coordinator") and status["commit"] == status["last"]
+        voter_sets.add(frozenset(status["voters"] if is_up_to_date else ()))
     return voter_sets.pop() if len(voter_sets) == 1 else frozenset()
 
 
@@ -72,9 +72,8 @@ class RestingServers:
         assert cluster.data is not None
         contents = read_contents(DataFolder(cluster.data))
         self._had_voters_elsewhere = contents.needs_other_machines
-        own_names = [
-            server.bootstrap_record.name for server in sorted(contents.usable, key=lambda server: -server.config_index)
-        ]
+        latest_config_first = sorted(contents.usable, key=lambda server: -server.config_index)
+        own_names = [server.bootstrap_record.name for server in latest_config_first]
         blank_names = {
             server.bootstrap_record.name for server in contents.usable if not server.has_log
         }  # these first copy the log
@@ -84,18 +83,22 @@ class RestingServers:
         """May be called from any thread."""
         if isinstance(event, MembersChanged):
             # A server may be promoted and removed again between two polls.
-            former_voters, self._proposed_voters = self._proposed_voters, frozenset(event.voters)
+            former_voters = self._proposed_voters
+            self._proposed_voters = frozenset(event.voters)
             self._woken_names.difference_update(former_voters - self._proposed_voters)
 
     def poll(self, cluster: ClusterDescription, now: float, is_running: Callable[[str], bool]) -> ClusterDescription:
         """Return the description that fits the committed voters."""
-        if now < self._next_poll_at or not _may_rest(cluster) or not (self._proposed_voters or self._had_voters_elsewhere):
+        voters_may_have_changed = self._proposed_voters or self._had_voters_elsewhere
+        if now < self._next_poll_at or not _may_rest(cluster) or not voters_may_have_changed:
             return cluster
         self._next_poll_at = now + POLL_SECONDS
         running_addresses = {name: address for name, address in endpoints(cluster).servers.items() if is_running(name)}
-        if not (voters := agreed_voters([self._status(address) for address in running_addresses.values()])):
+        voters = agreed_voters([self._status(address) for address in running_addresses.values()])
+        if not voters:
             return cluster
-        own_names = sorted((server.name for server in cluster.identities), key=lambda name: name not in running_addresses)
+        own_names = [server.name for server in cluster.identities]
+        own_names.sort(key=lambda name: name not in running_addresses)  # if only one may run, keep one that runs
         return _with_resting_servers(cluster, own_names, voters, self._woken_names)
 
     def wake(self, cluster: ClusterDescription, name: str) -> ClusterDescription:

@@ -36,7 +36,9 @@ def take_over(
     tried. If this raises `ExplainedError`, the folder is unchanged.
     """
     directory = Directory()
-    live_servers = directory.ask_servers(context, [f"tcp://{host}:{base_port + offset}" for offset in ports.SERVER_PORTS])
+    live_servers = directory.ask_servers(
+        context, [f"tcp://{host}:{base_port + offset}" for offset in ports.SERVER_PORTS]
+    )
     if not live_servers:
         raise UnreachableError(
             _("No server answers at {host}: give --take-over the address of a machine whose server runs.", host=host)
@@ -53,7 +55,10 @@ def take_over(
             )
         )
     former_state = read_lab_state(folder.path, newcomer.cluster)
-    own_claim = former_state.first if former_state else FirstMachine(newcomer.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
+    if former_state:
+        own_claim = former_state.first
+    else:
+        own_claim = FirstMachine(newcomer.cluster, "", base_port, CLIENT_RATE, "", (1, ""))
     answers = ask_whom_they_follow(context, key, {server.name: server.address for server in live_servers})
     voters = directory.latest.servers if directory.latest else {}
     first_machine, teacher = _next_first_machine(Survey(answers, voters), own_claim, teacher, folder)
@@ -104,14 +109,20 @@ def _next_first_machine(
 
 
 def _add_learner(
-    folder: DataFolder, contents: FolderContents, newcomer: ClusterDiscovery, live_servers: list[ListedServer], used_names: set[str], base_port: int
+    folder: DataFolder,
+    contents: FolderContents,
+    newcomer: ClusterDiscovery,
+    live_servers: list[ListedServer],
+    used_names: set[str],
+    base_port: int,
 ) -> None:
     """Create a server with a name and a rank that no other has, not even one of the lost machine. A server that was
     wiped in this folder returns under its name instead, and so regains its vote (replication.md M5)."""
     assert newcomer.initial_config is not None
     used_names |= {voter.name for voter in newcomer.initial_config.voters} | contents.unusable.keys()
     used_ranks = {server.rank for server in live_servers}
-    wiped_ranks = [int(name[1:]) for name in set(contents.blank) - {server.name for server in live_servers} if name[1:].isdigit()]
+    wiped_names = set(contents.blank) - {server.name for server in live_servers}
+    wiped_ranks = [int(name[1:]) for name in wiped_names if name[1:].isdigit()]  # the server of rank 2 is `s2`
     unused_ranks = (rank for rank in itertools.count(1) if rank not in used_ranks and f"s{rank}" not in used_names)
     candidate_ranks = itertools.chain(sorted(wiped_ranks), unused_ranks)
     rank = next(rank for rank in candidate_ranks if ports.is_free("0.0.0.0", base_port + ports.FIRST_SERVER + rank))

@@ -36,9 +36,13 @@ class ClusterEvents:
         """Record an event of a role."""
         if isinstance(event, BrokerOpened):
             self.ready.set()
-        is_news = not isinstance(event, StreamTrouble) or self.troubles.record(event)
+        is_news = True
+        if isinstance(event, StreamTrouble):
+            is_news = self.troubles.record(event)
         if isinstance(event, ClusterRefused) and event.role != "server":  # the broker and the reference may both say it
-            is_news, self._last_refused = self._last_refused != (event.sender, event.other), (event.sender, event.other)
+            refused_server = (event.sender, event.other)
+            is_news = refused_server != self._last_refused
+            self._last_refused = refused_server
         if is_news and (message := notice(event)):
             self.notify(message)
         self._ring.record(event)
@@ -51,8 +55,10 @@ class ClusterEvents:
             self.note(FilesScarce(role="cluster", name=name, most=files_max()))
 
     def select(self, request: Events) -> list[Event]:
+        """Return the latest events that match a request, oldest first."""
         events = self._ring.events() if request.traffic or request.index else self._ring.state_events()
         events = [event for event in events if request.since <= event.time <= request.until]
         if request.index:
             events = story_of(events, request.index)
-        return events[-max(1, min(request.count, EVENTS_PER_REPLY_MAX)) :]
+        count = max(1, min(request.count, EVENTS_PER_REPLY_MAX))
+        return events[-count:]

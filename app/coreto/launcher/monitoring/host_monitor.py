@@ -44,7 +44,9 @@ class HostMonitor:
         self._host = self._last_seen_host = host
         self._follows = follows
         self._find_free = find_free
-        self._address = None if is_loopback(host) else address or RoomAddress(host)
+        self._address: RoomAddress | None = None
+        if not is_loopback(host):
+            self._address = address or RoomAddress(host)
         self._wall_clock_offset = time.time() - time.monotonic()
         self._next_poll_at = 0.0
         self._disk_state = "fine"
@@ -60,7 +62,9 @@ class HostMonitor:
 
     def _check_clock(self, now: float) -> Iterator[Event]:
         wall = wall_time(now)
-        jump = 0.0 if wall is None else wall - now - self._wall_clock_offset
+        if wall is None:
+            return
+        jump = wall - now - self._wall_clock_offset
         if abs(jump) >= JUMP_MIN_SECONDS:
             self._wall_clock_offset += jump
             yield ClockJumped(role=self._role, name="", seconds=jump)
@@ -100,6 +104,11 @@ class HostMonitor:
 
 
 def _disk_state(free_bytes: int, former_state: str) -> str:
-    """Return `fine`, `low` or `full` for a disk with `free_bytes` bytes left. `former_state`: the previous result."""
-    full, low = (DISK_MARGIN if short else 1.0 for short in (former_state == "full", former_state != "fine"))
-    return "full" if free_bytes < DISK_FULL_BYTES * full else "low" if free_bytes < DISK_LOW_BYTES * low else "fine"
+    """Return `fine`, `low` or `full`. To return to a better state, the free space must exceed the limit by a margin."""
+    full_limit = DISK_FULL_BYTES * (DISK_MARGIN if former_state == "full" else 1.0)
+    low_limit = DISK_LOW_BYTES * (DISK_MARGIN if former_state != "fine" else 1.0)
+    if free_bytes < full_limit:
+        return "full"
+    if free_bytes < low_limit:
+        return "low"
+    return "fine"

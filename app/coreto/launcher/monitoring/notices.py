@@ -59,7 +59,7 @@ def notice(event: Event) -> str:
         case ClockRound():
             return _disagreeing_clocks_notice(event)
         case ClockJumped(name="", seconds=seconds):
-            return _(_CLOCK_JUMP_NOTICES[seconds > 0], time=write_span(seconds))
+            return _(_CLOCK_JUMPED_FORWARD if seconds > 0 else _CLOCK_SET_BACK, time=write_span(seconds))
         case AddressChanged():
             return _address_notice(event)
         case DiskRoom():
@@ -108,13 +108,11 @@ def replaced_notice(host: str) -> str:
     )
 
 
-_CLOCK_JUMP_NOTICES = {
-    True: N_(
-        "This machine's clock jumped forward by {time} (the machine was asleep, or somebody changed the time): new "
-        "messages show the new time."
-    ),
-    False: N_("This machine's clock was set back by {time}: new messages show the new time."),
-}
+_CLOCK_JUMPED_FORWARD = N_(
+    "This machine's clock jumped forward by {time} (the machine was asleep, or somebody changed the time): new "
+    "messages show the new time."
+)
+_CLOCK_SET_BACK = N_("This machine's clock was set back by {time}: new messages show the new time.")
 _DISK_NOTICES = {
     "low": N_(
         "Only {room} MB are free on the disk that holds {folder}: free some space soon, because the servers stop "

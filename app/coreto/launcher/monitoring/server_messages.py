@@ -38,9 +38,13 @@ class ServerMessages:
         if status.get("quorum") is not True:
             return self._waiting_reminders(status, now, has_faults=has_faults) if status else []
         waited_seconds = now - self._alone_since if self._alone_since is not None else 0.0
-        notices = [self._reconnected_notice(status, waited_seconds)] if waited_seconds >= FIRST_REMINDER_SECONDS and self._last_connected_status else []
-        self._alone_since, self._reminder_delay = None, FIRST_REMINDER_SECONDS
-        former_status, self._last_connected_status = self._last_connected_status, status
+        notices = []
+        if waited_seconds >= FIRST_REMINDER_SECONDS and self._last_connected_status:
+            notices.append(self._reconnected_notice(status, waited_seconds))
+        self._alone_since = None
+        self._reminder_delay = FIRST_REMINDER_SECONDS
+        former_status = self._last_connected_status
+        self._last_connected_status = status
         return [
             *notices,
             *self._vote_change(former_status, status),
@@ -49,7 +53,8 @@ class ServerMessages:
         ]
 
     def _waiting_reminders(self, status: Mapping[str, Any], now: float, *, has_faults: bool) -> list[str]:
-        self._alone_since = now if self._alone_since is None else self._alone_since
+        if self._alone_since is None:
+            self._alone_since = now
         waited_seconds = now - self._alone_since
         if waited_seconds < self._reminder_delay:
             return []
@@ -119,7 +124,9 @@ class ServerMessages:
 
     def _reconnected_notice(self, status: Mapping[str, Any], waited_seconds: float) -> str:
         if status["coordinator"] in ("", self._name):
-            return _("{name} can reach most servers again, after {time}.", name=self._name, time=write_span(waited_seconds))
+            return _(
+                "{name} can reach most servers again, after {time}.", name=self._name, time=write_span(waited_seconds)
+            )
         return _(
             "{name} is in contact with {coordinator} again after {time}, and is copying the missing entries.",
             name=self._name,
@@ -128,9 +135,11 @@ class ServerMessages:
         )
 
     def _vote_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
-        is_voter, was_voter = self._is_voter(status), self._is_voter(former_status)
+        is_voter = self._is_voter(status)
+        was_voter = self._is_voter(former_status)
         # A server that copies the log learns only on the way that a voter has its name.
-        if former_status and is_voter == was_voter and self._is_wiped(status) <= self._is_wiped(former_status):
+        is_newly_wiped = self._is_wiped(status) and not self._is_wiped(former_status)
+        if former_status and is_voter == was_voter and not is_newly_wiped:
             return []
         voter_count = len(status["voters"])
         if is_voter and former_status:
@@ -146,7 +155,12 @@ class ServerMessages:
             ]
         if is_voter:
             return [
-                plural(voter_count, N_("{name} is the only voter."), N_("{name} is one of {count} voters."), name=self._name)
+                plural(
+                    voter_count,
+                    N_("{name} is the only voter."),
+                    N_("{name} is one of {count} voters."),
+                    name=self._name,
+                )
             ]
         if self._name in status["voters"]:
             return [
@@ -171,7 +185,8 @@ class ServerMessages:
         return self._name in status.get("voters", ()) and status.get("role") != "learner"
 
     def _coordinator_change(self, former_status: Mapping[str, Any], status: Mapping[str, Any]) -> list[str]:
-        coordinator, epoch = status["coordinator"], status["epoch"]
+        coordinator = status["coordinator"]
+        epoch = status["epoch"]
         if not coordinator or (coordinator, epoch) == (former_status.get("coordinator"), former_status.get("epoch")):
             return []
         if coordinator == self._name:
@@ -183,7 +198,9 @@ class ServerMessages:
                     epoch=epoch,
                 )
             ]
-        return [_("{name} follows {coordinator}, in epoch {epoch}.", name=self._name, coordinator=coordinator, epoch=epoch)]
+        return [
+            _("{name} follows {coordinator}, in epoch {epoch}.", name=self._name, coordinator=coordinator, epoch=epoch)
+        ]
 
     def _lag_change(self, status: Mapping[str, Any]) -> list[str]:
         missing_entries = status["missing"]

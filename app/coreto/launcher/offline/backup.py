@@ -100,19 +100,31 @@ def absent_voters(manifest: Manifest, data: Path, *, is_restored: bool) -> list[
     """
     name = "s1" if is_restored else manifest.best.folder
     with inspected(data if manifest.single else DataFolder(data).server(name)) as store:
-        configs = store.log.configs()[: -1 if is_restored else None]  # restoring has appended one
-    voters = configs[-1][1].voters if configs else ()
+        indexed_configs = store.log.configs()
+    if is_restored:
+        indexed_configs = indexed_configs[:-1]  # restoring has appended one
+    if not indexed_configs:
+        return []
+    _index, latest_config = indexed_configs[-1]
+    voters = latest_config.voters
     copied_names = {server.name for server in manifest.servers if server.last}  # a wiped server has only a voter's name
     missing_voters = [voter for voter in voters if voter.name not in copied_names]
     is_lab = any(voter.address for voter in voters)  # the first voters of a folder have no address
-    return [voter.name for voter in missing_voters] if is_lab and 2 * len(missing_voters) > len(voters) else []
+    are_majority = 2 * len(missing_voters) > len(voters)
+    return [voter.name for voter in missing_voters] if is_lab and are_majority else []
 
 
 def write_backup(servers: Sequence[FileSummary], target: Path, progress: Progress, *, single: bool) -> Manifest:
     """Copy these servers, each in the format that it has, to the new folder `target`."""
     created_at = datetime.now(UTC).isoformat(timespec="seconds")
     entries = tuple(
-        BackedUpServer(server.folder.name, server.bootstrap_record.name, server.last.epoch.counter, server.last.epoch.replica, server.last.index)
+        BackedUpServer(
+            server.folder.name,
+            server.bootstrap_record.name,
+            server.last.epoch.counter,
+            server.last.epoch.replica,
+            server.last.index,
+        )
         for server in servers
     )
     manifest = Manifest(FORMAT, created_at, servers[0].bootstrap_record.cluster, single, entries)
@@ -174,8 +186,7 @@ def read_manifest(source: Path) -> Manifest:
         raise FolderError(
             _("The backup {folder} was made by a newer version: restore it with that version.", folder=source)
         )
-    names = {Path(server.folder).name for server in manifest.servers}
-    if names != {server.folder for server in manifest.servers}:
+    if any(Path(server.folder).name != server.folder for server in manifest.servers):  # a path could lead anywhere
         raise FolderError(
             _("The folder {folder} contains no backup: choose the folder that `coreto backup` created.", folder=source)
         )

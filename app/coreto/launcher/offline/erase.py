@@ -59,14 +59,13 @@ def _refuse_lab(contents: FolderContents) -> None:
     if not remote_voters or is_majority({server.replica for server in contents.identities}, contents.config):
         return
     own_learners = sorted(contents.own_names - {voter.name for voter in contents.config.voters})
+    commands = [f"/promote {name}" for name in own_learners] + [f"/remove {name}" for name in remote_voters]
     raise FolderError(
         _(
             "Nothing was erased: voters on other machines ({names}) may have messages that this one lacks. To lose "
             "none, start the lab and bring all votes here: {commands}. Then quit, and erase again.",
             names=", ".join(remote_voters),
-            commands=", ".join(
-                [*(f"/promote {name}" for name in own_learners), *(f"/remove {name}" for name in remote_voters)]
-            ),
+            commands=", ".join(commands),
         )
     )
 
@@ -82,7 +81,9 @@ def erase(
     try:
         shutil.rmtree(staging, ignore_errors=True)
         write_without(best_server.folder, staging / _REWRITTEN, selects, part_of(progress, 0, 2))
-        new_cluster = populate(staging, staging / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single)
+        new_cluster = populate(
+            staging, staging / _REWRITTEN / FILE_NAME, part_of(progress, 1, 2), single=offline.is_single
+        )
         shutil.rmtree(staging / _REWRITTEN)
         if offline.is_single:
             _replace_single(offline, staging)

@@ -67,7 +67,9 @@ class OfflineFolder:
 
     def _refuse_parent(self) -> None:
         """Raise `FolderError` if this folder only contains the data folders of servers."""
-        server_files = [] if self.is_single or (self.path / SERVERS).exists() else sorted(self.path.glob(f"*/{FILE_NAME}"))
+        if self.is_single or (self.path / SERVERS).exists():
+            return
+        server_files = sorted(self.path.glob(f"*/{FILE_NAME}"))
         if server_files:
             raise FolderError(
                 _(
@@ -133,12 +135,19 @@ def survey_servers(offline: OfflineFolder) -> tuple[list[FileSummary], dict[str,
             if not isinstance(error, DamagedFileError):
                 recoverable_error = error
         else:
-            servers.extend([summary] if summary is not None else [])
+            if summary is not None:
+                servers.append(summary)
     if recoverable_error is not None and not servers:
         raise recoverable_error
     # In a stream, a coordinator's last entries may never have been stored, so only what a server has read counts.
     bookmarks = offline.cluster.bookmarks() if offline.has_stream else {}
-    return sorted(servers, key=lambda server: (bookmarks.get(server.folder.name, (0,))[0], server.last), reverse=True), problems
+
+    def stream_position(server: FileSummary) -> int:
+        bookmark = bookmarks.get(server.folder.name)
+        return 0 if bookmark is None else bookmark.place
+
+    servers.sort(key=lambda server: (stream_position(server), server.last), reverse=True)
+    return servers, problems
 
 
 def no_usable_server_error(folder: Path, problems: dict[str, str]) -> FolderError:
@@ -168,11 +177,12 @@ def refuse_minority(data: Path, servers: list[FileSummary], problems: dict[str, 
     if not servers:
         raise no_usable_server_error(data, problems)
     config = servers[0].config
-    if not single and not is_majority({server.bootstrap_record.replica for server in servers}, config):
+    usable_replicas = {server.bootstrap_record.replica for server in servers}
+    if not single and not is_majority(usable_replicas, config):
         refusal = _(
             "Only {count} of the {voters} servers in {folder} can be used, so acknowledged messages may be missing: "
             'bring the others back, or go on without them with `coreto recover --new-cluster --data "{folder}"`.',
-            count=len({server.bootstrap_record.replica for server in servers} & {voter.replica for voter in config.voters}),
+            count=len(usable_replicas & {voter.replica for voter in config.voters}),
             voters=len(config.voters),
             folder=data,
         )

@@ -51,7 +51,9 @@ def move_to_stream(
         raise
     for identity in identities:
         with opened(staging / identity.name) as store:
-            store.store_stream_position(last_sequence, last_index + 1)  # the last entry has the voters of the new cluster
+            store.store_stream_position(
+                last_sequence, last_index + 1
+            )  # the last entry has the voters of the new cluster
     offline.cluster.replace_servers()
     return identities, last_index
 
@@ -61,7 +63,7 @@ def move_to_disk(
 ) -> tuple[list[BootstrapRecord], int]:
     """Move the log back to the disks of the servers; return the servers and the length of the log.
 
-    If the stream is gone or older than the servers' files, those files have all that is left, and `notify` reports that.
+    If the stream is gone or older than the servers' files, those files have all that is left. `notify` reports that.
     """
     servers, problems = survey_servers(offline)
     if not servers:
@@ -70,12 +72,13 @@ def move_to_disk(
     upgrade(offline.path, notify)  # the rest of the stream is written to these files
     with _opened_stream(offline.cluster.stream, ()) as nats, opened(best_server.folder) as store:
         if not _append_rest_of_stream(store, nats.stream(best_server.bootstrap_record.cluster), offline.path):
+            _sequence, last_index = store.stream_position()
             notify(
                 _(
                     "The NATS stream is gone, or older than the files of {name}. The log is taken from these files, "
                     "up to entry {last}; later messages are lost, if there were any.",
                     name=best_server.bootstrap_record.name,
-                    last=store.stream_position()[1],
+                    last=last_index,
                 )
             )
     new_cluster = populate(offline.cluster.clear_staging(), best_server.folder / FILE_NAME, progress, single=False)
@@ -95,11 +98,13 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
 
     def append_message(sequence: int, batches: tuple[Batch, ...]) -> None:
         previous_batch = store.log.last_batch()
-        next_index, chain = (previous_batch.last + 1, previous_batch.chain) if previous_batch else (1, 0)
+        next_index = previous_batch.last + 1 if previous_batch else 1
+        chain = previous_batch.chain if previous_batch else 0
         for batch in batches:
             if batch.first != next_index or not is_intact(batch, chain):
                 raise NoStreamError(Sentence("stream_differs", {"place": sequence}))
-            next_index, chain = batch.last + 1, batch.chain
+            next_index = batch.last + 1
+            chain = batch.chain
         if not batches:
             raise NoStreamError(Sentence("stream_differs", {"place": sequence}))
         store.persist(Persist(0, batches, (("stream", (sequence, next_index - 1)),)))
@@ -119,6 +124,7 @@ def _append_rest_of_stream(store: ServerStore, stream: Stream, folder: Path) -> 
 
 
 def _stream_messages(log: StoredLog) -> Iterator[tuple[Batch, ...]]:
+    """Yield the whole log, in groups of batches that each fit into one message of the stream."""
     batches: list[Batch] = []
     batch = log.batch_at(1)
     while batch is not None:

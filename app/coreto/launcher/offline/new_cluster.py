@@ -23,7 +23,9 @@ def successors(source: FileSummary, *, single: bool) -> list[BootstrapRecord]:
         return new_identities(len(source.config.voters))
     voter = Voter(secrets.token_hex(16), source.bootstrap_record.name)
     return [
-        BootstrapRecord(voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), source.bootstrap_record.rank)
+        BootstrapRecord(
+            voter.name, voter.replica, secrets.token_hex(16), Config((voter,)), source.bootstrap_record.rank
+        )
     ]
 
 

@@ -49,9 +49,8 @@ def survivor(offline: OfflineFolder, name: str | None) -> Survivor:
     servers, problems = survey_servers(offline)
     for server in servers:
         if name in (None, server.bootstrap_record.name):
-            is_needless = not offline.has_stream and is_majority(
-                {usable.bootstrap_record.replica for usable in servers}, servers[0].config
-            )
+            usable_replicas = {usable.bootstrap_record.replica for usable in servers}
+            is_needless = not offline.has_stream and is_majority(usable_replicas, servers[0].config)
             return Survivor(server, tuple(problems.values()), is_needless)
     if name in problems:
         raise FolderError(problems[name])

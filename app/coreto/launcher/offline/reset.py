@@ -56,9 +56,11 @@ def chosen_folders(offline: OfflineFolder, names: Sequence[str]) -> list[Path]:
         return offline.cluster.server_folders() if has_lab_file else offline.server_folders()
     if offline.is_single:
         # A damaged file cannot tell its name, and there is no other server that could be meant.
-        by_name = {_server_name_in(offline.path) or (offline.path.name if offline.is_reference else names[0]): offline.path}
+        fallback_name = offline.path.name if offline.is_reference else names[0]
+        by_name = {_server_name_in(offline.path) or fallback_name: offline.path}
     else:
-        by_name = {folder.name: folder for folder in offline.server_folders()} | {REFERENCE: offline.cluster.reference}
+        by_name = {folder.name: folder for folder in offline.server_folders()}
+        by_name[REFERENCE] = offline.cluster.reference
     for name in names:
         if name not in by_name:
             raise FolderError(
@@ -89,8 +91,11 @@ def refuse_too_few(offline: OfflineFolder, names: Sequence[str]) -> None:
         _refuse_only_copy(offline, names_to_wipe)
     config = servers[0].config
     own_names = contents.own_names
-    remaining_replicas = {server.bootstrap_record.replica for server in servers if server.folder.name not in names_to_wipe}
-    remaining_replicas |= {voter.replica for voter in config.voters if voter.name not in own_names}  # on other machines, probably intact
+    remaining_replicas = {
+        server.bootstrap_record.replica for server in servers if server.folder.name not in names_to_wipe
+    }
+    # Voters on other machines are probably intact.
+    remaining_replicas |= {voter.replica for voter in config.voters if voter.name not in own_names}
     if names_to_wipe & {voter.name for voter in config.voters} and not is_majority(remaining_replicas, config):
         raise FolderError(
             _(

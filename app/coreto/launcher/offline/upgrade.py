@@ -75,7 +75,8 @@ def _back_up_old_format(offline: OfflineFolder, formats: dict[Path, int]) -> str
     except OSError as error:
         raise change_failed(offline.path, error) from None
     write_backup([best_server], target, lambda fraction: None, single=offline.is_single)
-    if offline.is_single and [voter.replica for voter in best_server.config.voters] != [best_server.bootstrap_record.replica]:
+    is_only_voter = [voter.replica for voter in best_server.config.voters] == [best_server.bootstrap_record.replica]
+    if offline.is_single and not is_only_voter:
         # Its backup would begin a rival of the cluster that still runs.
         return _(
             "{folder} is upgraded to format {new}, which older versions cannot open. Upgrade the other machines of the "

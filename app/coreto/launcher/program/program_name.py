@@ -19,6 +19,9 @@ def typed_program() -> str:
 
 
 def _shell_path(program: Path) -> str:
+    """Return a path as the user would type it. A shell does not look for a bare name in the current folder."""
     current_folder = Path.cwd()
-    text = str(program.relative_to(current_folder) if program.is_relative_to(current_folder) and program.parent != current_folder else program)
+    if program.is_relative_to(current_folder) and program.parent != current_folder:
+        program = program.relative_to(current_folder)
+    text = str(program)
     return f'"{text}"' if " " in text else text

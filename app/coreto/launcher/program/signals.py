@@ -41,7 +41,8 @@ def install() -> None:
     _is_installed = True
     for signal_number in _stop_signals():
         signal.signal(signal_number, _on_signal)
-    threading.excepthook, sys.unraisablehook = _on_thread_failure, _on_unraisable
+    threading.excepthook = _on_thread_failure
+    sys.unraisablehook = _on_unraisable
     _stop_when_window_closes()
 
 

@@ -51,14 +51,18 @@ class OutputQueue:
 
     def __init__(self, name: str, file: io.RawIOBase, notify: Callable[[str], object]) -> None:
         """`notify` reports lost output, and must not wait."""
-        self._name, self._file, self._notify = name, file, notify
+        self._name = name
+        self._file = file
+        self._notify = notify
         self._is_terminal = file.isatty()
         self._is_on_disk = stat.S_ISREG(os.fstat(file.fileno()).st_mode)
         """Then it waits for no reader, and needs no thread."""
         self._chunks: deque[_Chunk] = deque()
-        self._queued_bytes = self._skipped_lines = 0
+        self._queued_bytes = 0
+        self._skipped_lines = 0
         self._error: OSError | None = None
-        self._has_reported_error = self._has_thread = False
+        self._has_reported_error = False
+        self._has_thread = False
         self._changed = threading.Condition()
         self._thread = ThreadGroup(self._thread_failed)
 
@@ -86,8 +90,10 @@ class OutputQueue:
     def drain(self) -> bool:
         """Wait until everything is written, but not for an output that is blocked. Return whether it is written."""
         with self._changed:
-            seconds = self._chunks[0].queued_at + BLOCKED_SECONDS - time.monotonic() if self._chunks else 0.0
-            return self._changed.wait_for(lambda: not self._chunks, seconds)
+            if not self._chunks:
+                return True
+            deadline = self._chunks[0].queued_at + BLOCKED_SECONDS
+            return self._changed.wait_for(lambda: not self._chunks, deadline - time.monotonic())
 
     def close(self, *, waits: bool) -> None:
         """End the thread, and report the lines that are left. `waits`: whether to wait for a reader, as in `write`."""
@@ -130,9 +136,11 @@ class OutputQueue:
         unwritten = memoryview(chunk.data)
         try:
             while unwritten:
-                if not (written_bytes := self._file.write(unwritten)):
+                written_bytes = self._file.write(unwritten)
+                if written_bytes:
+                    unwritten = unwritten[written_bytes:]
+                else:
                     time.sleep(RETRY_SECONDS)
-                unwritten = unwritten[written_bytes or 0 :]
             self._error = None
         except OSError as error:
             self._error = None if self._is_terminal else error  # a closed window is a normal end
@@ -144,7 +152,8 @@ class OutputQueue:
             self._notify(_("The output cannot be written ({reason}): Coreto goes on without it.", reason=reason))
 
     def _report_skipped(self) -> None:
-        count, self._skipped_lines = self._skipped_lines, 0
+        count = self._skipped_lines
+        self._skipped_lines = 0
         if count:
             self._notify(lines_skipped(count))
 
@@ -164,7 +173,8 @@ class _RawStream(io.RawIOBase):
 
     def __init__(self, stream: TextIO) -> None:
         self.name = stream.name
-        self._descriptor, self._is_terminal = stream.fileno(), stream.isatty()
+        self._descriptor = stream.fileno()
+        self._is_terminal = stream.isatty()
 
     def fileno(self) -> int:
         return self._descriptor
@@ -235,7 +245,8 @@ def queued_streams(*, waits_at_end: bool) -> Iterator[None]:
         output_queue.write(data)
 
     stdin, stdout, stderr = sys.stdin, sys.stdout, sys.stderr
-    output_queue, error_queue = OutputQueue("stdout", _unbuffered(stdout), notify), OutputQueue("stderr", _unbuffered(stderr), notify)
+    output_queue = OutputQueue("stdout", _unbuffered(stdout), notify)
+    error_queue = OutputQueue("stderr", _unbuffered(stderr), notify)
     sys.stderr = notices = _TextOutput(stderr, error_queue.offer)
     sys.stdout = _TextOutput(stdout, write_data, _TextOutput(stdout, output_queue.offer))
     if isinstance(stdin, io.TextIOWrapper):

@@ -84,7 +84,10 @@ class StoppableEvent:
         """Return whether the flag was set in time, or raise `StopRequested`."""
         deadline = time.monotonic() + seconds
         with calling(self._wake):
-            while not (_is_requested or self._is_set) and (remaining_seconds := deadline - time.monotonic()) > 0:
+            while not (_is_requested or self._is_set):
+                remaining_seconds = deadline - time.monotonic()
+                if remaining_seconds <= 0:
+                    break
                 with suppress(Empty):
                     self._wakeups.get(timeout=min(remaining_seconds, SLICE_SECONDS))
         check()
@@ -113,7 +116,9 @@ def unless_stopped(name: str, work: Callable[[], Result]) -> Result:
     """
     from coreto.net.threads import ThreadGroup  # this module is loaded before the signal handlers are installed
 
-    done, results, errors = StoppableEvent(), list[Result](), list[BaseException]()
+    done = StoppableEvent()
+    results: list[Result] = []
+    errors: list[BaseException] = []
 
     def run() -> None:
         try:

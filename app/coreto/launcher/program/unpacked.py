@@ -48,7 +48,9 @@ def manage_unpacked_folder() -> None:
     if not folder.name.startswith(PREFIX):
         return
     hold(folder)
-    ThreadGroup().start("parent", partial(_exit_with_parent, os.getppid()))  # it ends with the process, whose exit it guards
+    ThreadGroup().start(
+        "parent", partial(_exit_with_parent, os.getppid())
+    )  # it ends with the process, whose exit it guards
     sweeper = ThreadGroup()
     sweeper.start("sweep", partial(sweep, folder.parent))
     atexit.register(sweeper.close, None)  # a short command would exit in the middle of the deletion
@@ -61,10 +63,14 @@ def system_environment() -> dict[str, str]:
     """
     unpacked_folder = getattr(sys, "_MEIPASS", None)
     variables = {name: value for name, value in os.environ.items() if not name.startswith(("_PYI_", "_MEIPASS"))}
-    for name in ("LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH") if unpacked_folder else ():
+    if not unpacked_folder:
+        return variables
+    for name in ("LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH"):
         variables.pop(f"{name}_ORIG", None)
-        paths = [path for path in variables.pop(name, "").split(os.pathsep) if path and not path.startswith(str(unpacked_folder))]
-        variables |= {name: os.pathsep.join(paths)} if paths else {}
+        all_paths = variables.pop(name, "").split(os.pathsep)
+        system_paths = [path for path in all_paths if path and not path.startswith(str(unpacked_folder))]
+        if system_paths:
+            variables[name] = os.pathsep.join(system_paths)
     return variables
 
 

@@ -65,7 +65,10 @@ class ParentPipes:
 
     def read_first_line(self) -> bytes:
         """Return the first line from the parent. Call this before `watch`, which gets the further lines."""
-        while b"\n" not in self._unhandled and len(self._unhandled) <= LINE_BYTES_MAX and (chunk := os.read(INPUT, _READ_BYTES)):
+        while b"\n" not in self._unhandled and len(self._unhandled) <= LINE_BYTES_MAX:
+            chunk = os.read(INPUT, _READ_BYTES)
+            if not chunk:
+                break
             self._unhandled += chunk
         line, _newline, self._unhandled = self._unhandled.partition(b"\n")
         return line
@@ -84,7 +87,8 @@ class ParentPipes:
         with self._lock:
             try:
                 while unwritten:
-                    unwritten = unwritten[os.write(OUTPUT, unwritten) :]
+                    written_bytes = os.write(OUTPUT, unwritten)
+                    unwritten = unwritten[written_bytes:]
             except OSError:
                 return
 
@@ -93,7 +97,10 @@ class ParentPipes:
             *lines, self._unhandled = self._unhandled.split(b"\n")
             for line in lines:
                 on_command(line)
-            if len(self._unhandled) > LINE_BYTES_MAX or not (chunk := os.read(INPUT, _READ_BYTES)):
+            if len(self._unhandled) > LINE_BYTES_MAX:
+                break
+            chunk = os.read(INPUT, _READ_BYTES)
+            if not chunk:
                 break
             self._unhandled += chunk
         stop()
@@ -122,8 +129,8 @@ def read_line(encoded: bytes) -> Line | None:
 class Child:
     """Starts a child process, forwards its events, and records why it exited.
 
-    `on_event` is called with each event. `marked` is called with the role's name and the number in each `ChildMarked`.
-    `ended` is called when the process exits. All three are called from a separate thread.
+    `on_event` is called with each event. `on_mark` is called with the role's name and the number in each `ChildMarked`.
+    `on_exit` is called when the process exits. All three are called from a separate thread.
     """
 
     def __init__(
@@ -213,7 +220,8 @@ class Child:
             elif isinstance(line, ChildMarked):
                 self._on_mark(self.name, line.number)
             elif isinstance(line, ChildEnded):
-                self.reason, self.halted = line.sentence, line.halted
+                self.reason = line.sentence
+                self.halted = line.halted
             elif line is not None:
                 self._on_event(line)
         self._ready.set()

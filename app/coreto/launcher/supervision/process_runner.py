@@ -28,10 +28,19 @@ class ProcessRunner:
         """Each process has its own limit on open files."""
 
     def begin(self, config: RoleConfig) -> None:
-        name, reports = config.name, self._reports
+        name = config.name
+        reports = self._reports
         name_flags = ["--name", name] if isinstance(config, ServerConfig) else []  # for people who list the processes
         restart_flags = ["--restarted"] if name in self.roles else []
-        arguments = [command_of(config), *name_flags, "--steered", "--from-parent", *restart_flags, "--lang", language()]
+        arguments = [
+            command_of(config),
+            *name_flags,
+            "--steered",
+            "--from-parent",
+            *restart_flags,
+            "--lang",
+            language(),
+        ]
         child = Child(name, arguments, reports.sink, reports.on_mark, reports.on_exit)
         child.send_command(write_config(config))
         self.roles[name] = child

@@ -42,9 +42,12 @@ class RoleHooks(NamedTuple):
 def build_role(config: RoleConfig, context: Context, hooks: RoleHooks) -> Worker:
     """Return a role that is complete, but has not begun."""
     role = _construct(config, context, hooks.sink)
-    role.detailed, role.heartbeats = config.detailed, HeartbeatWindow(always=config.heartbeats)
+    role.detailed = config.detailed
+    role.heartbeats = HeartbeatWindow(always=config.heartbeats)
     role.on_end = lambda _worker: hooks.on_end()
-    role.on_files_scarce, role.on_mark, role.on_abort = hooks.on_files_scarce, hooks.on_mark, hooks.on_abort
+    role.on_files_scarce = hooks.on_files_scarce
+    role.on_mark = hooks.on_mark
+    role.on_abort = hooks.on_abort
     if isinstance(role, ServerRole):
         role.on_teacher = hooks.on_teacher
     return role

@@ -139,7 +139,8 @@ def run_child(arguments: Sequence[str], seconds: float, *, before: Sequence[str]
 
 def write_line(pipe: IO[bytes], data: object) -> None:
     """Send one line: bytes as they are, anything else as JSON. Raise `OSError` if the other process has ended."""
-    pipe.write((data if isinstance(data, bytes) else msgspec.json.encode(data)) + b"\n")
+    line = data if isinstance(data, bytes) else msgspec.json.encode(data)
+    pipe.write(line + b"\n")
     pipe.flush()
 
 

@@ -77,7 +77,8 @@ class Supervisor:
         self._configs: dict[str, RoleConfig] = {}
         self._restarts = Restarts()
         self._heartbeats = HeartbeatWindow(always=description.heartbeats)
-        every_role = ChainMap[str, Any](*cast(list[dict[str, Any]], [self.runner.roles, self.joined, nats]))
+        role_tables = cast(list[dict[str, Any]], [self.runner.roles, self.joined, nats])
+        every_role = ChainMap[str, Any](*role_tables)  # a live view: the three tables change
         self.injector = FaultInjector(
             every_role, self.server_names, self._restart, self._wipe, self._announce_gone, events.note
         )
@@ -92,7 +93,8 @@ class Supervisor:
     def start(self, description: ClusterDescription) -> None:
         """Start all roles at once, and wait until they are ready. Raise the error of a role that fails."""
         self.runner.check_capacity(len(description.identities))
-        self.description, self._configs = description, role_configs(description)
+        self.description = description
+        self._configs = role_configs(description)
         for name in self._configs:
             self.runner.begin(self._config_of(name, self._configs))
         for name, config in self._configs.items():
@@ -111,14 +113,19 @@ class Supervisor:
     def apply(self, description: ClusterDescription) -> None:
         """Make the roles match another description. If a role fails to start, raise its error; the former description
         can then be applied again."""
-        old_configs, new_configs = self._configs, role_configs(description)
-        commands_by_role = {name: commands_between(old_configs[name], new_configs[name]) for name in old_configs if name in new_configs}
+        old_configs = self._configs
+        new_configs = role_configs(description)
+        # A role that must be started or stopped has no entry here, or None.
+        commands_by_role = {
+            name: commands_between(old_configs[name], new_configs[name]) for name in old_configs if name in new_configs
+        }
         outdated_names = [name for name in old_configs if commands_by_role.get(name) is None]
         self.runner.stop([name for name in outdated_names if name in self.runner.roles])
         if description.detailed and not self.description.detailed:
             for server in self.joined.values():
                 server.send_command(encode_command(RecordMessages()))
-        self.description, self._configs = description, new_configs
+        self.description = description
+        self._configs = new_configs
         for name in self.runner.roles.keys() - new_configs.keys():
             self.runner.forget(name)
             self.injector.forget(name)
@@ -129,7 +136,8 @@ class Supervisor:
             for command in commands or ():
                 self.runner.roles[name].send_command(encode_command(command))
             self._send_first_machine(name)
-        self._start_together([name for name in new_configs if commands_by_role.get(name) is None and not self._stays_down(name)])
+        stopped_names = [name for name in new_configs if commands_by_role.get(name) is None]
+        self._start_together([name for name in stopped_names if not self._stays_down(name)])
 
     def stop(self) -> bool:
         """Stop every role; return whether all have stopped."""
@@ -155,7 +163,8 @@ class Supervisor:
                 self._send_heartbeat_window(name)
 
     def _send_heartbeat_window(self, name: str) -> None:
-        role, seconds = self.joined.get(name) or self.runner.roles.get(name), self._heartbeats.seconds_left
+        role = self.joined.get(name) or self.runner.roles.get(name)
+        seconds = self._heartbeats.seconds_left
         if role is not None and seconds:
             role.send_command(encode_command(RecordHeartbeats(min(seconds, FOR_EVER))))
 
@@ -182,10 +191,7 @@ class Supervisor:
             return
         cause = self.injector.classify_exit(name)
         self._announce_gone(name)
-        stays_down = cause == "given up" or (cause == "crashed" and role_exit.final_message)
-        reason = "stays_down" if stays_down else "killed" if cause == "cut" else cause
-        detail = "" if reason == "killed" or role_exit.final_message else role_exit.cause  # a halt is explained in the role's own event
-        self._events.note(RoleEnded(role="cluster", name=name, reason=reason, detail=detail))
+        self._record_exit(name, cause, role_exit)
         if cause == "cut":  # other kills are reported in the reply to the request
             self._events.notify(_("{name} was killed.", name=name))
         elif cause == "crashed" and role_exit.final_message:
@@ -194,6 +200,18 @@ class Supervisor:
             self._begin(name)
             with contextlib.suppress(Exception):  # if the role fails before it is ready, it ends again
                 self._finish_start(name)
+
+    def _record_exit(self, name: str, cause: str, role_exit: RoleExit) -> None:
+        """`cause`: the result of `FaultInjector.classify_exit`."""
+        if cause in ("killed", "cut"):
+            reason = "killed"
+        elif cause == "given up" or role_exit.final_message:
+            reason = "stays_down"
+        else:
+            reason = "crashed"
+        is_explained = reason == "killed" or role_exit.final_message  # a halt is explained in the role's own event
+        detail = "" if is_explained else role_exit.cause
+        self._events.note(RoleEnded(role="cluster", name=name, reason=reason, detail=detail))
 
     def joined_changed(self, name: str, server: JoinedServerHandle | None) -> None:
         """Handle that a joined server has started or stopped, or with None that it has left."""
@@ -239,14 +257,21 @@ class Supervisor:
     def _begin(self, name: str, starting_names: Collection[str] = ()) -> None:
         self.down_for_good.discard(name)
         external_server = self.joined.get(name) or self._nats.get(name)
-        external_server.start() if external_server else self.runner.begin(self._config_of(name, starting_names))
+        if external_server is None:
+            self.runner.begin(self._config_of(name, starting_names))
+        else:
+            external_server.start()
         self.injector.restore_faults(name)
 
     def _config_of(self, name: str, starting_names: Collection[str]) -> RoleConfig:
         """Of the servers that start together, all wait for the one of the highest rank (replication.md E8)."""
-        ranks = {identity.name: identity.rank for identity in self.description.identities if identity.name in starting_names}
+        ranks = {
+            identity.name: identity.rank for identity in self.description.identities if identity.name in starting_names
+        }
         config = self._configs[name]
-        return replace(config, expects_higher=True) if name in ranks and ranks[name] < max(ranks.values()) else config
+        if name in ranks and ranks[name] < max(ranks.values()):
+            return replace(config, expects_higher=True)
+        return config
 
     def _finish_start(self, name: str) -> None:
         external_server = self.joined.get(name) or self._nats.get(name)
@@ -269,7 +294,8 @@ class Supervisor:
             template = N_("{name} crashed ({reason}) and is being restarted.")
         else:
             template = N_("{name} crashed again ({reason}) and stays down: type /restart {name} to start it.")
-        self._events.notify(" ".join(filter(None, [_(template, name=name, reason=role_exit.cause), role_exit.details])))
+        message = _(template, name=name, reason=role_exit.cause)
+        self._events.notify(f"{message} {role_exit.details}" if role_exit.details else message)
         return is_admitted
 
     def _report_rest(self, name: str) -> None:

@@ -42,7 +42,8 @@ class ThreadRunner:
             )
 
     def begin(self, config: RoleConfig) -> None:
-        name, reports = config.name, self._reports
+        name = config.name
+        reports = self._reports
         hooks = RoleHooks(
             reports.sink,
             on_end=partial(reports.on_exit, name),
@@ -68,11 +69,12 @@ class ThreadRunner:
             return None
         role.join()
         if isinstance(failure, HaltError):
-            final_message = _("{name} stopped for good: {reason}. None of its data was deleted.", name=name, reason=failure)
+            final_message = _(
+                "{name} stopped for good: {reason}. None of its data was deleted.", name=name, reason=failure
+            )
             return RoleExit(str(failure), final_message, is_halt=True)
-        return RoleExit(
-            str(failure) if isinstance(failure, ExplainedError) else repr(failure), details=role.crash_details
-        )
+        cause = str(failure) if isinstance(failure, ExplainedError) else repr(failure)
+        return RoleExit(cause, details=role.crash_details)
 
     def stop(self, names: Sequence[str]) -> bool:
         all_stopped = True
