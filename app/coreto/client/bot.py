@@ -47,7 +47,7 @@ class Bot:
         """Publish messages until `stop` is called or all messages are sent. If a message fails, count it and continue
         with the next one."""
         self._log_in_and_create_channels()
-        while not self._stop.is_set() and (self._max_messages is None or self.sent + self.failed < self._max_messages):
+        while not self._stop.is_set() and self._has_messages_left():
             channel = self._random.choice(self._channels)
             text = self._random.choice(self._texts) if self._texts else f"{self.name} {self.sent + 1}"
             try:
@@ -60,6 +60,9 @@ class Bot:
     def stop(self) -> None:
         """Stop after the current message; may be called from any thread."""
         self._stop.set()
+
+    def _has_messages_left(self) -> bool:
+        return self._max_messages is None or self.sent + self.failed < self._max_messages
 
     def _log_in_and_create_channels(self) -> None:
         try:

@@ -48,8 +48,10 @@ REFERENCE_FIRST_MS = 2000
 """Maximum wait for the reference if the servers can be asked instead, in milliseconds."""
 REFERENCE_RETRY_SECONDS = 5.0
 """Seconds for which commands do not ask a reference that has not answered."""
-PERSON_SECONDS, QUEUED_SECONDS = 7.5, 1.0
-"""Time limits for a person's request, and for one that has already waited behind a request that timed out."""
+PERSON_SECONDS = 7.5
+"""Time limit for a request that a person waits for."""
+QUEUED_SECONDS = 1.0
+"""Time limit for a person's request that has already waited behind one that timed out."""
 ADMIN_SETTINGS = msgspec.structs.replace(DEFAULTS, client_deadline=DEFAULTS.broker_budget + 2.0)
 """Settings of questions about the cluster: time enough to give up on the broker, and to ask a server."""
 OFFSET_ROUND_TRIP_MAX = 1.0
@@ -89,7 +91,9 @@ class NetworkChat(Client):
         self._owns_context = context is None
         shared_context = context or make_context()
         trusted_reference = "" if is_reference_guessed else reference
-        self.directory = inbox.directory if inbox else directory or Directory()
+        if inbox is not None:
+            directory = inbox.directory
+        self.directory = directory or Directory()
         client_options: dict[str, Any] = {
             "timestamp": timestamp,
             "reference": trusted_reference,
@@ -123,7 +127,7 @@ class NetworkChat(Client):
     def serve_person(self) -> None:
         """From now on, give up on a request before a person would take the prompt for frozen. The prompt itself
         reports a move to another cluster."""
-        self.directory.on_other_cluster = lambda sentence: None
+        self.directory.on_other_cluster = lambda warning: None
         self._is_interactive = True
 
     def _request_timeout(self, now: float) -> float:
@@ -146,16 +150,16 @@ class NetworkChat(Client):
 
     def servers(self) -> list[dict[str, Any]]:
         """Return the live servers: the reference's list or, while the reference is down, the servers that answer."""
-        if time.monotonic() >= self._skips_reference_until:
-            try:
-                return self._request_server_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
-            except UnreachableError:
-                if not (live_servers := self.directory.ask_servers(self._context, [self._current_broker])):
-                    raise
-                self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
-        else:
-            live_servers = self.directory.ask_servers(self._context)
-        return [msgspec.structs.asdict(server) for server in live_servers]
+        if time.monotonic() < self._skips_reference_until:
+            return _as_rows(self.directory.ask_servers(self._context))
+        try:
+            return self._request_server_list(REFERENCE_FIRST_MS if self.directory.servers else REFERENCE_MS)
+        except UnreachableError:
+            live_servers = self.directory.ask_servers(self._context, [self._current_broker])
+            if not live_servers:
+                raise
+        self._skips_reference_until = time.monotonic() + REFERENCE_RETRY_SECONDS
+        return _as_rows(live_servers)
 
     @property
     def _current_broker(self) -> str:
@@ -198,39 +202,41 @@ class NetworkChat(Client):
         return read_clocks(self._context, self._live_servers())
 
     def set_clock(self, name_or_rank: str, unix_time: float) -> tuple[str, float]:
-        """Set the clock of a server, given by name or rank, to `unix_time` in Unix seconds. Return the server's name and
-        its new time."""
+        """Set the clock of a server, given by name or rank. Return the server's name and its new time."""
         server, new_time = set_clock_of(self._context, self._live_servers(), name_or_rank, unix_time, self._key())
         return server.name, new_time
 
     def poll_cluster(self, is_doubtful: Callable[[ClusterStatus], bool] = lambda _cluster: True) -> ClusterStatus:
         """Return the state of the cluster; raise `ClientError` if no server answers.
 
-        Each voter is asked too, for `ClusterStatus.coordinator_contacts`, if `is_doubtful` is true of what one server has said.
+        If `is_doubtful` is true of one server's report, each voter is asked too, for `coordinator_contacts`.
         """
         answer = best_status(self._poll_client)
-        status, offset = (
-            answer.data,
-            answer.clock_offset(TIMESTAMP_KEY) if answer.round_trip <= OFFSET_ROUND_TRIP_MAX else None,
-        )
+        offset = None
+        if answer.round_trip <= OFFSET_ROUND_TRIP_MAX:
+            offset = answer.clock_offset(TIMESTAMP_KEY)
         entry_server = self._poll_client.replied_at
         if entry_server and self._broker_answers():
             entry_server = ""
+        server_rows = self._poll_reference(is_broker_up=not entry_server)
+        cluster = ClusterStatus(
+            answer.data, server_rows, offset, entry_server=entry_server, has_proxy=self._inbox.has_proxy
+        )
+        if not is_doubtful(cluster):
+            return cluster
+        contacts = self._coordinator_contacts(answer.data.get("voters"), server_rows)
+        return msgspec.structs.replace(cluster, coordinator_contacts=contacts)
+
+    def _poll_reference(self, *, is_broker_up: bool) -> list[dict[str, Any]] | None:
+        """Return the reference's list of servers, or None if it does not answer."""
         # One lost packet can cost a second. So wait longer before the reference of a live machine counts as down.
-        is_likely_up = self._reference_was_up and not entry_server and is_open(self._reference)
+        is_likely_up = self._reference_was_up and is_broker_up and is_open(self._reference)
         try:
-            server_rows: list[dict[str, Any]] | None = self._request_server_list(
-                REFERENCE_MS if is_likely_up else POLL_MS
-            )
+            server_rows = self._request_server_list(REFERENCE_MS if is_likely_up else POLL_MS)
         except ClientError:
             server_rows = None
         self._reference_was_up = server_rows is not None
-        cluster = ClusterStatus(status, server_rows, offset, entry_server=entry_server, has_proxy=self._inbox.has_proxy)
-        if not is_doubtful(cluster):
-            return cluster
-        return msgspec.structs.replace(
-            cluster, coordinator_contacts=self._coordinator_contacts(status.get("voters"), server_rows)
-        )
+        return server_rows
 
     def _broker_answers(self) -> bool:
         """Whether the broker answers now. A client takes a moment to notice that it is back."""
@@ -257,8 +263,9 @@ class NetworkChat(Client):
 
     def names(self) -> tuple[list[str], list[str]]:
         """Return all users and channels that one server knows."""
-        found = [names_in(service, self._poll_client.ask(service, level="local")) for service in ("users", "channels")]
-        return found[0], found[1]
+        users = names_in("users", self._poll_client.ask("users", level="local"))
+        channels = names_in("channels", self._poll_client.ask("channels", level="local"))
+        return users, channels
 
     def survey(self) -> list[SurveyedServer]:
         """Return the state of every live server."""
@@ -334,6 +341,10 @@ class NetworkChat(Client):
         super().close()
         if self._owns_context:
             end_context(self._context)
+
+
+def _as_rows(servers: list[ListedServer]) -> list[dict[str, Any]]:
+    return [msgspec.structs.asdict(server) for server in servers]
 
 
 def ask_reference(

@@ -39,8 +39,7 @@ def set_clock_of(
     key: ClusterKey | None = None,
     timestamp: TimestampKind = "float",
 ) -> tuple[ListedServer, float]:
-    """Set the clock of a server, given by name or rank, to `unix_time` in Unix seconds. Return the server and its new
-    time.
+    """Set the clock of a server, given by name or rank. Return the server and its new time.
 
     Without the cluster's `key`, servers on other computers refuse a time far from the true one, and any time
     in a closed class.

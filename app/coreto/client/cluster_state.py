@@ -53,15 +53,15 @@ class SurveyedServer(msgspec.Struct, frozen=True):
 
 def best_status(client: Client) -> Answer:
     """Return the status of one server, preferably one that is in contact with the coordinator."""
-    first_answer: Answer | None = None
+    answers = []
     for _attempt in range(STATUS_ATTEMPTS_MAX):
         sent_at = time.perf_counter()
-        answer = Answer(client.status(), sent_at, time.perf_counter())
-        first_answer = first_answer or answer
-        if answer.data.get("quorum") is not False:
+        status = client.status()
+        answer = Answer(status, sent_at, received_at=time.perf_counter())
+        if status.get("quorum") is not False:
             return answer
-    assert first_answer is not None
-    return first_answer
+        answers.append(answer)
+    return answers[0]
 
 
 def survey(context: Context, servers: Sequence[ListedServer], timeout_ms: int = SURVEY_MS) -> list[SurveyedServer]:
@@ -70,13 +70,9 @@ def survey(context: Context, servers: Sequence[ListedServer], timeout_ms: int = 
 
 
 def _surveyed_server(reply: ServerAnswer) -> SurveyedServer:
-    name, rank, answer = reply.server.name, reply.server.rank, reply.answer
+    server = reply.server
+    answer = reply.answer
     if answer is None:
-        return SurveyedServer(name, rank, error=str(reply.error))
-    return SurveyedServer(
-        name, rank, answer.data, answer.clock_offset(TIMESTAMP_KEY), answer.round_trip, answer.received_at
-    )
-
-
-Look = ClusterStatus
-"""The name in earlier releases."""
+        return SurveyedServer(server.name, server.rank, error=str(reply.error))
+    offset = answer.clock_offset(TIMESTAMP_KEY)
+    return SurveyedServer(server.name, server.rank, answer.data, offset, answer.round_trip, answer.received_at)

@@ -33,10 +33,13 @@ REOPEN_SECONDS = 0.05
 TIMED_REQUESTS_MAX = 64
 """Maximum requests of one connection whose round trip is being measured."""
 _PROBE_TOKEN = b"hello"
-"""The token of a greeting."""
+"""The token of a probe (see `core.client.endpoint_choice`)."""
 _EVENT_BYTES = 2
-_CONNECTED, _HANDSHAKE = int(zmq.EVENT_CONNECTED), int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
-_DISCONNECTED, _RETRIED = int(zmq.EVENT_DISCONNECTED), int(zmq.EVENT_CONNECT_RETRIED)
+"""A message of a socket's monitor begins with the number of the event, in this many bytes."""
+_CONNECTED = int(zmq.EVENT_CONNECTED)
+_HANDSHAKE = int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+_DISCONNECTED = int(zmq.EVENT_DISCONNECTED)
+_RETRIED = int(zmq.EVENT_CONNECT_RETRIED)
 
 
 class ConnectionConfig(NamedTuple):
@@ -48,6 +51,7 @@ class ConnectionConfig(NamedTuple):
     timestamp: TimestampKind
     directory: Directory
     name: Callable[[], bytes] = bytes
+    """Returns the routing id of a new connection. `bytes` returns an empty one, so ZeroMQ chooses."""
 
     @property
     def proves_identity(self) -> bool:
@@ -96,6 +100,7 @@ class Connection:
         self.monitor.rcvhwm = 0
 
     def events(self) -> list[int]:
+        """Return the `zmq.EVENT_…` numbers that the monitor has reported since the previous call."""
         return [int.from_bytes(frames[0][:_EVENT_BYTES], "little") for frames in receive_all(self.monitor, DRAIN_MAX)]
 
     def close(self) -> None:
@@ -105,6 +110,11 @@ class Connection:
         self.monitor.close()
 
 
+class _TimedRequest(NamedTuple):
+    sent_at: float
+    is_write: bool
+
+
 class RoundTripTimer:
     """Measures the round trips of one connection to another computer."""
 
@@ -112,8 +122,8 @@ class RoundTripTimer:
         self._round_trips = round_trips
         self._connecting_since: float | None = now
         self._has_handshake = False
-        self._pending: dict[bytes, tuple[float, bool]] = {}
-        """When each request was sent, and whether it is a write."""
+        self._pending: dict[bytes, _TimedRequest] = {}
+        """The unanswered requests, by token."""
 
     def on_event(self, event: int, now: float) -> None:
         if event == _CONNECTED and self._connecting_since is not None:
@@ -121,16 +131,21 @@ class RoundTripTimer:
         self._connecting_since = None
         if event == _HANDSHAKE:  # the requests have waited for it
             self._has_handshake = True
-            self._pending = {token: (now, is_write) for token, (_sent, is_write) in self._pending.items()}
+            self._pending = {token: _TimedRequest(now, request.is_write) for token, request in self._pending.items()}
 
     def on_sent(self, token: bytes, now: float, *, is_write: bool) -> None:
         if len(self._pending) >= TIMED_REQUESTS_MAX:
             self._pending.clear()
-        self._pending[token] = now, is_write
+        self._pending[token] = _TimedRequest(now, is_write)
 
     def on_reply(self, token: bytes, now: float) -> None:
-        if (sent := self._pending.pop(token, None)) and self._has_handshake:
-            (self._round_trips.add_upper_bound if sent[1] else self._round_trips.add)(now - sent[0])
+        request = self._pending.pop(token, None)
+        if request is None or not self._has_handshake:
+            return
+        if request.is_write:
+            self._round_trips.add_upper_bound(now - request.sent_at)
+        else:
+            self._round_trips.add(now - request.sent_at)
 
     def reset(self) -> None:
         """Forget what is being measured, because nobody has read the connection for a while."""
@@ -139,7 +154,7 @@ class RoundTripTimer:
 
 
 class Connections:
-    """Sends requests to the current entrance. In each turn, call `replies`, then `update_endpoint`, then `send`."""
+    """Sends requests to the current endpoint. In each turn, call `replies`, then `update_endpoint`, then `send`."""
 
     def __init__(self, context: Context, config: ConnectionConfig, settings: Settings, lamport: Lamport) -> None:
         self._context = context
@@ -162,16 +177,17 @@ class Connections:
         self.is_broker_far_and_silent = False
         """Whether the broker is on another computer, which has neither accepted nor refused our connection."""
         self.was_connected = False
-        """Whether any entrance was reached since `open`."""
+        """Whether any endpoint was reached since `open`."""
         self.on_opened: Callable[[Connection], None] = lambda connection: None
         self.on_closing: Callable[[Connection], None] = lambda connection: None
 
     @property
     def sockets(self) -> list[Socket]:
         """The sockets to wait on."""
-        return [
-            socket for connection in self._connections.values() for socket in (connection.socket, connection.monitor)
-        ]
+        sockets: list[Socket] = []
+        for connection in self._connections.values():
+            sockets += (connection.socket, connection.monitor)
+        return sockets
 
     @property
     def can_send(self) -> bool:
@@ -190,7 +206,8 @@ class Connections:
         """Close all connections, and drop the requests that have not left yet."""
         for endpoint in list(self._connections):
             self._close(endpoint)
-        self._active, self._reopen_at = None, inf
+        self._active = None
+        self._reopen_at = inf
 
     def replies(self, now: float) -> Iterator[Reply]:
         """Yield the replies that have arrived, and take note of connections that were made or broken."""
@@ -206,33 +223,25 @@ class Connections:
                 self._on_connection_lost(endpoint, now, has_reconnected=False)  # inside one process there are no events
 
     def update_endpoint(self, now: float, *, is_idle: bool) -> bool:
-        """Follow the choice of the entrance. Return whether it has changed; then open requests must be sent again."""
-        choice, directory = self.endpoint_choice, self._config.directory
-        if choice.server_list is not self._shared_server_list:
-            directory.learn(choice.server_list, self._broker_address())
-        previous_cluster = self._shared_server_list.cluster
-        self._shared_server_list = choice.server_list = directory.latest or choice.server_list
-        if previous_cluster not in ("", choice.server_list.cluster):
-            choice.on_other_cluster(now)
-        if (choice.server_list, directory.successor()) != self._last_checked and (is_idle or not choice.has_broker):
+        """Open and close connections as `EndpointChoice` decides. Return whether the endpoint has changed; then open
+        requests must be sent again."""
+        choice = self.endpoint_choice
+        self._share_server_list(now)
+        has_new_addresses = (choice.server_list, self._config.directory.successor()) != self._last_checked
+        if has_new_addresses and (is_idle or not choice.has_broker):
             self._reconnect_if_broker_moved(now)
         if now >= self._reopen_at:
             self._open_broker(is_reopening=True)
         choice.tick(now, is_idle=is_idle)
         if choice.generation != self._server_generation:
-            self._server_generation = choice.generation
-            self._close("server")
-            if self._may_connect_to(choice.address):
-                with suppress(AddressError):  # like a server that does not answer
-                    self._open("server", choice.address)
+            self._reopen_server()
         for endpoint, service in choice.take_probes():
             if endpoint in self._connections:
                 self._send(endpoint, _PROBE_TOKEN, service, {SERVER_LIST_KEY: True}, now)
-        previous_connection, self._active = (
-            self._active,
-            self._connections.get(choice.current) if choice.current else None,
-        )
-        self.was_connected |= self.can_send
+        previous_connection = self._active
+        self._active = self._connections.get(choice.current) if choice.current else None
+        if self.can_send:
+            self.was_connected = True
         return self._active is not previous_connection
 
     def send(self, token: bytes, service: str, data: dict[str, Any], now: float) -> None:
@@ -244,18 +253,43 @@ class Connections:
     def deadline(self) -> float:
         return min(self.endpoint_choice.deadline(), self._reopen_at)
 
+    def _share_server_list(self, now: float) -> None:
+        """Give a new list of servers to the other clients of this process, or take the one that they have learnt."""
+        choice = self.endpoint_choice
+        directory = self._config.directory
+        if choice.server_list is not self._shared_server_list:
+            directory.learn(choice.server_list, self._broker_address())
+        previous_cluster = self._shared_server_list.cluster
+        choice.server_list = directory.latest or choice.server_list
+        self._shared_server_list = choice.server_list
+        if previous_cluster not in ("", choice.server_list.cluster):
+            choice.on_other_cluster(now)
+
+    def _reopen_server(self) -> None:
+        choice = self.endpoint_choice
+        self._server_generation = choice.generation
+        self._close("server")
+        if self._may_connect_to(choice.address):
+            with suppress(AddressError):  # like a server that does not answer
+                self._open("server", choice.address)
+
     def _on_event(self, endpoint: Endpoint, event: int, now: float) -> None:
         if timer := self._timers.get(endpoint):
             timer.on_event(event, now)
-        if endpoint == "broker":
-            self.is_broker_far_and_silent = False
-            if event != _RETRIED:
-                self.was_connected = True
-                self.endpoint_choice.on_handshake() if event == _HANDSHAKE else self.endpoint_choice.on_connected()
+        if endpoint != "broker":
+            return
+        self.is_broker_far_and_silent = False
+        if event == _RETRIED:
+            return
+        self.was_connected = True
+        if event == _HANDSHAKE:
+            self.endpoint_choice.on_handshake()
+        else:
+            self.endpoint_choice.on_connected()
 
     def _reconnect_if_broker_moved(self, now: float) -> None:
-        """Connect to the broker anew if it has moved."""
-        config, choice = self._config, self.endpoint_choice
+        config = self._config
+        choice = self.endpoint_choice
         self._last_checked = choice.server_list, config.directory.successor()
         roles = choice.server_list.roles
         if "broker" in roles and choice.address and not choice.has_broker:
@@ -272,7 +306,9 @@ class Connections:
     def _may_connect_to(self, address: str) -> bool:
         """Whether to connect to an address from a list of servers. The proof in a routing id counts only on this
         computer, so a client that has one shows it to no other than the broker's."""
-        config, transport, host = self._config, address.partition(":")[0], host_of(address)
+        config = self._config
+        transport = address.partition(":")[0]
+        host = host_of(address)
         if transport != config.broker.partition(":")[0]:
             return False
         is_proof_hidden = not config.proves_identity or address == config.reference
@@ -290,13 +326,14 @@ class Connections:
         except UndecodableError:
             return
         self._lamport.receive(as_clock(data.get("clock")))
+        token = frames[0]
         if timer := self._timers.get(endpoint):
-            timer.on_reply(frames[0], now)
-        if frames[0] == _PROBE_TOKEN:
+            timer.on_reply(token, now)
+        if token == _PROBE_TOKEN:
             self.endpoint_choice.on_probe_reply(endpoint, data, now)
         else:
             self.endpoint_choice.on_reply(endpoint, data, now)
-            yield Reply(frames[0], data, endpoint == "server")
+            yield Reply(token, data, is_direct=endpoint == "server")
 
     def _on_connection_lost(self, endpoint: Endpoint, now: float, *, has_reconnected: bool) -> None:
         # A socket that connects again by itself would deliver its old requests, however late. And the broker ignores a
@@ -312,12 +349,18 @@ class Connections:
             self._open("broker", self._broker_address())
         except AddressError:  # a server may have named an address that is none
             self._open("broker", self._config.broker)
-        self.is_broker_far_and_silent = self._connections["broker"].is_remote
-        if self._connections["broker"].address.startswith("inproc:"):  # only a reply shows that such a broker is back
-            self.endpoint_choice.on_connected() if is_reopening else self.endpoint_choice.on_handshake()
+        connection = self._connections["broker"]
+        self.is_broker_far_and_silent = connection.is_remote
+        if connection.address.startswith("inproc:"):  # inside one process there are no events
+            if is_reopening:
+                self.endpoint_choice.on_connected()  # only a reply shows that this broker is back
+            else:
+                self.endpoint_choice.on_handshake()
 
     def _open(self, endpoint: Endpoint, address: str) -> None:
-        events = _DISCONNECTED | (_CONNECTED | _HANDSHAKE if endpoint == "broker" else 0)
+        events = _DISCONNECTED
+        if endpoint == "broker":
+            events |= _CONNECTED | _HANDSHAKE
         if is_open(address):
             events |= _CONNECTED | _HANDSHAKE | _RETRIED
         routing_id = self._config.name() if self._config.proves_identity and address != self._config.reference else b""
@@ -331,7 +374,3 @@ class Connections:
         if connection := self._connections.pop(endpoint, None):
             self.on_closing(connection)
             connection.close()
-
-
-Line, Lines, Way = Connection, Connections, ConnectionConfig
-"""The names in earlier releases."""

@@ -20,7 +20,7 @@ POLL_INTERVAL = 0.2
 STATUS_TIMEOUT_MS = 1000
 """Maximum wait for a server in one round of `wait_established`, in milliseconds."""
 SERVERS_ASKED_MAX = 16
-"""Maximum servers that `hearing` asks."""
+"""Maximum servers that `coordinator_contacts` asks."""
 
 
 def wait_established(context: Context, addresses: Mapping[str, str], seconds: float) -> str:
@@ -33,11 +33,12 @@ def wait_established(context: Context, addresses: Mapping[str, str], seconds: fl
     while True:
         next_poll_at = time.monotonic() + POLL_INTERVAL
         statuses = _statuses(context, servers, STATUS_TIMEOUT_MS)
-        voters = {name for data in statuses.values() for name in data.get("voters", ())} or set(addresses)
+        voters = _reported_voters(statuses) or set(addresses)
         if not voters <= addresses.keys():  # some are on other machines
             statuses = _statuses(context, Directory.of_servers(dict(addresses)).ask_servers(context), STATUS_TIMEOUT_MS)
-        if name := _majority_coordinator({name: statuses[name] for name in voters & statuses.keys()}, len(voters)):
-            return name
+        voter_statuses = {name: statuses[name] for name in voters & statuses.keys()}
+        if coordinator := _majority_coordinator(voter_statuses, len(voters)):
+            return coordinator
         if time.monotonic() >= deadline:
             raise TimedOutError(
                 _(
@@ -57,6 +58,13 @@ def coordinator_contacts(
     return {name: data["quorum"] for name, data in statuses.items() if isinstance(data.get("quorum"), bool)}
 
 
+def _reported_voters(statuses: Mapping[str, Mapping[str, Any]]) -> set[str]:
+    voters: set[str] = set()
+    for status in statuses.values():
+        voters.update(status.get("voters", ()))
+    return voters
+
+
 def _statuses(
     context: Context, servers: list[ListedServer], timeout_ms: int, timestamp: TimestampKind = "float"
 ) -> dict[str, dict[str, Any]]:
@@ -65,13 +73,10 @@ def _statuses(
 
 
 def _majority_coordinator(statuses: Mapping[str, Mapping[str, Any]], voter_count: int) -> str:
-    votes_by_name = Counter(str(data.get("coordinator") or "") for data in statuses.values())
-    for name, votes in votes_by_name.most_common(1):
+    """Return the server that a majority names as coordinator, if that server agrees; else an empty string."""
+    votes_by_name = Counter(str(status.get("coordinator") or "") for status in statuses.values())
+    for name, votes in votes_by_name.items():
         confirms_role = statuses.get(name, {}).get("role") == "coordinator"
         if name and confirms_role and 2 * votes > voter_count:
             return name
     return ""
-
-
-hearing = coordinator_contacts
-"""The name in earlier releases."""

@@ -22,8 +22,10 @@ from coreto.wire.timestamps import TimestampKind
 
 HANDSHAKE_MS = 500
 """Maximum wait for a handshake, in milliseconds. Old versions of ZeroMQ have none."""
-CONNECT_MS, REMOTE_CONNECT_MS = 3000, 5000
-"""Maximum wait for a connection, in milliseconds: on this computer, and to another one."""
+CONNECT_MS = 3000
+"""Maximum wait for a connection on this computer, in milliseconds."""
+REMOTE_CONNECT_MS = 5000
+"""Maximum wait for a connection to another computer, in milliseconds."""
 ANSWER_MS = 5000
 """Maximum wait for a reply, in milliseconds."""
 SUBSCRIPTIONS_MS = 500
@@ -31,6 +33,7 @@ SUBSCRIPTIONS_MS = 500
 LINGER_MS = 1000
 """How long a publication may still be sent after its socket is closed, in milliseconds."""
 _SUBSCRIBED = 1
+"""The first byte of a subscription, as an XPUB socket receives it."""
 _EVENT = struct.Struct("=HI")
 """Event and value in a monitor's message. `zmq.utils.monitor` is not used, because it imports asyncio."""
 
@@ -50,7 +53,9 @@ class Answer(NamedTuple):
     def number(self, key: str) -> float | int | None:
         """Return the value under this key if it is a number, else None."""
         value = self.data.get(key)
-        return None if isinstance(value, bool) or not isinstance(value, int | float) else value
+        if isinstance(value, int | float) and not isinstance(value, bool):
+            return value
+        return None
 
     def clock_offset(self, key: str) -> float | None:
         """Return how many seconds the time in the reply is ahead of this computer's clock, or None if the reply
@@ -59,11 +64,11 @@ class Answer(NamedTuple):
         The maximum error is half the round trip (Cristian 1989).
         """
         remote_time = self.number(key)
-        return (
-            None
-            if remote_time is None
-            else remote_time - (time.time() - (time.perf_counter() - self.received_at) - self.round_trip / 2)
-        )
+        if remote_time is None:
+            return None
+        local_time_at_reply = time.time() - (time.perf_counter() - self.received_at)
+        local_time_at_midpoint = local_time_at_reply - self.round_trip / 2
+        return remote_time - local_time_at_midpoint
 
 
 def ask_direct(
@@ -95,7 +100,8 @@ def ask_direct(
             raise TimedOutError(
                 _("{address} received the request, but did not answer in time: try again.", address=address), "unknown"
             )
-        return Answer(_data_or_raise(address, socket.recv_multipart()[-1]), sent_at, time.perf_counter())
+        reply_data = _data_or_raise(address, socket.recv_multipart()[-1])
+        return Answer(reply_data, sent_at, received_at=time.perf_counter())
     finally:
         _close(socket, monitor)
 
@@ -143,13 +149,10 @@ def _address_for_key(address: str, key: ClusterKey | None) -> str:
 def _monitored_socket(
     context: Context, socket_type: int, address: str, *, patient: bool = False, key: ClusterKey | None = None
 ) -> tuple[Socket, Socket]:
-    # If only this program uses a key, the mechanisms differ too; but then the other end does not require one.
-    events = (
-        zmq.EVENT_CONNECTED
-        | zmq.EVENT_DISCONNECTED
-        | zmq.EVENT_HANDSHAKE_SUCCEEDED
-        | (zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL if key is None else 0)
-    )
+    """Return a socket that is connecting to `address`, and its monitor."""
+    events = zmq.EVENT_CONNECTED | zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED
+    if key is None:  # with a key, a failed handshake does not mean that the other end requires one
+        events |= zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
     try:
         socket = connected_socket(
             context, socket_type, address, queue_until_connected=patient, monitor_events=events, key=key
@@ -163,19 +166,26 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
     """Return whether a handshake has succeeded. If not, a connection is open, and its other end is silent."""
     if address.startswith("inproc:"):
         return True  # inside one process there is no handshake and no event
-    started_at, is_remote = time.monotonic(), is_open(address)
-    connect_deadline = deadline = started_at + (timeout_ms or (REMOTE_CONNECT_MS if is_remote else CONNECT_MS)) / 1000
-    is_connected = was_closed = False
-    while monitor.poll(max(0, int((deadline - time.monotonic()) * 1000))):
+    started_at = time.monotonic()
+    is_remote = is_open(address)
+    default_ms = REMOTE_CONNECT_MS if is_remote else CONNECT_MS
+    connect_deadline = started_at + (timeout_ms or default_ms) / 1000
+    deadline = connect_deadline
+    is_connected = False
+    was_closed = False
+    while monitor.poll(_ms_until(deadline)):
         event, value = _EVENT.unpack(monitor.recv_multipart()[0])
         if event == zmq.EVENT_HANDSHAKE_SUCCEEDED:
             return True
         if event == zmq.EVENT_DISCONNECTED:  # the other end may close before it has said that it needs a key
-            is_connected, was_closed, deadline = False, True, connect_deadline
+            is_connected = False
+            was_closed = True
+            deadline = connect_deadline
         elif event == zmq.EVENT_CONNECTED and not was_closed:
             # TCP has needed one round trip, and the handshake needs more.
             network_delay = (TRIPS_TO_CONNECT - 1) * (time.monotonic() - started_at) if is_remote else 0.0
-            is_connected, deadline = True, min(connect_deadline, time.monotonic() + handshake_ms / 1000) + network_delay
+            is_connected = True
+            deadline = min(connect_deadline, time.monotonic() + handshake_ms / 1000) + network_delay
         elif event == zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL and value == zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH:
             raise UnreachableError(
                 _(
@@ -188,6 +198,10 @@ def _wait_connected(monitor: Socket, address: str, timeout_ms: int = 0, handshak
     if not is_connected:
         raise _closed_error(address) if was_closed else _no_answer_error(address)
     return False
+
+
+def _ms_until(deadline: float) -> int:
+    return max(0, int((deadline - time.monotonic()) * 1000))
 
 
 def _closed_error(address: str) -> UnreachableError:
@@ -224,7 +238,7 @@ def _data_or_raise(address: str, raw: bytes) -> dict[str, Any]:
 
 def _has_subscriber(socket: Socket, topic: bytes) -> bool:
     deadline = time.monotonic() + SUBSCRIPTIONS_MS / 1000
-    while socket.poll(max(0, int((deadline - time.monotonic()) * 1000))):
+    while socket.poll(_ms_until(deadline)):
         subscription = socket.recv()
         if subscription[0] == _SUBSCRIBED and topic.startswith(subscription[1:]):
             return True

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Self
+from typing import NamedTuple, Self
 
 from coreto.client.reference_list import ListedServer, ServerAnswer, ask_each
 from coreto.core.client.round_trips import RoundTrips
@@ -41,7 +41,7 @@ class Directory:
         """The servers with which this directory began."""
         self.round_trips = RoundTrips()
         self.on_other_cluster: Callable[[str], None] = log_warning
-        """Called with a sentence when the clients have moved to another cluster."""
+        """Called with a warning when the clients have moved to another cluster."""
 
     @classmethod
     def of_servers(cls, servers: dict[str, str]) -> Self:
@@ -52,7 +52,8 @@ class Directory:
 
     def learn(self, server_list: ServerList, broker: str) -> None:
         """Keep a list that a client has received. `broker`: the address at which that client enters."""
-        previous, self.latest = self.latest, server_list
+        previous = self.latest
+        self.latest = server_list
         if previous and previous.cluster not in ("", server_list.cluster):
             self.on_other_cluster(
                 _(
@@ -68,12 +69,15 @@ class Directory:
 
     def address_of(self, role: str, original_address: str) -> str:
         """Return where a role is now. `original_address`: where it was when this process started."""
-        return (self.successor() or self.moved_roles).get(role, original_address)
+        new_addresses = self.successor() or self.moved_roles
+        return new_addresses.get(role, original_address)
 
     @property
     def servers(self) -> dict[str, str]:
         """The address of each known server, by name."""
-        return self.latest.servers | self.latest.learners if self.latest else {}
+        if self.latest is None:
+            return {}
+        return self.latest.servers | self.latest.learners
 
     def ask_servers(self, context: Context, seeds: Sequence[str] = ()) -> list[ListedServer]:
         """Return the servers that answer, in order of rank, without the help of the reference.
@@ -88,7 +92,9 @@ class Directory:
             addresses = sorted(set(self.servers.values()) - asked_addresses)
             asked_addresses.update(addresses)
             for reply in self._ask_status(context, addresses):
-                if self._store_server_list(reply) and isinstance(rank := reply.get("rank"), int):
+                is_our_cluster = self._store_server_list(reply)
+                rank = reply.get("rank")
+                if is_our_cluster and isinstance(rank, int):
                     name = str(reply.get("name"))
                     live_servers[name] = ListedServer(name, rank, reply.server.address, _is_coordinator(reply))
         return sorted(live_servers.values(), key=lambda server: (server.rank, server.name))
@@ -96,7 +102,9 @@ class Directory:
     def _store_server_list(self, reply: ServerAnswer) -> bool:
         """Keep the list in a reply, and return True, unless it is missing or from another cluster."""
         server_list = take_server_list(reply.answer.data) if reply.answer else None
-        if server_list is None or (self.latest and self.latest.cluster not in ("", server_list.cluster)):
+        if server_list is None:
+            return False
+        if self.latest and self.latest.cluster not in ("", server_list.cluster):
             return False
         self.latest = server_list
         return True
@@ -125,8 +133,8 @@ def listening(
 ) -> list[str]:
     """Return the addresses that accept a connection. ZeroMQ does not report a refusal: it would keep trying.
 
-    With `allow_slow_network`, the wait only begins with the first answer, which may take `SILENT_SECONDS`. So a dead computer
-    is judged against the others, and a slow network is not taken for many dead computers.
+    With `allow_slow_network`, the wait only begins with the first answer, which may take `SILENT_SECONDS`. So a dead
+    computer is judged against the others, and a slow network is not taken for many dead computers.
     """
     return list(_time_connections(addresses, timeout_ms, allow_slow_network=allow_slow_network))
 
@@ -134,32 +142,41 @@ def listening(
 def _time_connections(addresses: Sequence[str], timeout_ms: int, *, allow_slow_network: bool) -> dict[str, float]:
     """Return the seconds that each address of `listening` took to accept the connection."""
     timeout = timeout_ms / 1000
-    probe_timeout = timeout + (SILENT_SECONDS if allow_slow_network else 0.0)
-    results: queue.SimpleQueue[tuple[str, float | None]] = queue.SimpleQueue()
+    probe_timeout = timeout + SILENT_SECONDS if allow_slow_network else timeout
+    first_timeout = max(timeout, SILENT_SECONDS) if allow_slow_network else timeout
+    results: queue.SimpleQueue[_ProbeResult] = queue.SimpleQueue()
     probes = ThreadGroup()
     for address in addresses:
         probes.start("probe", partial(_probe, address, probe_timeout, results))
-    deadline = time.monotonic() + (max(timeout, SILENT_SECONDS) if allow_slow_network else timeout)
-    probe_results: list[tuple[str, float | None]] = []
+    deadline = time.monotonic() + first_timeout
+    connect_times: dict[str, float] = {}
     with suppress(queue.Empty):
-        while len(probe_results) < len(addresses):
-            probe_results.append(results.get(timeout=max(0.0, deadline - time.monotonic())))
-            if allow_slow_network and len(probe_results) == 1:
+        for count in range(len(addresses)):
+            result = results.get(timeout=max(0.0, deadline - time.monotonic()))
+            if result.seconds is not None:
+                connect_times[result.address] = result.seconds
+            if allow_slow_network and count == 0:
                 deadline = time.monotonic() + timeout
     probes.close(0)  # a lookup of a name cannot be cancelled, and the others end within `probe_timeout`
-    connect_times = dict(probe_results)
-    return {address: seconds for address in addresses if (seconds := connect_times.get(address)) is not None}
+    return {address: connect_times[address] for address in addresses if address in connect_times}
 
 
-def _probe(address: str, timeout: float, results: queue.SimpleQueue[tuple[str, float | None]]) -> None:
+class _ProbeResult(NamedTuple):
+    address: str
+    seconds: float | None
+    """How long the connection took, or None if it failed."""
+
+
+def _probe(address: str, timeout: float, results: queue.SimpleQueue[_ProbeResult]) -> None:
     started_at = time.monotonic()
     try:
         if address.startswith("tcp:"):
-            socket.create_connection((host_of(address), int(address.rpartition(":")[2])), timeout).close()
+            port = int(address.rpartition(":")[2])
+            socket.create_connection((host_of(address), port), timeout).close()
     except (OSError, ValueError, OverflowError):
-        results.put((address, None))
+        results.put(_ProbeResult(address, None))
     else:
-        results.put((address, time.monotonic() - started_at))
+        results.put(_ProbeResult(address, time.monotonic() - started_at))
 
 
 def _is_coordinator(reply: ServerAnswer) -> bool:

@@ -161,7 +161,9 @@ class InboxWorker(Worker):
 
     def _take_arrivals(self, reader: int) -> list[Received | ChannelChange]:
         state = self._readers.get(reader)
-        return [state.received.popleft() for _number in range(len(state.received))] if state else []
+        if state is None:
+            return []
+        return [state.received.popleft() for _number in range(len(state.received))]  # the thread may append meanwhile
 
     @property
     def lamport(self) -> int:
@@ -216,8 +218,10 @@ class InboxWorker(Worker):
             reader.inbox.follow(command.topic, direct=command.direct, now=time.monotonic(), after=command.after)
         elif command.was_removed:
             reader.inbox.leave_removed(command.topic)
+        elif command.topic:
+            reader.inbox.leave(command.topic)
         else:
-            for topic in [command.topic] if command.topic else reader.inbox.names():
+            for topic in reader.inbox.names():
                 reader.inbox.leave(topic)
         self._update_subscriptions(reader)
         if not command.follow and not command.topic:
@@ -259,8 +263,9 @@ class InboxWorker(Worker):
             self._send_fetch(fetch, code, readers, now)
 
     def deadline(self, now: float) -> float:
-        inboxes = (reader.inbox.deadline() for reader in self._readers.values())
-        return min((*inboxes, *(connections.deadline() for connections in self._connections)), default=float("inf"))
+        deadlines = [reader.inbox.deadline() for reader in self._readers.values()]
+        deadlines += [connections.deadline() for connections in self._connections]
+        return min(deadlines, default=float("inf"))
 
     def _ping_timeout_ms(self, address: str) -> int:
         """Return the timeout of heartbeats to the proxy, in steps that double. Return 0, for no heartbeats, unless it
@@ -291,17 +296,24 @@ class InboxWorker(Worker):
 
     def _poll_connections(self, ready: set[Socket], now: float) -> None:
         if len(self._readers) > READERS_PER_CONNECTION * len(self._connections):
-            new_connections = Connections(self._context, self._config, DEFAULTS, self._lamport)
-            new_connections.on_opened, new_connections.on_closing = self._wait_on, self._stop_waiting_on
-            self._connections.append(new_connections)
-            new_connections.open(now)
+            self._add_connections(now)
         has_new_endpoint = False
         for connections in self._connections:
-            for reply in () if ready.isdisjoint(connections.sockets) else connections.replies(now):
-                self._on_history(reply, now)
-            has_new_endpoint |= connections.update_endpoint(now, is_idle=True)  # a fetch can always be repeated
-        for reader in self._readers.values() if has_new_endpoint else ():
-            reader.inbox.on_reconnected(now)
+            if not ready.isdisjoint(connections.sockets):
+                for reply in connections.replies(now):
+                    self._on_history(reply, now)
+            if connections.update_endpoint(now, is_idle=True):  # a fetch can always be repeated
+                has_new_endpoint = True
+        if has_new_endpoint:
+            for reader in self._readers.values():
+                reader.inbox.on_reconnected(now)
+
+    def _add_connections(self, now: float) -> None:
+        connections = Connections(self._context, self._config, DEFAULTS, self._lamport)
+        connections.on_opened = self._wait_on
+        connections.on_closing = self._stop_waiting_on
+        self._connections.append(connections)
+        connections.open(now)
 
     def _on_publication(self, frames: list[bytes], now: float) -> None:
         try:
@@ -310,21 +322,27 @@ class InboxWorker(Worker):
             return
         self._lamport.receive_external(publication.clock)
         for reader in self._subscribers.get(publication.topic, ()):
-            if reader.is_full and not (publication.seq or publication.change):
+            is_in_history = publication.seq or publication.change
+            if reader.is_full and not is_in_history:
                 reader.dropped += 1
             else:
                 reader.inbox.on_publication(publication, now)
 
-    def _send_fetch(self, fetch: Fetch, code: str, readers: list[_Reader], now: float) -> None:
+    def _send_fetch(self, fetch: Fetch, name_code: str, readers: list[_Reader], now: float) -> None:
         self._fetch_count += 1
         token = str(self._fetch_count).encode()
         self._pending_fetches[token] = fetch, readers
         if len(self._pending_fetches) > PENDING_FETCHES_MAX:
-            del self._pending_fetches[next(iter(self._pending_fetches))]
-        usable = [connections for connections in self._connections if connections.can_send]
-        if usable:  # if not, the inboxes ask again when there is an entrance
-            query = fetch.query() | ({NAME_CODE: code} if code else {})
-            usable[self._fetch_count % len(usable)].send(token, "history", query, now)
+            oldest_token = next(iter(self._pending_fetches))
+            del self._pending_fetches[oldest_token]
+        usable_connections = [connections for connections in self._connections if connections.can_send]
+        if not usable_connections:
+            return  # the inboxes ask again when there is an endpoint
+        query = fetch.query()
+        if name_code:
+            query[NAME_CODE] = name_code
+        connections = usable_connections[self._fetch_count % len(usable_connections)]  # round robin
+        connections.send(token, "history", query, now)
 
     def _on_history(self, reply: Reply, now: float) -> None:
         """Pass a page of history to the state machines. Errors are ignored, because the state machines retry their

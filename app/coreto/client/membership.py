@@ -49,12 +49,16 @@ class Members(msgspec.Struct, frozen=True):
     @property
     def has_all_voters(self) -> bool:
         """Whether each voter runs. A learner with a voter's name has lost its disk, and does not vote yet."""
-        return set(self.voters) <= {server.name for server in self.listed} - set(self.learners)
+        live_names = {server.name for server in self.listed}
+        return set(self.voters) <= live_names - set(self.learners)
 
     def find(self, name_or_rank: str) -> str:
         """Look up a member by name or rank; return its name, or an empty string if there is none."""
-        ranks = {str(server.rank): server.name for server in self.listed}
-        return next((name for name in (name_or_rank, ranks.get(name_or_rank)) if name in self.names), "")
+        if name_or_rank in self.names:
+            return name_or_rank
+        names_by_rank = {str(server.rank): server.name for server in self.listed}
+        name = names_by_rank.get(name_or_rank, "")
+        return name if name in self.names else ""
 
     def machines(self, voters: Sequence[str]) -> dict[str, list[str]]:
         """Group the given voters by computer. A voter that the reference does not list counts as a separate
@@ -69,8 +73,15 @@ class Members(msgspec.Struct, frozen=True):
 def may_fail(machines: Mapping[str, Sequence[str]]) -> int:
     """Return how many computers can fail, no matter which, before the voters lose their majority."""
     voter_counts = sorted((len(voters) for voters in machines.values()), reverse=True)
-    survivor_counts = [sum(voter_counts[failed:]) for failed in range(len(voter_counts))]
-    return sum(2 * survivors > sum(voter_counts) for survivors in survivor_counts[1:])
+    all_voters = sum(voter_counts)
+    survivors = all_voters
+    failures = 0
+    for voter_count in voter_counts:  # in the worst case, the computers with the most voters fail first
+        survivors -= voter_count
+        if 2 * survivors <= all_voters:
+            break
+        failures += 1
+    return failures
 
 
 class Membership:
@@ -128,13 +139,16 @@ class Membership:
         majority (replication.md M3).
         """
         coordinator = next((server for server in members.listed if server.name == members.coordinator), None)
+        if coordinator is None:
+            return
         started_at = time.monotonic()
-        while coordinator and (waited := time.monotonic() - started_at) < LIVENESS_SECONDS:
+        while (elapsed := time.monotonic() - started_at) < LIVENESS_SECONDS:
             try:
-                silences = self._ask_server(coordinator, "status", {}).data.get("silences", ())
+                status = self._ask_server(coordinator, "status", {}).data
             except ClientError:
                 return  # the request for the change reports it
-            if not any(waited <= silence < DEFAULTS.quorum_timeout for silence in silences):
+            silences = status.get("silences", ())  # seconds since each server last answered the coordinator
+            if not any(elapsed <= silence < DEFAULTS.quorum_timeout for silence in silences):
                 return
             threading.Event().wait(DEFAULTS.heartbeat)
 

@@ -41,7 +41,9 @@ class ServerAnswer(msgspec.Struct, frozen=True):
 
 def read_list(rows: object) -> list[ListedServer]:
     """Parse the list that a reference sent; return the servers in order of rank."""
-    servers = [_parse_server(row) for row in rows if isinstance(row, dict)] if isinstance(rows, list) else []
+    if not isinstance(rows, list):
+        return []
+    servers = [_parse_server(row) for row in rows if isinstance(row, dict)]
     return sorted(servers, key=lambda server: (server.rank, server.name))
 
 

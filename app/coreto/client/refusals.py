@@ -16,7 +16,8 @@ from coreto.wire.publication import HistoryPage, read_history_page
 def error_text_of(data: Mapping[str, Any]) -> str:
     """Return the reason for a refusal in the user's language. If there is no translation, return the server's own error
     message."""
-    server_text, fields = str(data.get("description") or data.get("message") or ""), data.get("fields") or {}
+    server_text = str(data.get("description") or data.get("message") or "")
+    fields = data.get("fields") or {}
     try:
         return _(SENTENCES[str(data["rule"])], **fields)
     except (KeyError, TypeError):
@@ -31,7 +32,9 @@ def with_translated_note(row: dict[str, Any]) -> dict[str, Any]:
 def refusal_of(code: str, data: Mapping[str, Any], fallback: str = "") -> RefusedError:
     """Return the error for a failed reply. `fallback`: its sentence if the reply has none."""
     refusal = RefusedError(error_text_of(data) or fallback or code, code, str(data.get("rule", "")))
-    refusal.name = str(fields.get("name", "")) if isinstance(fields := data.get("fields"), dict) else ""
+    fields = data.get("fields")
+    if isinstance(fields, dict):
+        refusal.name = str(fields.get("name", ""))
     return refusal
 
 
@@ -57,9 +60,10 @@ def conflict_of(status: Mapping[str, Any]) -> str:
 
 
 def translated_refusal(error: RefusedError, name: str) -> RefusedError:
-    """Return the refusal in the user's language, if possible."""
+    """Return the refusal in the user's language, if possible. `name` is the user or channel that it is about."""
     template = SENTENCES.get(error.rule) or SENTENCES.get(error.code, "")
-    # The error does not carry the values for other placeholders.
-    fields = {field for _text, field, _spec, _kind in Formatter().parse(template) if field}
-    can_translate = bool(template) and fields <= ({"name"} if name else set())
-    return RefusedError(_(template, name=name) if can_translate else str(error), error.code, error.rule)
+    placeholders = {field for _text, field, _spec, _conversion in Formatter().parse(template) if field}
+    known_placeholders = {"name"} if name else set()  # the error does not carry the values of any others
+    if template and placeholders <= known_placeholders:
+        return RefusedError(_(template, name=name), error.code, error.rule)
+    return RefusedError(str(error), error.code, error.rule)

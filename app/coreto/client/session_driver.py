@@ -17,6 +17,7 @@ from coreto.net.sockets import Context, Socket
 SLICE_SECONDS = 0.1
 """Maximum seconds until a wait notices that another thread has cancelled it."""
 _TOKEN_DIGITS = 30
+"""A longer token is none of ours."""
 
 
 class SessionDriver:
@@ -32,23 +33,28 @@ class SessionDriver:
         first reply."""
 
     def turn(self, now: float) -> list[RequestResult]:
-        """Read the replies, send what is due, and return the requests that have ended."""
+        """Read the replies, send what is due, and return the results of the requests that have ended."""
         for token, data, is_direct in self.connections.replies(now):
-            if token.isdigit() and len(token) <= _TOKEN_DIGITS:
-                self.replied_at = (
-                    (self.connections.endpoint_choice.server or str(data.get("server"))) if is_direct else ""
-                )
-                self._session.on_answer(int(token), data, now, is_direct=is_direct)
+            if not token.isdigit() or len(token) > _TOKEN_DIGITS:
+                continue
+            if is_direct:
+                self.replied_at = self.connections.endpoint_choice.server or str(data.get("server"))
+            else:
+                self.replied_at = ""
+            self._session.on_answer(int(token), data, now, is_direct=is_direct)
         self.send(now)
         return self._session.ended()
 
     def send(self, now: float) -> None:
-        connections, session = self.connections, self._session
-        if connections.update_endpoint(now, is_idle=session.is_idle):
-            session.on_disconnected(now)
-        session.tick(now)
-        for attempt in session.take(is_direct=bool(connections.endpoint_choice.server)) if connections.can_send else ():
-            connections.send(str(attempt.token).encode(), attempt.service, attempt.data, now)
+        """Send the attempts that are due."""
+        if self.connections.update_endpoint(now, is_idle=self._session.is_idle):
+            self._session.on_disconnected(now)
+        self._session.tick(now)
+        if not self.connections.can_send:
+            return
+        is_direct = bool(self.connections.endpoint_choice.server)
+        for attempt in self._session.take(is_direct=is_direct):
+            self.connections.send(str(attempt.token).encode(), attempt.service, attempt.data, now)
 
     def wait(self, until: float, other_sockets: Sequence[Socket] = ()) -> None:
         """Wait until a turn is due or one of the `other_sockets` has a message, but no longer than `SLICE_SECONDS`."""

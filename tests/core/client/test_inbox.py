@@ -372,7 +372,7 @@ def test_first_connection_to_the_proxy_causes_no_extra_fetches(inbox):
     assert inbox.deadline() == BEGAN + DEFAULTS.tail_poll
 
 
-def test_unanswered_fetch_is_repeated_at_a_new_entrance_at_once(inbox):
+def test_unanswered_fetch_is_repeated_at_a_new_endpoint_at_once(inbox):
     hear(inbox, 1)
     assert inbox.fetches()
     inbox.on_reconnected(NOW + 0.1)

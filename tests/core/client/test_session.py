@@ -218,7 +218,7 @@ def test_write_that_the_teacher_forbids_after_a_lost_attempt_ends_as_unknown():
         assert [ended.code for ended in session.ended()] == [code]
 
 
-# Entrances.
+# Endpoints.
 
 
 @pytest.mark.parametrize(
@@ -234,7 +234,7 @@ def test_refusal_is_unknown_if_a_lost_attempt_may_overtake_it(session, first, se
     assert ended(session) == [(number, result)]
 
 
-def test_request_that_waited_for_an_entrance_is_sent_once_and_is_not_in_doubt(session):
+def test_request_that_waited_for_an_endpoint_is_sent_once_and_is_not_in_doubt(session):
     number = write(session)
     session.tick(NOW + DEFAULTS.client_attempt)
     session.on_disconnected(NOW + DEFAULTS.client_attempt)

@@ -1,19 +1,20 @@
-"""Chooses where a client enters the cluster: at the broker, or at the port of a server (replication.md §7).
+"""Failover in the client: chooses the endpoint for requests, the broker or the port of a server (replication.md §7).
 
-Theory of operation. Now and then a request asks for the addresses of the servers. Only Coreto's servers tell them, so
+Theory of operation. Now and then a request asks for the addresses of the servers. Only Coreto's servers send them, so
 a client of any other system never leaves its broker.
 
 The client keeps its connection to the broker, and at most one other. If the broker is gone, or fails to answer, the
-client greets the servers one after the other, the coordinator first. It takes the first that belongs to the same
-cluster and has a coordinator. If a whole round finds none, any server of the cluster will do: it holds a write during
-an election, or refuses it for the true reason. A client that knows no server asks the reference.
+client *searches*: it sends a *probe* (a `status` request) to one server after the other, the coordinator first. It
+takes the first that belongs to the same cluster and has a coordinator. If a whole round finds none, any server of the
+cluster will do: it holds a write during an election, or refuses it for the true reason. A client that knows no server
+asks the reference.
 
 An unplugged computer closes no connection, and at first it looks like a slow one. So if a reply from another computer
-is late, the client *probes* the endpoint with a greeting. If that is late too, the client looks for a server, but it
+is late, the client probes that endpoint. If the probe's reply is late too, the client searches for a server, but it
 keeps using the broker until one has answered. On a fast network a server answers at once. On a slow one the broker's
-reply comes first, and nothing changes. All these waits grow with the measured round trips.
+reply comes first, and nothing changes. All these timeouts grow with the measured round trips.
 
-A request that is under way may be stored although its reply is lost. So the client leaves an entrance that works only
+A request that is under way may be stored although its reply is lost. So the client leaves an endpoint that works only
 while it waits for no reply.
 """
 
@@ -36,15 +37,20 @@ LIST_REFRESH_INTERVAL = 10.0
 """Seconds until a client asks for the list of servers again."""
 CONNECT_GRACE = 0.25
 """Seconds that a new connection to the broker may take before the client looks elsewhere."""
-SEARCH_TIMEOUT, SEARCH_TIMEOUT_MAX = 0.25, 4.0
-"""Seconds to answer a greeting: in the first round, and at most. Each round doubles the time."""
+SEARCH_TIMEOUT = 0.25
+"""Seconds for a server to answer a probe in the first round of a search. Each round doubles the time."""
+SEARCH_TIMEOUT_MAX = 4.0
 REPLY_MARGIN = 0.3
-"""Every entrance answers within `broker_budget`. One that takes this many seconds more has failed."""
-PROBE_AFTER, PROBE_TIMEOUT = 0.4, 0.7
-"""Seconds until an endpoint on another computer that owes a reply is probed, and seconds to answer the probe."""
+"""Every endpoint answers within `broker_budget`. One that takes this many seconds more has failed."""
+PROBE_AFTER = 0.4
+"""Probe an endpoint on another computer after it has owed a reply for this many seconds."""
+PROBE_TIMEOUT = 0.7
+"""Seconds for that endpoint to answer the probe."""
 BROKER_PROBE_INTERVAL = 1.0
-"""Seconds between two greetings of a broker that has failed."""
+"""Seconds between two probes of a broker that has failed."""
 
+_DOUBLINGS_MAX = 8
+"""Keeps the exponent of the backoff small; `SEARCH_TIMEOUT_MAX` is reached earlier."""
 _NO_SERVICE = frozenset({"no_coordinator", "unknown"})
 _CUT_OFF = _NO_SERVICE | {"no_quorum"}
 """Codes of a server that may be cut off from the others."""
@@ -77,7 +83,8 @@ class EndpointChoice:
         allowed_servers: Mapping[str, str] | None = None,
     ) -> None:
         """`reference`: the address of the cluster's reference, if it is known. `is_preferred` says which addresses to
-        try even before the coordinator's. `allowed_servers`: the only servers to use, by name, with their first known addresses."""
+        try even before the coordinator's. `allowed_servers`: the only servers to use, by name, with their first known
+        addresses."""
         self._round_trips = round_trips or RoundTrips()
         self._allowed_servers = allowed_servers
         self._reply_timeout = settings.broker_budget + REPLY_MARGIN
@@ -92,8 +99,9 @@ class EndpointChoice:
         self._broker_state = _BrokerState.ABSENT
         self._probe_broker_at = -inf
         self._reply_deadline = inf
-        """When the current entrance counts as failed, unless it answers."""
-        self._probe_at = self._probe_deadline = inf
+        """When the current endpoint counts as failed, unless it answers."""
+        self._probe_at = inf
+        self._probe_deadline = inf
         self._search_at = inf
         """When to try the next address."""
         self._awaits_candidate = False
@@ -101,11 +109,17 @@ class EndpointChoice:
         self._untried_addresses: list[str] = []
         self._search_rounds = 0
         self._fallback_address = ""
-        """The latest server that has answered a greeting, but had no coordinator."""
-        self._is_server_chosen = self._is_using_server = self._should_leave_server = False
+        """The latest server that has answered a probe, but had no coordinator."""
+        self._is_server_chosen = False
+        """Whether the search has ended, at `address`."""
+        self._is_using_server = False
+        """Whether requests go to the chosen server."""
+        self._should_leave_server = False
         self._probes: list[Probe] = []
         self.address = ""
+        """The address of the second connection: a server, or the reference."""
         self.generation = 0
+        """Grows whenever the second connection must be closed, or opened anew."""
 
     @property
     def current(self) -> Endpoint | None:
@@ -117,8 +131,12 @@ class EndpointChoice:
     @property
     def server(self) -> str:
         """The name of the server to which requests go, or an empty string if they go to none."""
-        names = [name for name, address in self._servers().items() if address == self.address]
-        return next(iter(names), self.address) if self._is_using_server else ""
+        if not self._is_using_server:
+            return ""
+        for name, address in self._servers().items():
+            if address == self.address:
+                return name
+        return self.address
 
     @property
     def has_broker(self) -> bool:
@@ -129,7 +147,8 @@ class EndpointChoice:
 
     def on_opening(self, now: float) -> None:
         """Begin without connections. The list of servers is kept."""
-        self._broker_state, self._is_broker_new = _BrokerState.ABSENT, True
+        self._broker_state = _BrokerState.ABSENT
+        self._is_broker_new = True
         self._clear_timeouts()
         self._begin_search(now + CONNECT_GRACE)
 
@@ -145,7 +164,8 @@ class EndpointChoice:
     def on_lost(self, endpoint: Endpoint, now: float, *, has_reconnected: bool = False) -> None:
         """Handle a broken connection. `has_reconnected`: whether the broker has been reached since."""
         if endpoint == "broker":
-            self._broker_state, self._is_broker_new = _BrokerState.ABSENT, True
+            self._broker_state = _BrokerState.ABSENT
+            self._is_broker_new = True
             if not self._is_using_server:
                 self._clear_timeouts()
             self._leave_broker(now + CONNECT_GRACE if has_reconnected else now)
@@ -176,25 +196,36 @@ class EndpointChoice:
     def _learn_from_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
         code = str(data.get("code"))
         if endpoint == "server":
-            self._should_leave_server |= code in _CUT_OFF
+            if code in _CUT_OFF:
+                self._should_leave_server = True
         elif code in _NO_SERVICE and "server" not in data:  # the broker reaches no server
             self._suspect_broker(now)
         elif self._broker_state is _BrokerState.SUSPECTED:
             self._broker_state = _BrokerState.WORKING
-        server_list = take_server_list(data)
-        if server_list and endpoint == "server" and self.server_list.cluster not in ("", server_list.cluster):
-            self._should_leave_server = True  # only the address that the user gave may lead to another cluster
-        elif server_list:
-            self.server_list, self._refresh_list_at = server_list, now + LIST_REFRESH_INTERVAL
-            self._is_broker_new &= endpoint != "broker"
-            self._should_leave_server |= self._is_using_server and self._addresses_by_preference()[:1] != [self.address]
+        if server_list := take_server_list(data):
+            self._on_server_list(endpoint, server_list, now)
         elif not self.server_list.servers and "server" not in data and "code" not in data:
             self._reference = ""  # the cluster is not one of Coreto's
+
+    def _on_server_list(self, endpoint: Endpoint, server_list: ServerList, now: float) -> None:
+        if endpoint == "server" and not self._is_our_cluster(server_list):
+            self._should_leave_server = True  # only the address that the user gave may lead to another cluster
+            return
+        self.server_list = server_list
+        self._refresh_list_at = now + LIST_REFRESH_INTERVAL
+        if endpoint == "broker":
+            self._is_broker_new = False
+        if self._is_using_server and self._addresses_by_preference()[:1] != [self.address]:
+            self._should_leave_server = True  # another server is better, such as a new coordinator
+
+    def _is_our_cluster(self, server_list: ServerList) -> bool:
+        return self.server_list.cluster in ("", server_list.cluster)
 
     def on_probe_reply(self, endpoint: Endpoint, data: dict[str, Any], now: float) -> None:
         """Handle the reply to a `Probe`."""
         if endpoint == self.current and self._probe_deadline != inf:  # it lives, but still owes a reply
-            self._probe_at, self._probe_deadline = now + PROBE_AFTER + self._round_trips.median, inf
+            self._probe_at = now + PROBE_AFTER + self._round_trips.median
+            self._probe_deadline = inf
         if endpoint == "broker":
             self._learn_from_reply(endpoint, data, now)
             return
@@ -203,21 +234,24 @@ class EndpointChoice:
         if self.address == self._reference and SERVER_LIST_KEY not in data:
             self._reference = ""  # it is not one of Coreto's
         server_list = take_server_list(data)
-        if server_list is not None and self.server_list.cluster in ("", server_list.cluster):
+        if server_list is not None and self._is_our_cluster(server_list):
             self._on_candidate_reply(server_list, has_coordinator=data.get("quorum") is True)
         if self._is_server_chosen:
             self._search_at = inf
         elif self._untried_addresses or (self._fallback_address and self._search_rounds == 1):
-            self._search_at, self._awaits_candidate = now, False
+            self._search_at = now  # try the next address at once
+            self._awaits_candidate = False
 
     def _on_candidate_reply(self, server_list: ServerList, *, has_coordinator: bool) -> None:
-        old_addresses, self.server_list = self.server_list.servers.values(), server_list
+        old_addresses = self.server_list.servers.values()
+        self.server_list = server_list
         if self.address == self._reference:
             self._untried_addresses = [
                 address for address in self._addresses_by_preference() if address not in old_addresses
             ]
         elif has_coordinator or self._search_rounds > 1:
-            self._is_server_chosen, self._fallback_address = True, ""
+            self._is_server_chosen = True
+            self._fallback_address = ""
         else:
             self._fallback_address = self.address
 
@@ -228,13 +262,18 @@ class EndpointChoice:
         if now >= self._probe_at and self.current:
             # Leaving a server closes its connection, so it gets more time than the broker, whose connection stays.
             round_trip = self._round_trips.worst if self._is_using_server else self._round_trips.median
-            self._probe_at, self._probe_deadline = inf, now + PROBE_TIMEOUT + 2 * round_trip
+            self._probe_at = inf
+            self._probe_deadline = now + PROBE_TIMEOUT + 2 * round_trip
             self._probes.append(Probe(self.current, "status"))
         if now >= min(self._reply_deadline, self._probe_deadline):
             self._clear_timeouts()
-            self._begin_search(now) if self._is_using_server else self._suspect_broker(now)
+            if self._is_using_server:
+                self._begin_search(now)
+            else:
+                self._suspect_broker(now)
         may_leave = is_idle or not self._is_using_server
-        if may_leave and (self._should_leave_server or (self.address and not self._wants_server)):
+        has_needless_connection = self.address != "" and not self._wants_server
+        if may_leave and (self._should_leave_server or has_needless_connection):
             self._begin_search(now)
         if self._is_server_chosen and not self._is_using_server and (is_idle or not self.has_broker):
             self._is_using_server = True
@@ -246,27 +285,42 @@ class EndpointChoice:
             self._probes.append(Probe("broker", "status"))
 
     def deadline(self) -> float:
-        probe = min(self._probe_at, self._probe_deadline)
-        return min(self._reply_deadline, probe, self._next_search_at(), self._next_broker_probe_at())
+        """Return when to call `tick` next."""
+        return min(
+            self._reply_deadline,
+            self._probe_at,
+            self._probe_deadline,
+            self._next_search_at(),
+            self._next_broker_probe_at(),
+        )
 
     def take_probes(self) -> list[Probe]:
-        greetings, self._probes = self._probes, []
-        return greetings
+        """Return the probes to send now."""
+        probes = self._probes
+        self._probes = []
+        return probes
 
     @property
     def _wants_server(self) -> bool:
         return self._through == "server" or self._broker_state is not _BrokerState.WORKING
 
     def _clear_timeouts(self) -> None:
-        self._reply_deadline = self._probe_at = self._probe_deadline = inf
+        self._reply_deadline = inf
+        self._probe_at = inf
+        self._probe_deadline = inf
 
     def _next_search_at(self) -> float:
-        if not self._wants_server or not (self.server_list.servers or self._reference):
+        has_addresses = bool(self.server_list.servers or self._reference)
+        if not self._wants_server or not has_addresses:
             return inf
-        return self._search_at + (TRIPS_TO_CONNECT * self._round_trips.median if self._awaits_candidate else 0.0)
+        if self._awaits_candidate:
+            return self._search_at + TRIPS_TO_CONNECT * self._round_trips.median
+        return self._search_at
 
     def _next_broker_probe_at(self) -> float:
-        return self._probe_broker_at if self._is_using_server and self._broker_state is _BrokerState.SUSPECTED else inf
+        if self._is_using_server and self._broker_state is _BrokerState.SUSPECTED:
+            return self._probe_broker_at
+        return inf
 
     # The search for a server.
 
@@ -284,34 +338,46 @@ class EndpointChoice:
         if self._is_using_server:
             self._clear_timeouts()
         self._connect("")
-        self._is_server_chosen = self._is_using_server = self._should_leave_server = self._awaits_candidate = False
-        self._untried_addresses, self._search_rounds, self._fallback_address = [], 0, ""
+        self._is_server_chosen = False
+        self._is_using_server = False
+        self._should_leave_server = False
+        self._awaits_candidate = False
+        self._untried_addresses = []
+        self._search_rounds = 0
+        self._fallback_address = ""
         self._search_at = start_at
 
     def _probe_next_address(self, now: float) -> None:
         if not self._untried_addresses:
             self._search_rounds += 1
-            self._untried_addresses = [*self._addresses_by_preference(), *filter(None, [self._reference])]
+            self._untried_addresses = self._addresses_by_preference()
+            if self._reference:
+                self._untried_addresses.append(self._reference)
         self._connect(self._untried_addresses.pop(0))
-        self._probes.append(Probe("server", "list" if self.address == self._reference else "status"))
-        self._search_at = now + min(SEARCH_TIMEOUT * 2 ** min(self._search_rounds - 1, 8), SEARCH_TIMEOUT_MAX)
+        service = "list" if self.address == self._reference else "status"
+        self._probes.append(Probe("server", service))
+        doublings = min(self._search_rounds - 1, _DOUBLINGS_MAX)
+        self._search_at = now + min(SEARCH_TIMEOUT * 2**doublings, SEARCH_TIMEOUT_MAX)
         self._awaits_candidate = True
 
     def _connect(self, address: str) -> None:
-        self.generation += bool(address or self.address)
+        if address or self.address:
+            self.generation += 1
         self.address = address
 
     def _servers(self) -> Mapping[str, str]:
+        """Return the address of each server that the client may use, by name."""
         if not self._allowed_servers:
             return self.server_list.servers
-        server_list = self.server_list.servers | self.server_list.learners
-        return {name: server_list.get(name, address) for name, address in self._allowed_servers.items()}
+        latest_addresses = self.server_list.servers | self.server_list.learners
+        return {name: latest_addresses.get(name, address) for name, address in self._allowed_servers.items()}
 
     def _addresses_by_preference(self) -> list[str]:
         servers = self._servers()
         best_address = self._fallback_address or servers.get(self.server_list.coordinator)
         current_address = self.address if self._is_using_server else ""
-        return sorted(
-            servers.values(),
-            key=lambda address: (not self._is_preferred(address), address != best_address, address != current_address),
-        )
+
+        def preference(address: str) -> tuple[bool, bool, bool]:
+            return self._is_preferred(address), address == best_address, address == current_address
+
+        return sorted(servers.values(), key=preference, reverse=True)

@@ -50,8 +50,14 @@ class Fetch(msgspec.Struct, frozen=True):
     def query(self) -> dict[str, object]:
         """Return the data of the `history` request."""
         query: dict[str, object] = {"user" if self.direct else "channel": self.topic}
-        query |= {"after": self.after, "limit": HISTORY_ROWS_MAX} if self.after != LATEST else {"limit": 1}
-        return query | ({"created": self.created} if self.created else {})
+        if self.after == LATEST:
+            query["limit"] = 1
+        else:
+            query["after"] = self.after
+            query["limit"] = HISTORY_ROWS_MAX
+        if self.created:
+            query["created"] = self.created
+        return query
 
 
 class ChannelChange(msgspec.Struct, frozen=True):
@@ -90,6 +96,7 @@ class Topic(msgspec.Struct, eq=False):
     unconfirmed_fetches: int = 0
     """Number of fetches in a row without the announced message."""
     last_activity_at: float = 0.0
+    """The time of the latest publication, fetch or reply."""
 
     @property
     def is_behind(self) -> bool:
@@ -140,22 +147,24 @@ class Inbox:
 
     def on_proxy(self, now: float, *, is_up: bool) -> None:
         """Note whether the proxy is connected."""
-        self._polls_until = min(self._polls_until, now + PROXY_RECONNECT_SECONDS) if is_up else float("inf")
+        if is_up:
+            self._polls_until = min(self._polls_until, now + PROXY_RECONNECT_SECONDS)
+        else:
+            self._polls_until = float("inf")
 
     def on_reconnected(self, now: float) -> None:
-        """Repeat unanswered fetches now, because they went to an entrance that is not used any more."""
+        """Repeat unanswered fetches now, because they went to an endpoint that is not used any more."""
         for topic in self._topics.values():
             topic.next_fetch_at = min(topic.next_fetch_at, now)
 
     def on_history(self, fetch: Fetch, page: HistoryPage, now: float) -> None:
         """Handle the reply to a fetch, and deliver its new messages."""
         topic = self._topics.get(fetch.topic)
-        if topic is None or (fetch.after == LATEST) != (topic.last_seq == LATEST) or fetch.after > topic.last_seq:
-            return  # the reply is out of date
-        if topic.created not in (fetch.created, page.created) or 0 < page.index < topic.complete_index:
-            return  # the reply is about another channel with this name, or older than another reply
+        if topic is None or _is_stale(topic, fetch, page):
+            return
         topic.last_activity_at = now
-        if page.is_removed or (page.created and topic.created not in (0, page.created)):
+        was_created_again = page.created and topic.created not in (0, page.created)
+        if page.is_removed or was_created_again:
             self._follow_successor(topic, page, now)
             return
         if page.renamed:
@@ -165,15 +174,22 @@ class Inbox:
         if page.created != topic.created and (old_subscription := self._topic_of_channel(page.created)):
             self._fetch(old_subscription, now)  # that subscription will move here, and knows what it has delivered
             return
+        self._on_page(topic, fetch, page, now)
+
+    def _on_page(self, topic: Topic, fetch: Fetch, page: HistoryPage, now: float) -> None:
+        """Deliver a page of the subscribed channel, and plan the next fetch."""
         previous_seq = topic.last_seq
         self._deliver(topic, page.messages)
         if topic.created and page.about != topic.about:
             self._deliveries.append(ChannelChange(topic.name, "topic", page.about, page.author))
-        topic.created, topic.about, topic.pending_name = page.created, page.about, ""
+        topic.created = page.created
+        topic.about = page.about
+        topic.pending_name = ""
         if page.more and fetch.after != LATEST:
             self._fetch(topic, now)
             return
-        topic.complete_index = max(topic.complete_index, page.index, *(message.index for message in page.messages[-1:]))
+        last_message_index = page.messages[-1].index if page.messages else 0
+        topic.complete_index = max(topic.complete_index, page.index, last_message_index)
         pace = min(FETCH_PACE, self._pace * max(1, len(page.messages)))
         topic.next_fetch_at = topic.fetched_at + pace * len(self._topics)
         if topic.last_seq != previous_seq:
@@ -197,25 +213,36 @@ class Inbox:
 
     def take(self) -> list[Publication | ChannelChange]:
         """Return the messages and the changes of channels to show, in order."""
-        deliveries, self._deliveries = self._deliveries, []
+        deliveries = self._deliveries
+        self._deliveries = []
         return deliveries
 
     def fetches(self) -> list[Fetch]:
         """Return the `history` requests to send."""
-        fetches, self._fetches = self._fetches, []
+        fetches = self._fetches
+        self._fetches = []
         return fetches
 
-    def _topic_of_channel(self, created: int) -> Topic | None:
-        return next((topic for topic in self._topics.values() if created and topic.created == created), None)
+    def _topic_of_channel(self, channel_id: int) -> Topic | None:
+        for topic in self._topics.values():
+            if channel_id and topic.created == channel_id:
+                return topic
+        return None
 
     def _follow_successor(self, topic: Topic, page: HistoryPage, now: float) -> None:
         """Fetch all messages of the next channel with this name, because ours was deleted."""
         if page.is_removed:
             self._deliveries.append(ChannelChange(topic.name, "remove", author=page.author))
-        created = 0 if page.is_removed else page.created
-        self._topics[topic.name] = successor = Topic(
-            topic.name, False, 0, created, page.about, is_successor=page.is_removed, complete_index=topic.complete_index
+        successor = Topic(
+            topic.name,
+            direct=False,
+            last_seq=0,
+            created=0 if page.is_removed else page.created,
+            about=page.about,
+            is_successor=page.is_removed,
+            complete_index=topic.complete_index,
         )
+        self._topics[topic.name] = successor
         self._fetch(successor, now)
 
     def _follow_rename(self, topic: Topic, new_name: str, now: float) -> None:
@@ -227,20 +254,28 @@ class Inbox:
             self._deliveries.append(ChannelChange(topic.name, "rename", new_name, topic.renamed_by))
             del self._topics[topic.name]
             self._rename([topic], now)
-            return
-        ring = [topic]
-        while (next_topic := self._topics.get(ring[-1].pending_name)) is not None and next_topic not in ring:
-            ring.append(next_topic)
-        if next_topic is topic:  # the channels have swapped their names, so we follow the same names as before
-            self._rename(ring, now)
+        elif cycle := self._rename_cycle(topic):  # the channels have swapped names, so we follow the same names
+            self._rename(cycle, now)
         else:
             self._fetch(name_holder, now)
-            topic.announced_index = max(topic.announced_index, topic.complete_index + 1)
+            topic.announced_index = max(topic.announced_index, topic.complete_index + 1)  # so it is fetched again
             topic.next_fetch_at = now + CONFIRM_PAUSE
+
+    def _rename_cycle(self, topic: Topic) -> list[Topic]:
+        """Return the topics that each wait for the name of the next, if they form a cycle with `topic`."""
+        chain = [topic]
+        while True:
+            name_holder = self._topics.get(chain[-1].pending_name)
+            if name_holder is topic:
+                return chain
+            if name_holder is None or name_holder in chain:
+                return []
+            chain.append(name_holder)
 
     def _rename(self, topics: list[Topic], now: float) -> None:
         for topic in topics:
-            topic.name, topic.pending_name = topic.pending_name, ""
+            topic.name = topic.pending_name
+            topic.pending_name = ""
             self._topics[topic.name] = topic
             self._fetch(topic, now)
 
@@ -267,7 +302,8 @@ class Inbox:
             return topic.next_fetch_at
         if topic.last_activity_at < self._polls_until:
             # All inboxes of a program ask at the same moments, so that they can share their requests.
-            return max(topic.next_fetch_at, (topic.last_activity_at // POLL_INTERVAL + 1) * POLL_INTERVAL)
+            next_poll_at = (topic.last_activity_at // POLL_INTERVAL + 1) * POLL_INTERVAL
+            return max(topic.next_fetch_at, next_poll_at)
         return max(topic.next_fetch_at, topic.last_activity_at + self._settings.tail_poll)
 
     def _fetch_if_due(self, topic: Topic, now: float) -> None:
@@ -275,6 +311,15 @@ class Inbox:
             self._fetch(topic, now)
 
     def _fetch(self, topic: Topic, now: float) -> None:
-        topic.fetched_at = topic.last_activity_at = now
+        topic.fetched_at = now
+        topic.last_activity_at = now
         topic.next_fetch_at = now + FETCH_TIMEOUT
         self._fetches.append(Fetch(topic.name, topic.direct, topic.last_seq, topic.created))
+
+
+def _is_stale(topic: Topic, fetch: Fetch, page: HistoryPage) -> bool:
+    """Whether a reply must be ignored, because the subscription has moved on since its fetch."""
+    is_for_other_position = (fetch.after == LATEST) != (topic.last_seq == LATEST) or fetch.after > topic.last_seq
+    is_for_other_channel = topic.created not in (fetch.created, page.created)
+    is_older_than_last_reply = 0 < page.index < topic.complete_index
+    return is_for_other_position or is_for_other_channel or is_older_than_last_reply

@@ -11,7 +11,7 @@ from __future__ import annotations
 SAMPLES = 16
 """Number of recent round trips that are kept."""
 MEDIAN_SAMPLES = 3
-"""The usual round trip is the median of this many latest ones, so one held reply does not change it."""
+"""The median is that of this many latest round trips, so one held reply does not change it."""
 ROUND_TRIP_MAX = 5.0
 """Longer round trips count as this many seconds, so that every wait has a limit."""
 TRIPS_TO_CONNECT = 5
@@ -25,7 +25,8 @@ class RoundTrips:
         self._samples: tuple[float, ...] = ()
 
     def add(self, seconds: float) -> None:
-        self._samples = (*self._samples, min(max(seconds, 0.0), ROUND_TRIP_MAX))[-SAMPLES:]
+        sample = min(max(seconds, 0.0), ROUND_TRIP_MAX)
+        self._samples = (*self._samples, sample)[-SAMPLES:]  # a new tuple, because other threads read the old one
 
     def add_upper_bound(self, seconds: float) -> None:
         """Add the time of a reply that a server may have held, such as a write during an election."""

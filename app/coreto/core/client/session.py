@@ -68,7 +68,9 @@ class OpenRequest(msgspec.Struct):
     was_direct: bool = False
     """Whether an attempt went directly to a server."""
     answer: dict[str, Any] = {}
+    """The data of the latest reply."""
     code: str = "silence"
+    """The code of the latest reply."""
 
 
 class Session:
@@ -83,45 +85,47 @@ class Session:
         self._requests: dict[int, OpenRequest] = {}
         self._last_number = 0
         self._unsent: dict[int, OpenRequest] = {}
-        self._max_index = {False: 0, True: 0}
-        """The highest log index in a reply, through the broker and directly."""
+        self._max_broker_index = 0
+        """The highest log index in a reply that came through the broker."""
+        self._max_direct_index = 0
+        """The highest log index in a reply that came directly from a server."""
         self._results: list[RequestResult] = []
 
     def submit(self, service: str, data: dict[str, Any], now: float, timeout: float | None = None) -> int:
-        """Start a request and return its number. `timeout` replaces the usual time limit."""
+        """Start a request and return its number. `timeout` replaces the usual time limit, in seconds."""
         self._last_number += 1
         if service in WRITES:
             data = {"id": self._new_id(), **data}
-        request = OpenRequest(self._last_number, service, data, now + (timeout or self._settings.client_deadline))
+        deadline = now + (timeout or self._settings.client_deadline)
+        request = OpenRequest(self._last_number, service, data, deadline)
         self._requests[request.number] = request
         self._queue_attempt(request, now)
         return request.number
 
     def on_answer(self, token: int, data: dict[str, Any], now: float, *, is_direct: bool = False) -> None:
         """Handle the reply to an attempt. `is_direct`: whether it came without the broker."""
-        self._max_index[is_direct] = max(self._max_index[is_direct], read_index(data.get("index")))
+        index = read_index(data.get("index"))
+        if is_direct:
+            self._max_direct_index = max(self._max_direct_index, index)
+        else:
+            self._max_broker_index = max(self._max_broker_index, index)
         number, attempt = divmod(token, ATTEMPTS_MAX)
         request = self._requests.get(number)
-        code = str(data.get("code", "refused")) if is_failure(data) else "ok"
         if request is None:
             return
-        request.answer, request.code = data, code
+        code = str(data.get("code", "refused")) if is_failure(data) else "ok"
+        request.answer = data
+        request.code = code
         if code == "unknown":
             request.may_be_in_log = True
         if code != "ok" and attempt != request.attempts:
-            return
+            return  # the latest attempt may still succeed
         request.awaits_reply = False
         is_retryable = code in _RETRYABLE_CODES and not data.get("final")
-        is_forbidden = "index" not in data and "rule" in data  # by the teacher, so the log has no trace of it
         if is_retryable or (code == "no_quorum" and request.may_be_in_log):
             request.retry_at = now + RETRY_PAUSE
-        elif (
-            code == "refused"
-            and request.may_be_in_log
-            and request.service in WRITES
-            and (request.was_direct or is_forbidden)
-        ):
-            self._finish(request, "unknown")  # the earlier attempt may still arrive
+        elif code == "refused" and _earlier_attempt_may_succeed(request, data):
+            self._finish(request, "unknown")
         else:
             self._finish(request, code)
 
@@ -146,36 +150,39 @@ class Session:
         """Retry the requests that are due, and give up on those that have timed out."""
         for request in list(self._requests.values()):
             if now >= request.deadline + self._round_trips.allowance:
-                may_be_stored = request.may_be_in_log or (request.awaits_reply and request.service in WRITES)
-                self._finish(request, "unknown" if may_be_stored and request.code != "silence" else request.code)
+                self._finish(request, _code_at_timeout(request))
             elif now >= request.retry_at:
                 request.may_be_in_log = request.may_be_in_log or request.awaits_reply
                 self._queue_attempt(request, now)
 
     def deadline(self) -> float:
-        allowance = self._round_trips.allowance
-        return min(
-            (min(request.deadline + allowance, request.retry_at) for request in self._requests.values()), default=inf
-        )
+        """Return when to call `tick` next."""
+        deadline = inf
+        for request in self._requests.values():
+            deadline = min(deadline, request.deadline + self._round_trips.allowance, request.retry_at)
+        return deadline
 
     def take(self, *, is_direct: bool = False) -> list[Attempt]:
         """Return the attempts to send now. `is_direct`: whether they go to a server, and not to the broker."""
+        is_ahead_of_broker = self._max_direct_index > self._max_broker_index
         attempts = []
         for request in self._unsent.values():
             request.attempts += 1
             request.awaits_reply = True
-            request.was_direct |= is_direct
+            request.was_direct = request.was_direct or is_direct
             data = request.data
             is_session_read = request.service in READS and data.get("level", "session") == "session"
-            if is_session_read and (is_direct or self._max_index[True] > self._max_index[False]):
+            if is_session_read and (is_direct or is_ahead_of_broker):
                 data = data | {"level": "linear"}
-            attempts.append(Attempt(request.number * ATTEMPTS_MAX + request.attempts, request.service, data))
+            token = request.number * ATTEMPTS_MAX + request.attempts
+            attempts.append(Attempt(token, request.service, data))
         self._unsent.clear()
         return attempts
 
     def ended(self) -> list[RequestResult]:
         """Return the results that are new since the last call."""
-        results, self._results = self._results, []
+        results = self._results
+        self._results = []
         return results
 
     def _queue_attempt(self, request: OpenRequest, now: float) -> None:
@@ -186,3 +193,20 @@ class Session:
         del self._requests[request.number]
         self._unsent.pop(request.number, None)
         self._results.append(RequestResult(request.number, code, request.answer))
+
+
+def _earlier_attempt_may_succeed(request: OpenRequest, refusal: dict[str, Any]) -> bool:
+    """Whether an earlier attempt of a refused write may still arrive, and be stored."""
+    if not request.may_be_in_log or request.service not in WRITES:
+        return False
+    is_forbidden = "index" not in refusal and "rule" in refusal  # by the teacher, so the log has no trace of it
+    return request.was_direct or is_forbidden
+
+
+def _code_at_timeout(request: OpenRequest) -> str:
+    if request.code == "silence":
+        return "silence"
+    is_unanswered_write = request.awaits_reply and request.service in WRITES
+    if request.may_be_in_log or is_unanswered_write:
+        return "unknown"
+    return request.code
